@@ -40,8 +40,8 @@ type Config struct {
 	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default:
 	// there is no file.
 	OnRewrite func(now *config.Server) error
-	// Machine replaces the disk, the clock and the network. It is for simulations in this module, which
-	// may also use settings outside their limits. nil: the real ones.
+	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
+	// Adjust, they may also use settings outside their limits. nil: the real ones.
 	Machine *node.Machine
 }
 

@@ -1,6 +1,7 @@
 package vegadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // DevCluster is a cluster of several nodes in this process, on loopback. It is for experiments and tests.
@@ -154,37 +157,46 @@ func (c *DevCluster) Addrs() []string {
 	return addrs
 }
 
-// WaitSettled waits until, according to every running node, every partition has its replicas and a leader.
-// If no node is stopped, it also waits for the splits that the number of nodes causes, and until the leaders
-// are on the nodes where they will stay. A partition with keys is split only after 10 seconds of observation.
+// WaitSettled waits until, according to every node, the cluster plans no further change: the splits that the
+// number of nodes causes are done, and every partition has its replicas and the leader that it will keep. A
+// partition with keys is split only after 10 seconds of observation.
+//
+// While a node is stopped, it only waits until every partition has a leader and a majority of its replicas.
 func (c *DevCluster) WaitSettled(ctx context.Context) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
 	for {
-		if c.settled() {
+		err := c.settled(ctx)
+		if err == nil {
 			return nil
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster has not settled: %w", ctx.Err())
+			return fmt.Errorf("the cluster has not settled: %w: %w", err, ctx.Err())
 		}
 	}
 }
 
-func (c *DevCluster) settled() bool {
+func (c *DevCluster) settled(ctx context.Context) error {
 	nodes := c.Nodes()
-	complete := !slices.Contains(nodes, nil)
 	for _, node := range nodes {
 		if node == nil {
 			continue
 		}
-		// The splits come first, because each one is followed by moves.
-		if complete && (node.app.ExpectsSplits() || !node.app.LeadersPlaced()) || !node.app.Settled() {
-			return false
+		st := node.app.ClusterStatus(ctx)
+		for _, addr := range c.Addrs() {
+			addr = cmp.Or(c.cfg.Node.AdvertiseAddr, addr)
+			if !slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.Addr == addr }) {
+				return fmt.Errorf("the node at %s does not know the one at %s", node.Addr(), addr)
+			}
+		}
+		if health := status.Judge(st); health.Verdict == status.Unavailable {
+			return errors.New(health.Line())
+		}
+		if err := status.Settled(st); err != nil && !slices.Contains(nodes, nil) {
+			return err
 		}
 	}
-	return true
+	return nil
 }
 
 // Close stops all nodes, and removes their data if it was temporary.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // stopWithin is the time limit for stopping a node at the end of a test.
@@ -40,6 +42,9 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	for _, option := range options {
 		option(&cfg)
+	}
+	if cfg.Machine == nil {
+		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 	}
 	return cfg
 }

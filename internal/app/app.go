@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
@@ -88,7 +89,7 @@ func Launch(cfg Config) (*Node, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if err := cfg.Validate(); err != nil && cfg.Machine == nil {
+	if err := cfg.Validate(); err != nil && (cfg.Machine == nil || cfg.Machine.Adjust == nil) {
 		return nil, err
 	}
 	if err := cfg.checkImport(); err != nil {
@@ -335,14 +336,10 @@ func (n *Node) Settings() *config.Server { return n.live.Current() }
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.
 func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshot(ctx) }
 
-// Settled reports whether, as far as this node knows, every partition has its replicas and a leader.
-func (n *Node) Settled() bool { return n.node.Settled() }
-
-// LeadersPlaced reports whether no leader transfer is planned; see node.Node.LeadersPlaced.
-func (n *Node) LeadersPlaced() bool { return n.node.LeadersPlaced() }
-
-// ExpectsSplits reports whether partitions will be split for the nodes; see node.Node.ExpectsSplits.
-func (n *Node) ExpectsSplits() bool { return n.node.ExpectsSplits() }
+// ClusterStatus asks all nodes for their state; see node.Node.ClusterStatus.
+func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
+	return n.node.ClusterStatus(ctx)
+}
 
 // Done is closed when Close has finished.
 func (n *Node) Done() <-chan struct{} { return n.closed }

@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -101,7 +102,7 @@ func startGuarded(t *testing.T) *guardedCluster {
 		c.start(i)
 		cfg.Join = c.nodes[i].PeerAddr()
 	}
-	c.await("the replicas", func() bool { return c.nodes[0].Settled() && c.nodes[1].Settled() })
+	c.await("the replicas", func() bool { return status.Settled(c.nodes[1].ClusterStatus(t.Context())) == nil })
 
 	r := c.startRouter(func(s *config.Router) { s.Front.UsersFile, s.ClusterUsers = cfg.UsersFile, true })
 	c.await("a leader, the newest protocol and the router", func() bool {

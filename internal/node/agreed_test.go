@@ -8,63 +8,69 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	t.Parallel()
-	c := &peers{t: t, version: transport.OldestVersion}
-	for range 3 {
-		c.add(wal.Always)
-	}
-	c.settled(3)
-	c.put("key", "value")
-	addToFilter := func() (err error) {
-		args := bytes.Fields([]byte("BF.ADD filter item"))
-		eventually(t, "a leader accepts or refuses BF.ADD", func() bool {
-			n := c.leader(c.partitionOf("filter"))
-			entry := command.AppendCall(command.Begin(nil), args)
-			_, err = n.Submit(n.Partition(args[1]), n.Now(), entry, newOutcome())
-			return err == nil || errors.Is(err, errOldNodes)
-		})
-		return err
-	}
-	for i := range c.nodes {
-		for _, n := range c.nodes {
-			if v := n.meta.agreedVersion(); v != transport.OldestVersion {
-				t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
-			}
-		}
-		if err := addToFilter(); !errors.Is(err, errOldNodes) {
-			t.Fatalf("BF.ADD after %d of 3 upgrades: %v", i, err)
-		}
-		c.stop(i)
-		c.opts[i].Cluster.NewestVersion = 0
-		c.start(i)
-		// Any node may lead the meta group, so the test does not wait for the controller.
-		view := c.nodes[i].meta.view.Load()
-		if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != transport.OldestVersion) {
-			t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
+	bubble.Test(t, func(t *testing.T) {
+		c := &peers{t: t, version: transport.OldestVersion}
+		for range 3 {
+			c.add(wal.Always)
 		}
 		c.settled(3)
-		if got := c.get("key"); got != "value" {
-			t.Fatalf("after %d upgrades: read %q", i+1, got)
+		c.put("key", "value")
+		addToFilter := func() (err error) {
+			args := bytes.Fields([]byte("BF.ADD filter item"))
+			suite.Eventually(t, "a leader accepts or refuses BF.ADD", func() bool {
+				n := c.leader(c.partitionOf("filter"))
+				entry := command.AppendCall(command.Begin(nil), args)
+				_, err = n.Submit(n.Partition(args[1]), n.Now(), entry, newOutcome())
+				return err == nil || errors.Is(err, errOldNodes)
+			})
+			return err
 		}
-	}
-	for i, n := range c.nodes {
-		eventually(t, "the newest version is agreed on", func() bool { return n.meta.agreedVersion() == transport.NewestVersion })
-		if got := c.get("key"); got != "value" {
-			t.Fatalf("read %q when node %d knew", got, i)
+		for i := range c.nodes {
+			for _, n := range c.nodes {
+				if v := n.meta.agreedVersion(); v != transport.OldestVersion {
+					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
+				}
+			}
+			if err := addToFilter(); !errors.Is(err, errOldNodes) {
+				t.Fatalf("BF.ADD after %d of 3 upgrades: %v", i, err)
+			}
+			c.stop(i)
+			c.opts[i].Cluster.NewestVersion = 0
+			c.start(i)
+			// Any node may lead the meta group, so the test does not wait for the controller.
+			view := c.nodes[i].meta.view.Load()
+			if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != transport.OldestVersion) {
+				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
+			}
+			c.settled(3)
+			if got := c.get("key"); got != "value" {
+				t.Fatalf("after %d upgrades: read %q", i+1, got)
+			}
 		}
-	}
-	if err := addToFilter(); err != nil {
-		t.Errorf("BF.ADD after all upgrades: %v", err)
-	}
+		for i, n := range c.nodes {
+			suite.Eventually(t, "the newest version is agreed on", func() bool { return n.meta.agreedVersion() == transport.NewestVersion })
+			if got := c.get("key"); got != "value" {
+				t.Fatalf("read %q when node %d knew", got, i)
+			}
+		}
+		if err := addToFilter(); err != nil {
+			t.Errorf("BF.ADD after all upgrades: %v", err)
+		}
+	})
 }
 
 // The second node comes before the first one's controller has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
-	view := startPeers(t, 2, wal.Always).nodes[0].meta.view.Load()
-	if v := agreedVersion(view); v != transport.NewestVersion {
-		t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		view := startPeers(t, 2, wal.Always).nodes[0].meta.view.Load()
+		if v := agreedVersion(view); v != transport.NewestVersion {
+			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
+		}
+	})
 }

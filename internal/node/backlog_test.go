@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // holdRecords has records of a node's groups wait for room in its log until the result is called. The disk has some: for
@@ -37,7 +39,7 @@ func (c *peers) holdRecords(i int) (release func()) {
 	}()
 	end := sync.OnceFunc(func() { cancel(); <-done })
 	c.t.Cleanup(end)
-	eventually(c.t, "records wait for room", func() bool {
+	suite.Eventually(c.t, "records wait for room", func() bool {
 		waits := false
 		n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
 		return waits
@@ -52,62 +54,68 @@ func (c *peers) holdRecords(i int) (release func()) {
 // that found the snapshot and not the hard state would refuse.
 func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n, p, _ := c.follower(0)
-	s := makeSending(t, n, p, 1000)
-	i := 0
-	if c.nodes[1] == n {
-		i = 1
-	}
-	release := c.holdRecords(i)
-	if err := s.to(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
-		t.Errorf("the snapshot: %v", err)
-	}
-	for _, path := range files(t, n.fs, "snapshots", "") {
-		if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
-			t.Errorf("%s was published", path)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n, p, _ := c.follower(0)
+		s := makeSending(t, n, p, 1000)
+		i := 0
+		if c.nodes[1] == n {
+			i = 1
 		}
-	}
-	release()
-	eventually(t, "there is room, and the snapshot is taken", func() bool { return s.to(t.Context(), n) == nil })
+		release := c.holdRecords(i)
+		if err := s.to(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
+			t.Errorf("the snapshot: %v", err)
+		}
+		for _, path := range files(t, n.fs, "snapshots", "") {
+			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+				t.Errorf("%s was published", path)
+			}
+		}
+		release()
+		suite.Eventually(t, "there is room, and the snapshot is taken", func() bool { return s.to(t.Context(), n) == nil })
+	})
 }
 
 // TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom: that others rely on it must not be durable before the hard state on which
 // they do.
 func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Always)
-	n := c.nodes[0]
-	release := c.holdRecords(0)
-	if err := n.cluster.markClustered(t.Context()); !errors.Is(err, wal.ErrNoSpace) || n.dir.Clustered() {
-		t.Errorf("%v, clustered: %v", err, n.dir.Clustered())
-	}
-	withoutVersion := &meta.State{Members: n.meta.view.Load().Members}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if err := n.cluster.recordOwnVersion(ctx, withoutVersion); !errors.Is(err, wal.ErrNoSpace) {
-		t.Errorf("a joining node is not told that the disk is full: %v", err)
-	}
-	release()
-	eventually(t, "there is room, and others may come", func() bool { return n.cluster.markClustered(t.Context()) == nil })
-	if !n.dir.Clustered() {
-		t.Error("it is not noted that others rely on the node")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n := c.nodes[0]
+		release := c.holdRecords(0)
+		if err := n.cluster.markClustered(t.Context()); !errors.Is(err, wal.ErrNoSpace) || n.dir.Clustered() {
+			t.Errorf("%v, clustered: %v", err, n.dir.Clustered())
+		}
+		withoutVersion := &meta.State{Members: n.meta.view.Load().Members}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if err := n.cluster.recordOwnVersion(ctx, withoutVersion); !errors.Is(err, wal.ErrNoSpace) {
+			t.Errorf("a joining node is not told that the disk is full: %v", err)
+		}
+		release()
+		suite.Eventually(t, "there is room, and others may come", func() bool { return n.cluster.markClustered(t.Context()) == nil })
+		if !n.dir.Clustered() {
+			t.Error("it is not noted that others rely on the node")
+		}
+	})
 }
 
 // TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended: a follower that has much to make up for gets them at once.
 func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Always)
-	n := c.nodes[0]
-	recs := make([]wal.Record, 3*n.opts.LogSegmentBytes/100)
-	for i := range recs {
-		recs[i] = wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 100)}
-	}
-	var err error
-	n.worker.doAndWait(func() { err = n.worker.driver.Record(recs...) })
-	if err != nil {
-		t.Errorf("%d records: %v", len(recs), err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n := c.nodes[0]
+		recs := make([]wal.Record, 3*n.opts.LogSegmentBytes/100)
+		for i := range recs {
+			recs[i] = wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 100)}
+		}
+		var err error
+		n.worker.doAndWait(func() { err = n.worker.driver.Record(recs...) })
+		if err != nil {
+			t.Errorf("%d records: %v", len(recs), err)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -39,7 +40,7 @@ type backups struct {
 	files     *snapshotFiles
 	clusterID ring.NodeID
 	ctx       context.Context // ends when the node closes
-	writing   sync.Mutex      // held while a file is written before a client has asked for it
+	writing   longlock.Mutex  // held while a file is written before a client has asked for it
 	inMemory  filesInMemory
 	adding    sync.Mutex // held while a barrier's image is added; taken after Partition.mu
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -44,8 +45,8 @@ type backupPart struct {
 
 	reported atomic.Bool // a client has got err
 
-	mu   sync.Mutex // held during a read
-	file backupFile // guarded by mu; nil after an error or close
+	mu   longlock.Mutex // held during a read
+	file backupFile     // guarded by mu; nil after an error or close
 }
 
 // capture takes the image of p; nil: its table is incomplete. p.mu is held.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // backUp backs up every partition from whoever leads it.
@@ -16,7 +18,7 @@ func (c *peers) backUp() map[string]string {
 	for p := range c.leader(0).present() {
 		var n *Node
 		var info nodeapi.BackupInfo
-		eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
+		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
 			n = c.leader(p)
 			var err error
 			info, err = n.BeginPartitionBackup(c.t.Context(), n.partitions[p])
@@ -37,7 +39,7 @@ func (c *peers) backUp() map[string]string {
 func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) {
 	t.Parallel()
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) {
+		bubble.Run(t, policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
 			c.settled(3)
 			want := map[string]string{}
@@ -65,17 +67,19 @@ func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) 
 
 func TestBackup_OnlyTheLeaderBeginsABackup(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	leader := c.leader(1)
-	for _, n := range c.nodes {
-		if n == leader {
-			continue
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		leader := c.leader(1)
+		for _, n := range c.nodes {
+			if n == leader {
+				continue
+			}
+			suite.Eventually(t, "a follower says who leads", func() bool {
+				_, err := n.BeginPartitionBackup(t.Context(), n.partitions[1])
+				var elsewhere *NotLeaderError
+				return errors.As(err, &elsewhere)
+			})
 		}
-		eventually(t, "a follower says who leads", func() bool {
-			_, err := n.BeginPartitionBackup(t.Context(), n.partitions[1])
-			var elsewhere *NotLeaderError
-			return errors.As(err, &elsewhere)
-		})
-	}
+	})
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 var returnOld = command.DeleteOp{Flags: command.ReturnOld}
@@ -25,7 +27,7 @@ func sessionAt(now int64, client int) command.Session {
 
 // take deletes a key with a session, and returns the result with the old value.
 func (c *peers) take(key string, id command.Session) (r command.Result) {
-	eventually(c.t, "a leader answers", func() bool {
+	suite.Eventually(c.t, "a leader answers", func() bool {
 		n, o := c.leader(c.partitionOf(key)), newOutcome()
 		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)
 		_, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o)
@@ -41,39 +43,41 @@ func (c *peers) take(key string, id command.Session) (r command.Result) {
 // One node has a small budget, so the other leaders must learn from it that it is full.
 func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 	t.Parallel()
-	const limit, job = 50_000, 5000
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	small := budget.New(func() int64 { return limit })
-	c.nodes[0].ChargeTo(small)
-	for _, n := range c.nodes[1:] {
-		n.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
-	}
-	began := c.nodes[0].Now()
-	const clients = 3 // they never acknowledge, and fill a quarter of the budget
-	for client := range clients + 1 {
-		c.put(strconv.Itoa(client), strings.Repeat("j", job))
-	}
-	c.put("small", strings.Repeat("j", 1000))
-	for client := range clients {
-		if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
-			t.Fatalf("client %d: %v", client, r.Status)
+	bubble.Test(t, func(t *testing.T) {
+		const limit, job = 50_000, 5000
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		small := budget.New(func() int64 { return limit })
+		c.nodes[0].ChargeTo(small)
+		for _, n := range c.nodes[1:] {
+			n.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
 		}
-	}
-	eventually(t, "all nodes know that one is full", func() bool {
-		return c.nodes[1].cluster.peers.anyHasFlag(repliesFull) && c.nodes[2].cluster.peers.anyHasFlag(repliesFull)
-	})
-	used := small.Used()
-	refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
-	if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || refused.Status != wire.Busy) {
-		t.Errorf("with %d bytes in the budget: %v", used, refused.Status)
-	}
-	if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
-		t.Errorf("a small reply: %v", r.Status)
-	}
-	eventually(t, "idle partitions drop the replies of dead clients", func() bool { return small.Used() < limit/4 })
-	eventually(t, "the refused write is executed", func() bool {
-		return len(c.take(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == job
+		began := c.nodes[0].Now()
+		const clients = 3 // they never acknowledge, and fill a quarter of the budget
+		for client := range clients + 1 {
+			c.put(strconv.Itoa(client), strings.Repeat("j", job))
+		}
+		c.put("small", strings.Repeat("j", 1000))
+		for client := range clients {
+			if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
+				t.Fatalf("client %d: %v", client, r.Status)
+			}
+		}
+		suite.Eventually(t, "all nodes know that one is full", func() bool {
+			return c.nodes[1].cluster.peers.anyHasFlag(repliesFull) && c.nodes[2].cluster.peers.anyHasFlag(repliesFull)
+		})
+		used := small.Used()
+		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
+		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || refused.Status != wire.Busy) {
+			t.Errorf("with %d bytes in the budget: %v", used, refused.Status)
+		}
+		if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
+			t.Errorf("a small reply: %v", r.Status)
+		}
+		suite.Eventually(t, "idle partitions drop the replies of dead clients", func() bool { return small.Used() < limit/4 })
+		suite.Eventually(t, "the refused write is executed", func() bool {
+			return len(c.take(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == job
+		})
 	})
 }
 
@@ -135,7 +139,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	if b.Used() < 150<<10 {
 		t.Fatalf("%d bytes are charged", b.Used())
 	}
-	eventually(t, "the reply is freed", func() bool {
+	suite.Eventually(t, "the reply is freed", func() bool {
 		id.Seq, id.Acked = id.Seq+1, id.Seq
 		submit(n.partitions[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))
 		return b.Used() < 10<<10

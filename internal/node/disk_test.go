@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
@@ -293,7 +294,7 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	holds(t, disk.CrashClone(nil), wal.Always, before)
 	s.clear()
 	close(release)
-	until(t, func() bool { return n.Safe(last) })
+	suite.Eventually(t, "the last write is safe", func() bool { return n.Safe(last) })
 	mustPut(t, n, "key", "after")
 	closeNode(t, n)
 	holds(t, disk, wal.Always, "key=after\nother=old\n")
@@ -352,15 +353,6 @@ func TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
 		}
 		closeNode(t, n)
 	})
-}
-
-func until(t *testing.T, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatal("the condition does not come true within a minute")
-		}
-	}
 }
 
 // TestDisk_TenTimesTheLoadIsRefusedAndPasses has many writers, each as fast as it can,

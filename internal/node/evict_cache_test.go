@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 const cacheLimit = 4 << 20
@@ -74,7 +76,7 @@ func (c *cacheNodes) try(key string, entry []byte) error {
 func (c *cacheNodes) write(key string, commands ...string) {
 	c.t.Helper()
 	entry := callEntry(c.t, commands...)
-	eventually(c.t, "a write succeeds", func() bool {
+	suite.Eventually(c.t, "a write succeeds", func() bool {
 		err := c.try(key, entry)
 		if errors.Is(err, ErrMemoryLimit) {
 			c.t.Fatalf("the write of %s is refused", key)
@@ -161,23 +163,27 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 }
 
 func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
-	c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
-	c.churn(c.all[0], "hset", "old", 800)
-	cluster.split(0, 4)
-	cluster.divided(0, 4)
-	eventually(t, "a split evicts nothing", func() bool { return c.all[0].memory.Data() > cacheLimit/100*95 })
-	c.churn(c.all[0], "hset", "new", 100)
-	for i := range 100 {
-		if !c.has(fmt.Sprint("new", i)) {
-			t.Errorf("new key %d was evicted", i)
+	bubble.Test(t, func(t *testing.T) {
+		c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
+		c.churn(c.all[0], "hset", "old", 800)
+		cluster.split(0, 4)
+		cluster.divided(0, 4)
+		suite.Eventually(t, "a split evicts nothing", func() bool { return c.all[0].memory.Data() > cacheLimit/100*95 })
+		c.churn(c.all[0], "hset", "new", 100)
+		for i := range 100 {
+			if !c.has(fmt.Sprint("new", i)) {
+				t.Errorf("new key %d was evicted", i)
+			}
 		}
-	}
+	})
 }
 
 func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
 	t.Parallel()
-	c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
-	c.churn(c.all[1], "hset", "key", 1000)
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
+		c.churn(c.all[1], "hset", "key", 1000)
+	})
 }
 
 // The old keys are in all partitions, the new ones in only one.
@@ -220,7 +226,7 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 	c.churn(c.all[0], "set", "key", 700)
 	huge := command.AppendPut(command.Begin(nil), []byte("huge"), make([]byte, cacheLimit), command.PutOp{})
 	var err error
-	eventually(t, "the write does not wait", func() bool {
+	suite.Eventually(t, "the write does not wait", func() bool {
 		err = c.try("huge", huge)
 		return !errors.Is(err, wal.ErrBusy)
 	})
@@ -231,33 +237,35 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 
 // None of the writes is applied yet when the last one is submitted.
 func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
-	c, _ := clusterCache(t, "noeviction", cacheLimit, cacheLimit, cacheLimit)
-	for range 100 {
-		c.write("{a}", fmt.Sprintf("rpush {a} %05000d", 0))
-	}
-	for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
-		n := c.leader("{a}")
-		var outcomes []*outcome
-		for i := 0; i < 100 && !n.OverMemoryLimit(); i++ {
-			o := newOutcome()
-			if _, err := n.Submit(n.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
-				outcomes = append(outcomes, o)
-			}
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := clusterCache(t, "noeviction", cacheLimit, cacheLimit, cacheLimit)
+		for range 100 {
+			c.write("{a}", fmt.Sprintf("rpush {a} %05000d", 0))
 		}
-		for _, o := range outcomes {
-			<-o.done
-		}
-		if data := n.memory.Data(); data > ceiling(cacheLimit) {
-			t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
-		}
-		for i := range 100 {
-			eventually(t, "a copy is deleted", func() bool {
+		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
+			n := c.leader("{a}")
+			var outcomes []*outcome
+			for i := 0; i < 100 && !n.OverMemoryLimit(); i++ {
 				o := newOutcome()
-				entry := command.AppendDelete(command.Begin(nil), fmt.Appendf(nil, "{a}%d", i), command.DeleteOp{})
-				_, err := c.leader("a").Submit(c.leader("a").Partition([]byte("a")), n.Now(), entry, o)
-				return err == nil && <-o.done == nil
-			})
+				if _, err := n.Submit(n.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
+					outcomes = append(outcomes, o)
+				}
+			}
+			for _, o := range outcomes {
+				<-o.done
+			}
+			if data := n.memory.Data(); data > ceiling(cacheLimit) {
+				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
+			}
+			for i := range 100 {
+				suite.Eventually(t, "a copy is deleted", func() bool {
+					o := newOutcome()
+					entry := command.AppendDelete(command.Begin(nil), fmt.Appendf(nil, "{a}%d", i), command.DeleteOp{})
+					_, err := c.leader("a").Submit(c.leader("a").Partition([]byte("a")), n.Now(), entry, o)
+					return err == nil && <-o.done == nil
+				})
+			}
+			suite.Eventually(t, "the reservations end", func() bool { return n.limit.proposed.Load()+n.limit.computed.Load() == 0 })
 		}
-		eventually(t, "the reservations end", func() bool { return n.limit.proposed.Load()+n.limit.computed.Load() == 0 })
-	}
+	})
 }

@@ -12,11 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // putPatiently writes a value, and waits like a session while the node is busy.
 func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
-	eventually(t, "the node takes a write", func() bool {
+	suite.Eventually(t, "the node takes a write", func() bool {
 		_, err = n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
 		return !errors.Is(err, wal.ErrBusy)
 	})
@@ -30,7 +32,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	put := func(key string) {
 		t.Helper()
 		if n.OverMemoryLimit() {
-			eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
+			suite.Eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
 		}
 		if err := putPatiently(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
@@ -88,24 +90,26 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 // The last thing that a node says before it dies may be that its memory is full.
 func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.EverySec)
-	c.settled(3)
-	for i := range 100 {
-		c.put(fmt.Sprint(i), "x")
-	}
-	c.stop(2)
-	for _, n := range c.nodes[:2] {
-		eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.silent(c.ids[2]) })
-		n.cluster.peers.setNewerFlags(c.ids[2], math.MaxUint64, leadersOverMemory)
-		n.SetEviction("allkeys-random")
-		n.evictor.notify()
-	}
-	time.Sleep(300 * time.Millisecond)
-	for _, n := range c.nodes[:2] {
-		if s := n.Stats(); s.Evicted > 0 {
-			t.Errorf("%d keys were evicted", s.Evicted)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.EverySec)
+		c.settled(3)
+		for i := range 100 {
+			c.put(fmt.Sprint(i), "x")
 		}
-	}
+		c.stop(2)
+		for _, n := range c.nodes[:2] {
+			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.silent(c.ids[2]) })
+			n.cluster.peers.setNewerFlags(c.ids[2], math.MaxUint64, leadersOverMemory)
+			n.SetEviction("allkeys-random")
+			n.evictor.notify()
+		}
+		time.Sleep(300 * time.Millisecond)
+		for _, n := range c.nodes[:2] {
+			if s := n.Stats(); s.Evicted > 0 {
+				t.Errorf("%d keys were evicted", s.Evicted)
+			}
+		}
+	})
 }
 
 // evictions counts the changes of keys by their event.
@@ -131,7 +135,7 @@ func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	n.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
+		suite.Eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
 		key := []byte(fmt.Sprint(i))
 		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)

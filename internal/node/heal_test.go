@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -90,40 +91,42 @@ func (c *peers) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 // TestHeal_DamagedPartitionIsFilledByItsPeers: faults 5 and 6 in a cluster.
 func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 	t.Parallel()
-	c, want := written(t)
-	for _, i := range []int{0, 2} { // the founder, and one that has joined
-		group := uint64(1 + i)
-		before, _ := c.replicaOn(i, group)
-		c.stop(i)
-		bad := damageGroup(t, c.disks[i], uint32(group))
-		c.put("meanwhile", fmt.Sprint(i))
-		want["meanwhile"] = fmt.Sprint(i)
-		c.start(i)
-		c.healed(i, group, before.ID)
-		c.settled(3)
-		c.holdEverywhere(want)
-		for key, value := range want {
-			if got := c.get(key); got != value {
-				t.Errorf("%s is %q", key, got)
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		for _, i := range []int{0, 2} { // the founder, and one that has joined
+			group := uint64(1 + i)
+			before, _ := c.replicaOn(i, group)
+			c.stop(i)
+			bad := damageGroup(t, c.disks[i], uint32(group))
+			c.put("meanwhile", fmt.Sprint(i))
+			want["meanwhile"] = fmt.Sprint(i)
+			c.start(i)
+			c.healed(i, group, before.ID)
+			c.settled(3)
+			c.holdEverywhere(want)
+			for key, value := range want {
+				if got := c.get(key); got != value {
+					t.Errorf("%s is %q", key, got)
+				}
 			}
+			if kept := files(t, c.disks[i], "damaged", ""); len(kept) != bad {
+				t.Errorf("%d snapshots were damaged, and damaged/ has %q", bad, kept)
+			}
+			if left := files(t, c.disks[i], "snapshots", ".bad"); len(left) != 0 {
+				t.Errorf("left among the snapshots: %q", left)
+			}
+			c.stop(i) // and the next start is like any other
+			c.start(i)
+			c.settled(3)
+			c.holdEverywhere(want)
 		}
-		if kept := files(t, c.disks[i], "damaged", ""); len(kept) != bad {
-			t.Errorf("%d snapshots were damaged, and damaged/ has %q", bad, kept)
-		}
-		if left := files(t, c.disks[i], "snapshots", ".bad"); len(left) != 0 {
-			t.Errorf("left among the snapshots: %q", left)
-		}
-		c.stop(i) // and the next start is like any other
-		c.start(i)
-		c.settled(3)
-		c.holdEverywhere(want)
-	}
+	})
 }
 
 // healed waits until node i has a replica of the group that is newer than id, with a vote.
 func (c *peers) healed(i int, group, id uint64) {
 	c.t.Helper()
-	eventually(c.t, "the node has a new replica, with a vote", func() bool {
+	suite.Eventually(c.t, "the node has a new replica, with a vote", func() bool {
 		r, settled := c.replicaOn(i, group)
 		return settled && r.ID > id && r.Role == meta.Voter
 	})
@@ -134,62 +137,64 @@ func (c *peers) healed(i int, group, id uint64) {
 // once more, or it is gone for good. It never comes back, and its bad files are there.
 func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	t.Parallel()
-	c, want := written(t)
-	const i, group = 2, 1
-	before, _ := c.replicaOn(i, group)
-	c.stop(i)
-	damageGroup(t, c.disks[i], group)
-	var bad [][]byte
-	for _, path := range snapshotsOf(t, c.disks[i], group) {
-		bad = append(bad, readFile(t, c.disks[i], path))
-	}
-	cuts := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
-	c.hooks[i].set(cuts.hook)
-	c.start(i)
-	c.healed(i, group, before.ID)
-	c.holdEverywhere(want)
-	for j := range c.nodes {
-		if c.nodes[j] != nil {
-			c.nodes[j].Close()
-			c.nodes[j] = nil
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		const i, group = 2, 1
+		before, _ := c.replicaOn(i, group)
+		c.stop(i)
+		damageGroup(t, c.disks[i], group)
+		var bad [][]byte
+		for _, path := range snapshotsOf(t, c.disks[i], group) {
+			bad = append(bad, readFile(t, c.disks[i], path))
 		}
-	}
-	c.hooks[i].clear()
-	apart, gone, last := 0, 0, len(cuts.crashes)
-	for at, crash := range cuts.crashes {
-		if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
-			continue // enough of those that are alike
-		}
-		for _, b := range bad {
-			if !holdsFile(t, crash.disk, b) {
-				t.Fatalf("cut %d, before %+v: a damaged file is gone", at, crash.at)
+		cuts := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
+		c.hooks[i].set(cuts.hook)
+		c.start(i)
+		c.healed(i, group, before.ID)
+		c.holdEverywhere(want)
+		for j := range c.nodes {
+			if c.nodes[j] != nil {
+				c.nodes[j].Close()
+				c.nodes[j] = nil
 			}
 		}
-		c.opts[i].FS = crash.disk
-		c.start(i)
-		n := c.nodes[i]
-		c.nodes[i] = nil
-		var st replica.Status
-		here := false
-		n.worker.doAndWait(func() { st, here = n.worker.host.Status(group) })
-		damaged := n.cluster.lost.damagedIn(group)
-		switch {
-		case here && st.Replica <= before.ID:
-			t.Fatalf("cut %d, before %+v: replica %d is back", at, crash.at, st.Replica)
-		case damaged != nil && (here || gone > 0 || damaged.hard.Replica != before.ID):
-			t.Fatalf("cut %d, before %+v: replica %d is set apart, after it was gone %d times", at, crash.at, damaged.hard.Replica, gone)
-		case damaged != nil:
-			apart++
-		case n.cluster.lost.goneUpTo(group) < before.ID && !here:
-			t.Fatalf("cut %d, before %+v: nothing says that the replica is gone", at, crash.at)
-		default:
-			gone++
+		c.hooks[i].clear()
+		apart, gone, last := 0, 0, len(cuts.crashes)
+		for at, crash := range cuts.crashes {
+			if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
+				continue // enough of those that are alike
+			}
+			for _, b := range bad {
+				if !holdsFile(t, crash.disk, b) {
+					t.Fatalf("cut %d, before %+v: a damaged file is gone", at, crash.at)
+				}
+			}
+			c.opts[i].FS = crash.disk
+			c.start(i)
+			n := c.nodes[i]
+			c.nodes[i] = nil
+			var st replica.Status
+			here := false
+			n.worker.doAndWait(func() { st, here = n.worker.host.Status(group) })
+			damaged := n.cluster.lost.damagedIn(group)
+			switch {
+			case here && st.Replica <= before.ID:
+				t.Fatalf("cut %d, before %+v: replica %d is back", at, crash.at, st.Replica)
+			case damaged != nil && (here || gone > 0 || damaged.hard.Replica != before.ID):
+				t.Fatalf("cut %d, before %+v: replica %d is set apart, after it was gone %d times", at, crash.at, damaged.hard.Replica, gone)
+			case damaged != nil:
+				apart++
+			case n.cluster.lost.goneUpTo(group) < before.ID && !here:
+				t.Fatalf("cut %d, before %+v: nothing says that the replica is gone", at, crash.at)
+			default:
+				gone++
+			}
+			n.Close()
 		}
-		n.Close()
-	}
-	if apart < 3 || gone < 3 {
-		t.Errorf("set apart at %d of the cuts, gone at %d: the test does not see both", apart, gone)
-	}
+		if apart < 3 || gone < 3 {
+			t.Errorf("set apart at %d of the cuts, gone at %d: the test does not see both", apart, gone)
+		}
+	})
 }
 
 // holdsFile reports whether a file with that contents is among the snapshots or in damaged/.
@@ -215,8 +220,7 @@ func TestHeal_InterruptedHealingIsTakenUpAgain(t *testing.T) {
 		"a bad file in damaged/ is made durable": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
 		"the floor goes":                         func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
 	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, what, func(t *testing.T) {
 			c, want := written(t)
 			const i, group = 1, 2
 			before, _ := c.replicaOn(i, group)
@@ -283,178 +287,188 @@ func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint
 // files of one of them put right everything is there again.
 func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 	t.Parallel()
-	c, want := written(t)
-	const group = 1
-	other := c.keyOf(1)
-	roll := func(nodes ...int) { // until the log of every node has lost what it begins with now
-		t.Helper()
-		for _, i := range nodes {
-			from := c.nodes[i].log.Stats().Truncated
-			for round := 0; c.nodes[i].log.Stats().Truncated < from+2; round++ {
-				for j := range 30 {
-					want[other] = strings.Repeat("w", 4000+round+j)
-					c.put(other, want[other])
-				}
-				for _, n := range c.nodes {
-					if n != nil {
-						snapshotNow(t, n)
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		const group = 1
+		other := c.keyOf(1)
+		roll := func(nodes ...int) { // until the log of every node has lost what it begins with now
+			t.Helper()
+			for _, i := range nodes {
+				from := c.nodes[i].log.Stats().Truncated
+				for round := 0; c.nodes[i].log.Stats().Truncated < from+2; round++ {
+					for j := range 30 {
+						want[other] = strings.Repeat("w", 4000+round+j)
+						c.put(other, want[other])
+					}
+					for _, n := range c.nodes {
+						if n != nil {
+							snapshotNow(t, n)
+						}
+					}
+					if round > 200 {
+						t.Fatal("the log does not get shorter")
 					}
 				}
-				if round > 200 {
-					t.Fatal("the log does not get shorter")
-				}
 			}
 		}
-	}
-	// The entries of a damaged replica hold the log, so none may be in it. A change of leader adds some at any time.
-	logDir := c.nodes[1].dir.LogDir()
-	eventually(t, "node 1 stops without an entry of the group in its log", func() bool {
-		roll(1, 2)
-		c.stop(1)
-		if lastInLog(t, c.disks[1], logDir, group) == 0 {
-			return true
+		// The entries of a damaged replica hold the log, so none may be in it. A change of leader adds some at any time.
+		logDir := c.nodes[1].dir.LogDir()
+		suite.Eventually(t, "node 1 stops without an entry of the group in its log", func() bool {
+			roll(1, 2)
+			c.stop(1)
+			if lastInLog(t, c.disks[1], logDir, group) == 0 {
+				return true
+			}
+			c.start(1)
+			return false
+		})
+		c.stop(2)
+		good := map[string][]byte{}
+		for _, path := range snapshotsOf(t, c.disks[1], group) {
+			good[path] = readFile(t, c.disks[1], path)
 		}
-		c.start(1)
-		return false
-	})
-	c.stop(2)
-	good := map[string][]byte{}
-	for _, path := range snapshotsOf(t, c.disks[1], group) {
-		good[path] = readFile(t, c.disks[1], path)
-	}
-	for _, i := range []int{1, 2} {
-		damageGroup(t, c.disks[i], group)
-		c.start(i)
-	}
-	hard := c.nodes[1].cluster.lost.damagedIn(group).hard
-	c.put("another", "partition")
-	roll(1)
-	for range 2 {
 		for _, i := range []int{1, 2} {
-			if c.nodes[i].cluster.lost.damagedIn(group) == nil {
-				t.Fatalf("node %d has given its replica up", i)
-			}
-			c.stop(i)
+			damageGroup(t, c.disks[i], group)
 			c.start(i)
 		}
-	}
-	if now := c.nodes[1].cluster.lost.damagedIn(group).hard; now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
-		t.Errorf("the hard state was %+v and is %+v", hard, now)
-	}
-	c.stop(1)
-	for _, path := range files(t, c.disks[1], "snapshots", ".bad") {
-		if err := c.disks[1].Remove(path); err != nil {
+		hard := c.nodes[1].cluster.lost.damagedIn(group).hard
+		c.put("another", "partition")
+		roll(1)
+		for range 2 {
+			for _, i := range []int{1, 2} {
+				if c.nodes[i].cluster.lost.damagedIn(group) == nil {
+					t.Fatalf("node %d has given its replica up", i)
+				}
+				c.stop(i)
+				c.start(i)
+			}
+		}
+		if now := c.nodes[1].cluster.lost.damagedIn(group).hard; now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
+			t.Errorf("the hard state was %+v and is %+v", hard, now)
+		}
+		c.stop(1)
+		for _, path := range files(t, c.disks[1], "snapshots", ".bad") {
+			if err := c.disks[1].Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for path, b := range good {
+			f, err := c.disks[1].Create(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := f.Write(b); err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(f.Sync(), f.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := c.disks[1].SyncDir("data/snapshots"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	for path, b := range good {
-		f, err := c.disks[1].Create(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.Write(b); err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := c.disks[1].SyncDir("data/snapshots"); err != nil {
-		t.Fatal(err)
-	}
-	before, _ := c.replicaOn(2, group)
-	c.start(1)
-	c.healed(2, group, before.ID)
-	c.settled(3)
-	want["another"] = "partition"
-	c.holdEverywhere(want)
+		before, _ := c.replicaOn(2, group)
+		c.start(1)
+		c.healed(2, group, before.ID)
+		c.settled(3)
+		want["another"] = "partition"
+		c.holdEverywhere(want)
+	})
 }
 
 // A leader whose other voters have just gone does not know that yet. What it proposed would stay in its log, and remove a
 // replica after its files have been put right.
 func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Always)
-	n, peer := c.nodes[0], ring.NodeID{9}
-	frame := binary.LittleEndian.AppendUint64([]byte{1, 0, 0, 0}, 7)
-	told := time.Now()
-	n.cluster.receiveDamaged(peer, frame)
-	n.cluster.receiveDamaged(peer, frame) // it says so every second
-	if early := n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
-		t.Error("it was acted on at once")
-	}
-	eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) })
-	if since := time.Since(told); since < damageReportDelay {
-		t.Errorf("it was acted on after %v", since)
-	}
-	if n.cluster.peers.isDamaged(1, replica.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, replica.Replica{ID: 7, Node: peer}) {
-		t.Error("another replica counts as damaged")
-	}
-	n.cluster.receiveDamaged(peer, nil)
-	if n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) {
-		t.Error("it is damaged although its node does not say so any more")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n, peer := c.nodes[0], ring.NodeID{9}
+		frame := binary.LittleEndian.AppendUint64([]byte{1, 0, 0, 0}, 7)
+		told := time.Now()
+		n.cluster.receiveDamaged(peer, frame)
+		n.cluster.receiveDamaged(peer, frame) // it says so every second
+		if early := n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
+			t.Error("it was acted on at once")
+		}
+		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) })
+		if since := time.Since(told); since < damageReportDelay {
+			t.Errorf("it was acted on after %v", since)
+		}
+		if n.cluster.peers.isDamaged(1, replica.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, replica.Replica{ID: 7, Node: peer}) {
+			t.Error("another replica counts as damaged")
+		}
+		n.cluster.receiveDamaged(peer, nil)
+		if n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) {
+			t.Error("it is damaged although its node does not say so any more")
+		}
+	})
 }
 
 // TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart: one of two.
 func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	for i := range 40 {
-		c.put(fmt.Sprint("key-", i), "v")
-	}
-	for range 2 {
-		snapshotNow(t, c.nodes[1])
-	}
-	c.stop(1)
-	damageGroup(t, c.disks[1], 1)
-	for range 2 {
-		n, err := Open(c.opts[1])
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		for i := range 40 {
+			c.put(fmt.Sprint("key-", i), "v")
 		}
-		err = n.Load(t.Context())
-		n.Close()
-		if !errors.Is(err, replica.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
-			!strings.Contains(err.Error(), "vega-server check") {
-			t.Fatalf("it refuses with: %v", err)
+		for range 2 {
+			snapshotNow(t, c.nodes[1])
 		}
-	}
+		c.stop(1)
+		damageGroup(t, c.disks[1], 1)
+		for range 2 {
+			n, err := Open(c.opts[1])
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = n.Load(t.Context())
+			n.Close()
+			if !errors.Is(err, replica.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
+				!strings.Contains(err.Error(), "vega-server check") {
+				t.Fatalf("it refuses with: %v", err)
+			}
+		}
+	})
 }
 
 // TestHeal_SnapshotThatCannotBeReadIsReplacedToo: nothing is wrong with what the disk gives, it gives nothing. Until the
 // replica is given up, the file keeps its name: the next start may find it readable.
 func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 	t.Parallel()
-	c, want := written(t)
-	const i, group = 2, 3
-	before, _ := c.replicaOn(i, group)
-	c.stop(i)
-	unreadable := snapshotsOf(t, c.disks[i], group)
-	eio := func(op vfs.Op) error {
-		if op.Kind == vfs.OpRead && slices.Contains(unreadable, op.Name) {
-			return syscall.EIO
+	bubble.Test(t, func(t *testing.T) {
+		c, want := written(t)
+		const i, group = 2, 3
+		before, _ := c.replicaOn(i, group)
+		c.stop(i)
+		unreadable := snapshotsOf(t, c.disks[i], group)
+		eio := func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && slices.Contains(unreadable, op.Name) {
+				return syscall.EIO
+			}
+			return nil
 		}
-		return nil
-	}
-	c.hooks[i].set(eio)
-	c.start(i)
-	c.healed(i, group, before.ID)
-	c.settled(3)
-	c.holdEverywhere(want)
-	if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {
-		t.Errorf("%q could not be read, and damaged/ has %q", unreadable, kept)
-	}
+		c.hooks[i].set(eio)
+		c.start(i)
+		c.healed(i, group, before.ID)
+		c.settled(3)
+		c.holdEverywhere(want)
+		if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {
+			t.Errorf("%q could not be read, and damaged/ has %q", unreadable, kept)
+		}
+	})
 }
 
 func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n := c.nodes[0]
-	r := remover{cluster: n.cluster}
-	if refusal := r.checkReplaceable(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
-		t.Errorf("the refusal is %q", refusal)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n := c.nodes[0]
+		r := remover{cluster: n.cluster}
+		if refusal := r.checkReplaceable(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
+			t.Errorf("the refusal is %q", refusal)
+		}
+	})
 }

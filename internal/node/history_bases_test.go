@@ -7,6 +7,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
@@ -20,7 +22,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 	defer closeNode(t, n)
 	mustPut(t, n, "key", "lost")
 	r := n.recorder.Load()
-	eventually(t, "the history has given way", func() bool {
+	suite.Eventually(t, "the history has given way", func() bool {
 		r.GiveWay()
 		return n.Stats().History.WithoutBase == 1
 	})
@@ -28,7 +30,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 	if got := n.SnapshotStatus().Written; got > 0 && time.Since(began) < baseAfter {
 		t.Errorf("%d rounds of snapshots at once", got)
 	}
-	eventually(t, "there is a new base", func() bool {
+	suite.Eventually(t, "there is a new base", func() bool {
 		mustPut(t, n, "key", "recorded")
 		skipped.Add(int64(baseAfter / 10))
 		return n.Stats().History.WithoutBase == 0
@@ -39,19 +41,21 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 }
 
 func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
-	c := &peers{t: t, history: time.Hour}
-	for range 4 {
-		c.add(wal.Never)
-		c.settled(min(len(c.nodes), 3))
-	}
-	n := c.add(wal.Never)
-	eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
-		spans := newestSpans(n.recorder.Load().Inventory().Spans)
-		for _, p := range n.present() {
-			if _, listed := spans[p.Number]; listed != (p.mode.Load() == modeRaft) {
-				return false
-			}
+	bubble.Test(t, func(t *testing.T) {
+		c := &peers{t: t, history: time.Hour}
+		for range 4 {
+			c.add(wal.Never)
+			c.settled(min(len(c.nodes), 3))
 		}
-		return len(spans) > 0 && len(spans) < len(n.present())
+		n := c.add(wal.Never)
+		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
+			spans := newestSpans(n.recorder.Load().Inventory().Spans)
+			for _, p := range n.present() {
+				if _, listed := spans[p.Number]; listed != (p.mode.Load() == modeRaft) {
+					return false
+				}
+			}
+			return len(spans) > 0 && len(spans) < len(n.present())
+		})
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // snapshotOfRedis writes a file with n keys of several types.
@@ -154,22 +155,24 @@ func TestImport_NeedsANewDirectoryAndAWholeFile(t *testing.T) {
 
 // The places for partitions that only splits make stay empty.
 func TestImport_LeavesANodeAlone(t *testing.T) {
-	o := peerOptions(vfs.NewMem(), wal.Always)
-	o.Import = snapshotOfRedis(t, 50)
-	o.OpenImport = opening(o.Import)
-	for _, o.Import = range []string{o.Import, ""} {
-		n, err := Open(o)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		o := peerOptions(t, vfs.NewMem(), wal.Always)
+		o.Import = snapshotOfRedis(t, 50)
+		o.OpenImport = opening(o.Import)
+		for _, o.Import = range []string{o.Import, ""} {
+			n, err := Open(o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := n.Load(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if n.Clustered() || n.Keys() == 0 {
+				t.Errorf("import %q: %d keys, clustered: %v", o.Import, n.Keys(), n.Clustered())
+			}
+			closeNode(t, n)
 		}
-		if err := n.Load(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if n.Clustered() || n.Keys() == 0 {
-			t.Errorf("import %q: %d keys, clustered: %v", o.Import, n.Keys(), n.Clustered())
-		}
-		closeNode(t, n)
-	}
+	})
 }
 
 func TestImport_RefusesAValueThatARestoreWouldRefuse(t *testing.T) {

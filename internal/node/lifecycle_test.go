@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestClose_BreaksOffALoad closes a node while Load reads snapshots, while it reads
@@ -45,7 +46,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 			t.Errorf("figures while loading: %+v", st)
 		}
 		go func() { closed <- n.Close() }()
-		until(t, func() bool { n.lifecycle.mu.Lock(); defer n.lifecycle.mu.Unlock(); return n.lifecycle.closing })
+		suite.Eventually(t, "the node closes", func() bool { n.lifecycle.mu.Lock(); defer n.lifecycle.mu.Unlock(); return n.lifecycle.closing })
 		if len(closed) > 0 {
 			t.Error("Close does not wait for Load")
 		}

@@ -5,43 +5,47 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // While max-value-bytes is changed node by node, one node allows larger writes than the others. The others replicate these
 // writes, and start again with them in their logs.
 func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	c.stop(0)
-	c.opts[0].MaxRecordBytes = 32 << 20
-	c.start(0)
-	c.settled(3)
-	n := c.nodes[0]
-	var p *Partition
-	eventually(t, "the restarted node leads something for good", func() bool {
-		for _, p = range n.present() {
-			if n.Leads(p) && n.meta.view.Load().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
-				return true
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		c.stop(0)
+		c.opts[0].MaxRecordBytes = 32 << 20
+		c.start(0)
+		c.settled(3)
+		n := c.nodes[0]
+		var p *Partition
+		suite.Eventually(t, "the restarted node leads something for good", func() bool {
+			for _, p = range n.present() {
+				if n.Leads(p) && n.meta.view.Load().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
+					return true
+				}
 			}
+			return false
+		})
+		key := "0"
+		for c.partitionOf(key) != p.Number {
+			key += "0"
 		}
-		return false
+		// Larger than the segments, the records and the frames that the other nodes would choose for themselves.
+		value := strings.Repeat("x", 24<<20)
+		want := map[string]string{key: value}
+		c.put(key, value)
+		c.holdEverywhere(want)
+		for i := range c.nodes {
+			c.stop(i)
+			c.start(i)
+		}
+		c.settled(3)
+		c.holdEverywhere(want)
+		c.put("small", "value")
+		c.holdEverywhere(map[string]string{key: value, "small": "value"})
 	})
-	key := "0"
-	for c.partitionOf(key) != p.Number {
-		key += "0"
-	}
-	// Larger than the segments, the records and the frames that the other nodes would choose for themselves.
-	value := strings.Repeat("x", 24<<20)
-	want := map[string]string{key: value}
-	c.put(key, value)
-	c.holdEverywhere(want)
-	for i := range c.nodes {
-		c.stop(i)
-		c.start(i)
-	}
-	c.settled(3)
-	c.holdEverywhere(want)
-	c.put("small", "value")
-	c.holdEverywhere(map[string]string{key: value, "small": "value"})
 }

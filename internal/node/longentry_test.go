@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // blockingWaiter keeps its entry in the middle of being applied, with all its locks, until release is closed.
@@ -28,7 +30,7 @@ func (c *peers) beginLongEntry(key string) (n *Node, w *blockingWaiter, release 
 	c.t.Cleanup(release)
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte("long"), command.PutOp{})
 	entry = command.AppendLimits(entry, command.Limits{})
-	eventually(c.t, "a long entry begins", func() bool {
+	suite.Eventually(c.t, "a long entry begins", func() bool {
 		n, w.outcome = c.leader(c.partitionOf(key)), newOutcome()
 		if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, w); err != nil {
 			return false
@@ -45,66 +47,70 @@ func (c *peers) beginLongEntry(key string) (n *Node, w *blockingWaiter, release 
 
 func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Never)
-	c.settled(3)
-	key := c.keyOf(0)
-	n, long, release := c.beginLongEntry(key)
-	p := n.partitions[0]
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
+		key := c.keyOf(0)
+		n, long, release := c.beginLongEntry(key)
+		p := n.partitions[0]
 
-	answered := make(chan bool)
-	go func() { answered <- n.worker.doAndWait(func() {}) }()
-	select {
-	case <-answered:
-	case <-time.After(30 * time.Second):
-		t.Fatal("the worker waits for the entry")
-	}
-	for partition := 1; partition < len(n.present()); partition++ {
-		other := c.keyOf(partition)
-		c.put(other, "short")
-		eventually(t, "the busy node applies another partition", func() bool {
-			return lookUp(n.partitions[partition], other) == "short"
-		})
-	}
+		answered := make(chan bool)
+		go func() { answered <- n.worker.doAndWait(func() {}) }()
+		select {
+		case <-answered:
+		case <-time.After(30 * time.Second):
+			t.Fatal("the worker waits for the entry")
+		}
+		for partition := 1; partition < len(n.present()); partition++ {
+			other := c.keyOf(partition)
+			c.put(other, "short")
+			suite.Eventually(t, "the busy node applies another partition", func() bool {
+				return lookUp(n.partitions[partition], other) == "short"
+			})
+		}
 
-	// Neither a write nor a read of the partition blocks its caller, which may be an event loop.
-	write, read := newOutcome(), newOutcome()
-	_, refusal := n.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
-	if grant, err := n.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
-		t.Fatalf("a read would block on a stripe: %+v, %v", grant, err)
-	}
-	n.Applied(p)
+		// Neither a write nor a read of the partition blocks its caller, which may be an event loop.
+		write, read := newOutcome(), newOutcome()
+		_, refusal := n.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
+		if grant, err := n.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
+			t.Fatalf("a read would block on a stripe: %+v, %v", grant, err)
+		}
+		n.Applied(p)
 
-	release()
-	if err := <-long.done; err != nil {
-		t.Errorf("the long entry: %v", err)
-	}
-	if err := <-read.done; err != nil {
-		t.Errorf("the read that has waited: %v", err)
-	}
-	if refusal == nil && <-write.done == nil && c.get(key) != "next" { // a busy machine may cause an election
-		t.Error("the write behind the long entry is lost")
-	}
+		release()
+		if err := <-long.done; err != nil {
+			t.Errorf("the long entry: %v", err)
+		}
+		if err := <-read.done; err != nil {
+			t.Errorf("the read that has waited: %v", err)
+		}
+		if refusal == nil && <-write.done == nil && c.get(key) != "next" { // a busy machine may cause an election
+			t.Error("the write behind the long entry is lost")
+		}
+	})
 }
 
 func TestClose_WaitsForALongEntry(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Never)
-	c.settled(3)
-	n, long, release := c.beginLongEntry(c.keyOf(0))
-	n.worker.doAndWait(func() {}) // another goroutine is the worker now
-	closed := make(chan error, 1)
-	go func() { closed <- n.Close() }()
-	eventually(t, "the worker ends", func() bool { return !n.worker.do(func() {}) })
-	select {
-	case <-n.worker.done:
-		t.Fatal("the tables may be closed under the entry")
-	default:
-	}
-	release()
-	if err := <-long.done; err != nil {
-		t.Error(err)
-	}
-	if err := <-closed; err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
+		n, long, release := c.beginLongEntry(c.keyOf(0))
+		n.worker.doAndWait(func() {}) // another goroutine is the worker now
+		closed := make(chan error, 1)
+		go func() { closed <- n.Close() }()
+		suite.Eventually(t, "the worker ends", func() bool { return !n.worker.do(func() {}) })
+		select {
+		case <-n.worker.done:
+			t.Fatal("the tables may be closed under the entry")
+		default:
+		}
+		release()
+		if err := <-long.done; err != nil {
+			t.Error(err)
+		}
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -6,46 +6,50 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves: the node has dropped the very id
 // that the target asks it for, and takes it for nobody's.
 func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	for _, n := range c.nodes {
-		n.worker.doAndWait(func() { n.cluster.mover.LearnerTimeout = time.Second })
-	}
-	const group = 1
-	node, _, _ := c.follower(group - 1)
-	pl := node.meta.view.Load().Group(group)
-	dropped := pl.NextID // what the next replica on that node is given
-	node.cluster.lost.setGone(group, dropped)
-	target := make([]meta.Replica, 0, 2)
-	for _, r := range pl.Target {
-		if r.Node != node.cluster.self {
-			target = append(target, r)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		for _, n := range c.nodes {
+			n.worker.doAndWait(func() { n.cluster.mover.LearnerTimeout = time.Second })
 		}
-	}
-	eventually(t, "the target leaves the node out", func() bool {
+		const group = 1
+		node, _, _ := c.follower(group - 1)
 		pl := node.meta.view.Load().Group(group)
-		r, err := node.meta.propose(t.Context(), &meta.SetTargets{Groups: []meta.GroupTarget{
-			{Group: group, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target},
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return r.Code == meta.OK
-	})
-	eventually(t, "the node has another replica", func() bool {
-		pl := node.meta.view.Load().Group(group)
-		for _, r := range pl.Actual {
-			if r.Node == node.cluster.self && r.ID > dropped && r.Role == meta.Voter {
-				return pl.Settled()
+		dropped := pl.NextID // what the next replica on that node is given
+		node.cluster.lost.setGone(group, dropped)
+		target := make([]meta.Replica, 0, 2)
+		for _, r := range pl.Target {
+			if r.Node != node.cluster.self {
+				target = append(target, r)
 			}
 		}
-		return false
+		suite.Eventually(t, "the target leaves the node out", func() bool {
+			pl := node.meta.view.Load().Group(group)
+			r, err := node.meta.propose(t.Context(), &meta.SetTargets{Groups: []meta.GroupTarget{
+				{Group: group, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target},
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return r.Code == meta.OK
+		})
+		suite.Eventually(t, "the node has another replica", func() bool {
+			pl := node.meta.view.Load().Group(group)
+			for _, r := range pl.Actual {
+				if r.Node == node.cluster.self && r.ID > dropped && r.Role == meta.Voter {
+					return pl.Settled()
+				}
+			}
+			return false
+		})
+		c.settled(3)
 	})
-	c.settled(3)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestLostLog_NodeThatHasLostItsLogDoesNotStart: neither as if it were new, nor with what
@@ -75,11 +77,11 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 		snapshotNow(t, c.nodes[node])
 	}
 	c.put("key-0", "the last word")
-	eventually(t, "all three vote in the meta group", func() bool {
+	suite.Eventually(t, "all three vote in the meta group", func() bool {
 		pl := c.nodes[node].meta.view.Load().Group(0)
 		return len(pl.Actual) == 3 && pl.Settled() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
-	eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.Floors()[0] > 0 })
+	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.Floors()[0] > 0 })
 	disk = c.disks[node].CrashClone(nil)
 	for i, n := range c.nodes {
 		c.nodes[i] = nil
@@ -184,45 +186,49 @@ func loseRecords(t *testing.T, rounds int) {
 // left, which is what the directory of a node looks like that has not joined yet.
 func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	o := c.opts[2]
-	c.nodes[2].Close()
-	c.nodes[2] = nil
-	eventually(t, "the others no longer believe that it is running", func() bool {
-		disk := c.disks[2].CrashClone(nil)
-		for _, path := range append(slices.Concat(files(t, disk, "log", ".wal"), files(t, disk, "snapshots", "")), "data/FLOORS") {
-			if err := disk.Remove(path); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		o := c.opts[2]
+		c.nodes[2].Close()
+		c.nodes[2] = nil
+		suite.Eventually(t, "the others no longer believe that it is running", func() bool {
+			disk := c.disks[2].CrashClone(nil)
+			for _, path := range append(slices.Concat(files(t, disk, "log", ".wal"), files(t, disk, "snapshots", "")), "data/FLOORS") {
+				if err := disk.Remove(path); err != nil {
+					t.Fatal(err)
+				}
+			}
+			o.FS = disk
+			n, err := Open(o)
+			if err != nil {
 				t.Fatal(err)
 			}
-		}
-		o.FS = disk
-		n, err := Open(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
-		n.Advertise("client-2:1", "")
-		if err = n.Load(t.Context()); err == nil {
-			t.Fatal("it is taken back")
-		}
-		return strings.Contains(err.Error(), "has lost what was in it")
+			defer n.Close()
+			n.Advertise("client-2:1", "")
+			if err = n.Load(t.Context()); err == nil {
+				t.Fatal("it is taken back")
+			}
+			return strings.Contains(err.Error(), "has lost what was in it")
+		})
 	})
 }
 
 // A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then takes it for one that has lost everything.
 func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	n := c.nodes[2]
-	eventually(t, "the seeds know of its vote", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
-			_, voter := findVote(seed.meta.view.Load(), n.cluster.self)
-			return !voter
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		n := c.nodes[2]
+		suite.Eventually(t, "the seeds know of its vote", func() bool {
+			return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
+				_, voter := findVote(seed.meta.view.Load(), n.cluster.self)
+				return !voter
+			})
 		})
+		if err := n.members.join(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	})
-	if err := n.members.join(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -8,47 +8,51 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // A leader with memory to spare refuses what would take a follower far above its limit, and takes writes again once there is room.
 func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 	t.Parallel()
-	const limit = 16 << 20
-	c := startPeers(t, 3, wal.EverySec)
-	c.settled(3)
-	c.nodes[1].memory.SetLimit(limit)
-	value := strings.Repeat("x", 4000)
-	var refused, accepted []string
-	submit := func(key string, entry []byte) error {
-		n := c.leader(c.partitionOf(key))
-		o := newOutcome()
-		if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil {
-			return err
+	bubble.Test(t, func(t *testing.T) {
+		const limit = 16 << 20
+		c := startPeers(t, 3, wal.EverySec)
+		c.settled(3)
+		c.nodes[1].memory.SetLimit(limit)
+		value := strings.Repeat("x", 4000)
+		var refused, accepted []string
+		submit := func(key string, entry []byte) error {
+			n := c.leader(c.partitionOf(key))
+			o := newOutcome()
+			if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil {
+				return err
+			}
+			return <-o.done
 		}
-		return <-o.done
-	}
-	put := func(key string) error {
-		return submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
-	}
-	for i := 0; len(refused) < 100; i++ {
-		key := fmt.Sprint(i)
-		if c.nodes[1].Leads(c.nodes[1].Partition([]byte(key))) {
-			continue // its own limit is the server's business
+		put := func(key string) error {
+			return submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
 		}
-		switch err := put(key); {
-		case errors.Is(err, ErrMemoryLimit):
-			refused = append(refused, key)
-		case err == nil:
-			accepted = append(accepted, key)
+		for i := 0; len(refused) < 100; i++ {
+			key := fmt.Sprint(i)
+			if c.nodes[1].Leads(c.nodes[1].Partition([]byte(key))) {
+				continue // its own limit is the server's business
+			}
+			switch err := put(key); {
+			case errors.Is(err, ErrMemoryLimit):
+				refused = append(refused, key)
+			case err == nil:
+				accepted = append(accepted, key)
+			}
+			if used := c.nodes[1].memory.Used(); used > 2*limit {
+				t.Fatalf("the follower holds %d bytes, its limit is %d", used, limit)
+			}
 		}
-		if used := c.nodes[1].memory.Used(); used > 2*limit {
-			t.Fatalf("the follower holds %d bytes, its limit is %d", used, limit)
+		for _, key := range accepted {
+			suite.Eventually(t, "a delete is accepted at the limit", func() bool {
+				return submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})) == nil
+			})
 		}
-	}
-	for _, key := range accepted {
-		eventually(t, "a delete is accepted at the limit", func() bool {
-			return submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})) == nil
-		})
-	}
-	eventually(t, "writes are accepted again", func() bool { return put(refused[0]) == nil })
+		suite.Eventually(t, "writes are accepted again", func() bool { return put(refused[0]) == nil })
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -38,7 +39,7 @@ type metaReplica struct {
 	worker *worker
 
 	// snapshotting is held while a snapshot is written, either by the snapshotter or for a slow follower.
-	snapshotting  sync.Mutex
+	snapshotting  longlock.Mutex
 	snapshotIndex atomic.Uint64
 }
 

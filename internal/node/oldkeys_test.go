@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestOldKeys_StayInDatabaseZeroAfterAnUpgrade(t *testing.T) {
@@ -39,7 +40,7 @@ func TestOldKeys_StayInDatabaseZeroAfterAnUpgrade(t *testing.T) {
 				t.Fatal(err)
 			}
 			n = startForOldKeys(t, o)
-			eventually(t, "each key is in its place", func() bool {
+			suite.Eventually(t, "each key is in its place", func() bool {
 				absent := func(key []byte) bool { return !isStored(n, key) }
 				return int(n.Keys()) == len(want) && !slices.ContainsFunc(want, absent)
 			})

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // The tests act as the coordinator. They leave partition 0 alone, so the real one recovers nothing.
@@ -20,7 +22,7 @@ func startParticipants(t *testing.T) *peers {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	for _, n := range c.nodes {
-		eventually(t, "the nodes agree on their version", n.MayCoordinate)
+		suite.Eventually(t, "the nodes agree on their version", n.MayCoordinate)
 	}
 	return c
 }
@@ -51,7 +53,7 @@ func participate(n *Node, partition int, m txn.Message) error {
 // mustParticipate repeats a message until a leader has answered yes.
 func (c *peers) mustParticipate(partition int, m txn.Message) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("%+v is accepted", m), func() bool { return participate(c.leader(partition), partition, m) == nil })
+	suite.Eventually(c.t, fmt.Sprintf("%+v is accepted", m), func() bool { return participate(c.leader(partition), partition, m) == nil })
 }
 
 // setting returns a batch that sets a key to "new".
@@ -67,160 +69,172 @@ func committing(counter uint64) *txn.Finish {
 
 func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	inSnapshot, inLog := c.nthKey(1, 0), c.nthKey(2, 0)
-	c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
-	for _, n := range c.nodes {
-		eventually(t, "the replica has the batch", func() bool { return n.partitions[1].Locks() != nil })
-		snapshotNow(t, n)
-	}
-	c.mustParticipate(2, setting(1, inLog, 0, 1, 2))
-	for i := range c.nodes {
-		c.stop(i)
-	}
-	for i := range c.nodes {
-		c.start(i)
-	}
-	for _, key := range []string{inSnapshot, inLog} {
-		p := c.partitionOf(key)
-		eventually(t, "the leader has the lock", func() bool {
-			l := c.leader(p).partitions[p].Locks()
-			return l != nil && l.Writes([]byte(key))
-		})
-		c.mustParticipate(p, committing(1))
-	}
-	c.holdEverywhere(map[string]string{inSnapshot: "new", inLog: "new"})
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		inSnapshot, inLog := c.nthKey(1, 0), c.nthKey(2, 0)
+		c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
+		for _, n := range c.nodes {
+			suite.Eventually(t, "the replica has the batch", func() bool { return n.partitions[1].Locks() != nil })
+			snapshotNow(t, n)
+		}
+		c.mustParticipate(2, setting(1, inLog, 0, 1, 2))
+		for i := range c.nodes {
+			c.stop(i)
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		for _, key := range []string{inSnapshot, inLog} {
+			p := c.partitionOf(key)
+			suite.Eventually(t, "the leader has the lock", func() bool {
+				l := c.leader(p).partitions[p].Locks()
+				return l != nil && l.Writes([]byte(key))
+			})
+			c.mustParticipate(p, committing(1))
+		}
+		c.holdEverywhere(map[string]string{inSnapshot: "new", inLog: "new"})
+	})
 }
 
 func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	c.mustParticipate(1, setting(1, c.nthKey(1, 0), 0, 1, 2))
-	prepared := c.leader(1).Now()
-	eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
-	c.put(c.nthKey(1, 1), "later")
-	base, err := c.leader(1).OpenBase(t.Context(), 1, c.leader(1).partitions[1].State().Index)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer base.File.Close()
-	if base.Time <= prepared {
-		t.Errorf("the base has the time %d, but also a write from after %d", base.Time, prepared)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		c.mustParticipate(1, setting(1, c.nthKey(1, 0), 0, 1, 2))
+		prepared := c.leader(1).Now()
+		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
+		c.put(c.nthKey(1, 1), "later")
+		base, err := c.leader(1).OpenBase(t.Context(), 1, c.leader(1).partitions[1].State().Index)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer base.File.Close()
+		if base.Time <= prepared {
+			t.Errorf("the base has the time %d, but also a write from after %d", base.Time, prepared)
+		}
+	})
 }
 
 func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	key, filler := c.nthKey(1, 0), c.nthKey(1, 1)
-	c.mustParticipate(1, setting(1, key, 0, 1))
-	for _, disk := range c.disks {
-		disk.SetLimit(1)
-	}
-	eventually(t, "the disks are full", func() bool {
-		n, o := c.leader(1), newOutcome()
-		entry := command.AppendPut(command.Begin(nil), []byte(filler), []byte(strings.Repeat("x", 4<<10)), command.PutOp{})
-		_, err := n.Submit(n.partitions[1], n.Now(), entry, o)
-		return errors.Is(err, wal.ErrNoSpace)
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		key, filler := c.nthKey(1, 0), c.nthKey(1, 1)
+		c.mustParticipate(1, setting(1, key, 0, 1))
+		for _, disk := range c.disks {
+			disk.SetLimit(1)
+		}
+		suite.Eventually(t, "the disks are full", func() bool {
+			n, o := c.leader(1), newOutcome()
+			entry := command.AppendPut(command.Begin(nil), []byte(filler), []byte(strings.Repeat("x", 4<<10)), command.PutOp{})
+			_, err := n.Submit(n.partitions[1], n.Now(), entry, o)
+			return errors.Is(err, wal.ErrNoSpace)
+		})
+		for _, n := range c.nodes {
+			n.SetMemoryLimit(1)
+		}
+		if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
+			t.Error("a batch is prepared on full disks")
+		}
+		c.mustParticipate(1, &txn.Fence{Epoch: 1})
+		c.mustParticipate(1, committing(1))
+		if got := c.get(key); got != "new" {
+			t.Errorf("the key has %q", got)
+		}
+		for _, disk := range c.disks {
+			disk.SetLimit(1 << 30) // for a clean end
+		}
 	})
-	for _, n := range c.nodes {
-		n.SetMemoryLimit(1)
-	}
-	if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
-		t.Error("a batch is prepared on full disks")
-	}
-	c.mustParticipate(1, &txn.Fence{Epoch: 1})
-	c.mustParticipate(1, committing(1))
-	if got := c.get(key); got != "new" {
-		t.Errorf("the key has %q", got)
-	}
-	for _, disk := range c.disks {
-		disk.SetLimit(1 << 30) // for a clean end
-	}
 }
 
 // A batch that is committed anywhere, or pending everywhere, is kept.
 func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	n := c.nodes[1]
-	ahead := setting(1, "k", n.Now()+2*monoclock.Tolerance)
-	if err := participate(n, 1, ahead); !errors.Is(err, ErrClockBehind) {
-		t.Errorf("a batch from the future: %v", err)
-	}
-	one, two, three := c.nthKey(1, 0), c.nthKey(2, 0), c.nthKey(3, 0)
-	c.mustParticipate(1, setting(1, one, 0, 1, 2))
-	c.mustParticipate(2, setting(1, two, 0, 1, 2))
-	c.mustParticipate(1, committing(1))
-	c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // it never reaches partition 2
-	c.mustParticipate(3, setting(3, three, 0, 3))
-	eventually(t, "the node has all batches", func() bool {
-		return n.partitions[1].High().Counter == 2 && n.partitions[2].Locks() != nil && n.partitions[3].Locks() != nil
-	})
-	snapshotNow(t, n) // so that all of it is durable
-	c.stop(1)
-	report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
-	if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
-		t.Fatalf("%+v: %v", report, err)
-	}
-	o := smallOptions(c.opts[1].FS, wal.Always)
-	o.Dir, o.Partitions = "data-new", 0
-	recovered := open(t, o)
-	defer closeNode(t, recovered)
-	if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
-		t.Errorf("it has\n%s", got)
-	}
-	for _, p := range recovered.present() {
-		if p.group.Locks() != nil {
-			t.Errorf("partition %d has a pending batch", p.Number)
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		n := c.nodes[1]
+		ahead := setting(1, "k", n.Now()+2*monoclock.Tolerance)
+		if err := participate(n, 1, ahead); !errors.Is(err, ErrClockBehind) {
+			t.Errorf("a batch from the future: %v", err)
 		}
-	}
-	mustPut(t, recovered, two, "later")
+		one, two, three := c.nthKey(1, 0), c.nthKey(2, 0), c.nthKey(3, 0)
+		c.mustParticipate(1, setting(1, one, 0, 1, 2))
+		c.mustParticipate(2, setting(1, two, 0, 1, 2))
+		c.mustParticipate(1, committing(1))
+		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // it never reaches partition 2
+		c.mustParticipate(3, setting(3, three, 0, 3))
+		suite.Eventually(t, "the node has all batches", func() bool {
+			return n.partitions[1].High().Counter == 2 && n.partitions[2].Locks() != nil && n.partitions[3].Locks() != nil
+		})
+		snapshotNow(t, n) // so that all of it is durable
+		c.stop(1)
+		report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
+		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
+			t.Fatalf("%+v: %v", report, err)
+		}
+		o := smallOptions(c.opts[1].FS, wal.Always)
+		o.Dir, o.Partitions = "data-new", 0
+		recovered := open(t, o)
+		defer closeNode(t, recovered)
+		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
+			t.Errorf("it has\n%s", got)
+		}
+		for _, p := range recovered.present() {
+			if p.group.Locks() != nil {
+				t.Errorf("partition %d has a pending batch", p.Number)
+			}
+		}
+		mustPut(t, recovered, two, "later")
+	})
 }
 
 func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	keys := []string{c.nthKey(0, 0), c.nthKey(1, 0), c.nthKey(3, 0)}
-	for _, key := range keys {
-		c.put(key, "value")
-	}
-	by := command.Session{Seq: 1}
-	binary.BigEndian.PutUint64(by.ID[:], uint64(c.nodes[0].Now()))
-	for _, n := range append(c.nodes, c.nodes[0]) { // an even number of times
-		if err := n.SwapDatabases(t.Context(), 0, 1, &by); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		keys := []string{c.nthKey(0, 0), c.nthKey(1, 0), c.nthKey(3, 0)}
+		for _, key := range keys {
+			c.put(key, "value")
 		}
-	}
-	for _, key := range keys {
-		if old, swapped := c.get(key), c.get(string(database.AppendKey(nil, 1, []byte(key)))); old != "" || swapped != "value" {
-			t.Errorf("%s has %q in database 0, and %q in 1", key, old, swapped)
+		by := command.Session{Seq: 1}
+		binary.BigEndian.PutUint64(by.ID[:], uint64(c.nodes[0].Now()))
+		for _, n := range append(c.nodes, c.nodes[0]) { // an even number of times
+			if err := n.SwapDatabases(t.Context(), 0, 1, &by); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+		for _, key := range keys {
+			if old, swapped := c.get(key), c.get(string(database.AppendKey(nil, 1, []byte(key)))); old != "" || swapped != "value" {
+				t.Errorf("%s has %q in database 0, and %q in 1", key, old, swapped)
+			}
+		}
+	})
 }
 
 // A write of a locked key would wait in the leader, and take effect after FINISH.
 func TestParticipant_SweeperAndEvictionSkipLockedKeys(t *testing.T) {
 	t.Parallel()
-	c := startParticipants(t)
-	cache := &cacheNodes{t, c.nodes, func(string) *Node { return c.leader(1) }}
-	locked, free := c.nthKey(1, 0), c.nthKey(1, 1)
-	cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
-	c.mustParticipate(1, setting(1, locked, 0, 1))
-	n := c.leader(1)
-	n.sweeper.removeWatched(n.partitions[1], n.Now()+7_200_000, [][]byte{[]byte(locked)})
-	c.mustParticipate(1, &txn.Finish{Epoch: 1, ID: txn.ID{Epoch: 1, Counter: 1}})
-	c.put(free, "1") // behind all writes that FINISH has released
-	if got := c.get(locked); got != "old" {
-		t.Fatalf("the sweeper has written a locked key: it has %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startParticipants(t)
+		cache := &cacheNodes{t, c.nodes, func(string) *Node { return c.leader(1) }}
+		locked, free := c.nthKey(1, 0), c.nthKey(1, 1)
+		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
+		c.mustParticipate(1, setting(1, locked, 0, 1))
+		n := c.leader(1)
+		n.sweeper.removeWatched(n.partitions[1], n.Now()+7_200_000, [][]byte{[]byte(locked)})
+		c.mustParticipate(1, &txn.Finish{Epoch: 1, ID: txn.ID{Epoch: 1, Counter: 1}})
+		c.put(free, "1") // behind all writes that FINISH has released
+		if got := c.get(locked); got != "old" {
+			t.Fatalf("the sweeper has written a locked key: it has %q", got)
+		}
 
-	c.mustParticipate(1, setting(2, locked, 0, 1))
-	n = c.leader(1)
-	eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
-	var s sample
-	s.refill(n, &evictionPolicy{order: "random"}, n.partitions[1:2], 1<<20)
-	if len(s.candidates) != 1 {
-		t.Errorf("%d candidates for eviction, want only the key without a lock", len(s.candidates))
-	}
+		c.mustParticipate(1, setting(2, locked, 0, 1))
+		n = c.leader(1)
+		suite.Eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
+		var s sample
+		s.refill(n, &evictionPolicy{order: "random"}, n.partitions[1:2], 1<<20)
+		if len(s.candidates) != 1 {
+			t.Errorf("%d candidates for eviction, want only the key without a lock", len(s.candidates))
+		}
+	})
 }

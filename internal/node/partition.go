@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -45,7 +46,7 @@ type Partition struct {
 
 	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
 	// partition, the node holds both snapshotting and publishing.
-	snapshotting sync.Mutex
+	snapshotting longlock.Mutex
 	// publishing is held from just before a received snapshot is put in place until the worker has decided
 	// whether to use it.
 	publishing sync.Mutex

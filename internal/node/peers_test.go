@@ -14,14 +14,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
-// peers is a cluster of nodes in this process, with disks in memory and sockets on
-// the loopback.
+// peers is a cluster of nodes in this process, with disks in memory, for a test in a bubble.
+// Unlike vegadbtest, which imports this package, it gives access to the inside of each node.
 type peers struct {
 	t     *testing.T
 	nodes []*Node
@@ -39,9 +42,10 @@ type peers struct {
 	history time.Duration
 }
 
-func peerOptions(fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
+func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
 	o := smallOptions(fs, policy)
 	o.LogSegmentBytes, o.LogQueueBytes = 256<<10, 1<<20
+	o.Network = bubble.Network(t)
 	o.Cluster = &ClusterOptions{PeerAddr: "127.0.0.1:0", Join: join, Replicas: 3, Version: "test"}
 	return o
 }
@@ -57,7 +61,7 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *peers {
 // add starts one more node and has it join.
 func (c *peers) add(policy wal.SyncPolicy) *Node {
 	disk, hook := vfs.NewMem(), new(switchable)
-	o := peerOptions(hook.on(disk), policy)
+	o := peerOptions(c.t, hook.on(disk), policy)
 	if len(c.nodes) > 0 {
 		o.Cluster.Join = []string{c.nodes[0].PeerAddr()}
 		o.Partitions = 0
@@ -116,41 +120,27 @@ func (c *peers) stop(i int) {
 	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-// settled waits until every partition has the wanted number of voters, a leader, and
-// nothing on the move.
+// settled waits until the cluster has settled according to every node, with this number of replicas.
 func (c *peers) settled(replicas int) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("every partition has %d replicas and a leader", replicas), func() bool {
+	suite.EventuallySucceeds(c.t, func() error {
 		for _, n := range c.nodes {
 			if n == nil {
 				continue
 			}
-			view := n.meta.view.Load()
-			topology, _ := n.Topology()
-			for i := range view.Placements {
-				if pl := &view.Placements[i]; !pl.Settled() || len(pl.Actual) != replicas || topology.Partitions[i].Leader == wire.NoLeader {
-					return false
-				}
+			st := n.ClusterStatus(c.t.Context())
+			if err := status.Settled(st); err != nil {
+				return err
+			}
+			if have := len(st.Partitions[0].Replicas); have != replicas {
+				return fmt.Errorf("%d replicas instead of %d", have, replicas)
 			}
 		}
-		return true
+		return nil
 	})
 }
 
-// leadsItsShare reports whether n leads all partitions that prefer it, and at least one. They need not be the
-// ones that preferred it when settled returned: the controller spreads the leaders after the last move.
+// leadsItsShare reports whether n leads all partitions that prefer it, and at least one.
 func leadsItsShare(n *Node) bool {
 	led := 0
 	for i, pl := range n.meta.view.Load().Placements {
@@ -168,7 +158,7 @@ func leadsItsShare(n *Node) bool {
 // leader waits for a node that leads p.
 func (c *peers) leader(partition int) (n *Node) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
+	suite.Eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
 		for _, n = range c.nodes {
 			if n != nil && n.Leads(n.partitions[partition]) {
 				return true
@@ -194,7 +184,7 @@ func (o *outcome) Failed(err error)                { o.done <- err }
 // put writes at the leader until it is acknowledged.
 func (c *peers) put(key, value string) {
 	c.t.Helper()
-	eventually(c.t, "put "+key, func() bool {
+	suite.Eventually(c.t, "put "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
 		p := n.Partition([]byte(key))
 		o := newOutcome()
@@ -227,7 +217,7 @@ func (c *peers) partitionOf(key string) int {
 // get reads linearizably at the leader.
 func (c *peers) get(key string) (value string) {
 	c.t.Helper()
-	eventually(c.t, "get "+key, func() bool {
+	suite.Eventually(c.t, "get "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
 		p := n.Partition([]byte(key))
 		o := newOutcome()
@@ -265,7 +255,7 @@ func lookUp(p *Partition, key string) string {
 func (c *peers) holdEverywhere(want map[string]string) {
 	c.t.Helper()
 	var why string
-	eventually(c.t, "all replicas hold the same", func() bool {
+	suite.Eventually(c.t, "all replicas hold the same", func() bool {
 		for _, n := range c.nodes {
 			if n == nil {
 				continue
@@ -286,7 +276,7 @@ func (c *peers) holdEverywhere(want map[string]string) {
 func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 	t.Parallel()
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) {
+		bubble.Run(t, policy.String(), func(t *testing.T) {
 			c := startPeers(t, 1, policy)
 			want := map[string]string{}
 			for i := range 50 {
@@ -314,82 +304,90 @@ func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 
 func TestPeers_KilledLeaderIsReplacedAndComesBack(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	want := map[string]string{}
-	put := func(prefix string) {
-		for i := range 20 {
-			key := fmt.Sprint(prefix, i)
-			want[key] = key
-			c.put(key, key)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		want := map[string]string{}
+		put := func(prefix string) {
+			for i := range 20 {
+				key := fmt.Sprint(prefix, i)
+				want[key] = key
+				c.put(key, key)
+			}
 		}
-	}
-	put("one-")
-	dead := c.nodes[1]
-	c.nodes[1] = nil
-	disk := c.disks[1].CutPower(nil)
-	dead.Close()
-	put("two-")
-	c.opts[1].FS = disk
-	c.start(1)
-	put("three-")
-	c.holdEverywhere(want)
+		put("one-")
+		dead := c.nodes[1]
+		c.nodes[1] = nil
+		disk := c.disks[1].CutPower(nil)
+		dead.Close()
+		put("two-")
+		c.opts[1].FS = disk
+		c.start(1)
+		put("three-")
+		c.holdEverywhere(want)
+	})
 }
 
 func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	p := c.partitionOf("k")
-	leader := c.leader(p)
-	for i, n := range c.nodes {
-		if n == leader {
-			continue
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		p := c.partitionOf("k")
+		leader := c.leader(p)
+		for i, n := range c.nodes {
+			if n == leader {
+				continue
+			}
+			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
+				var to *NotLeaderError
+				_, err := n.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
+				return errors.As(err, &to) && to.Leader == leader.cluster.self && strings.HasPrefix(to.Addr, "client-")
+			})
 		}
-		eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
-			var to *NotLeaderError
-			_, err := n.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
-			return errors.As(err, &to) && to.Leader == leader.cluster.self && strings.HasPrefix(to.Addr, "client-")
-		})
-	}
+	})
 }
 
 func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	for round := range c.nodes {
-		gone := map[string]string{}
-		for i := range 30 {
-			key := fmt.Sprint(round, "-", i)
-			c.put(key, "value")
-			gone[key] = ""
-		}
-		if err := c.nodes[round].Flush(t.Context(), database.All); err != nil {
-			t.Fatalf("node %d: %v", round, err)
-		}
-		for key := range gone {
-			if got := c.get(key); got != "" {
-				t.Errorf("flushed at node %d: %s is %q", round, key, got)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		for round := range c.nodes {
+			gone := map[string]string{}
+			for i := range 30 {
+				key := fmt.Sprint(round, "-", i)
+				c.put(key, "value")
+				gone[key] = ""
+			}
+			if err := c.nodes[round].Flush(t.Context(), database.All); err != nil {
+				t.Fatalf("node %d: %v", round, err)
+			}
+			for key := range gone {
+				if got := c.get(key); got != "" {
+					t.Errorf("flushed at node %d: %s is %q", round, key, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Never)
-	eventually(t, "the setting is stored", func() bool {
-		r, err := c.nodes[0].meta.propose(t.Context(), &meta.SetSetting{Key: settingMoveRate, Value: "7"})
-		return err == nil && r.Code == meta.OK
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Never)
+		suite.Eventually(t, "the setting is stored", func() bool {
+			r, err := c.nodes[0].meta.propose(t.Context(), &meta.SetSetting{Key: settingMoveRate, Value: "7"})
+			return err == nil && r.Code == meta.OK
+		})
+		c.stop(0)
+		c.start(0)
+		suite.Eventually(t, "the meta group has applied its log", func() bool {
+			_, err := c.nodes[0].meta.propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.describe()})
+			return err == nil
+		})
+		if got := c.nodes[0].meta.view.Load().Setting(settingMoveRate); got != "7" {
+			t.Errorf("the setting is %q", got)
+		}
 	})
-	c.stop(0)
-	c.start(0)
-	eventually(t, "the meta group has applied its log", func() bool {
-		_, err := c.nodes[0].meta.propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.describe()})
-		return err == nil
-	})
-	if got := c.nodes[0].meta.view.Load().Setting(settingMoveRate); got != "7" {
-		t.Errorf("the setting is %q", got)
-	}
 }

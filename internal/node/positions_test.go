@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // hangLog lets the syncs of the log hang until release is called.
@@ -92,32 +94,34 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 // TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable: the peer would keep an entry that this node can still lose.
 func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Always)
-	n := c.nodes[0]
-	p := n.Partition([]byte("key"))
-	release := c.hooks[0].hangLog()
-	pos, err := submit(n, "key", "new")
-	if err != nil {
-		t.Fatal(err)
-	}
-	target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
-	convert := func() (mode int32) {
-		n.worker.doAndWait(func() {
-			if p.mode.Load() <= modeConverting { // the worker also does it by itself
-				n.worker.convertToRaft(p, target)
-			}
-			mode = p.mode.Load()
-		})
-		return mode
-	}
-	if mode := convert(); mode != modeConverting || n.Safe(pos) {
-		t.Errorf("mode %d while the log hangs", mode)
-	}
-	release()
-	eventually(t, "it becomes a Raft group", func() bool { return convert() == modeRaft })
-	if !n.Safe(pos) {
-		t.Error("its last entry is not durable")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n := c.nodes[0]
+		p := n.Partition([]byte("key"))
+		release := c.hooks[0].hangLog()
+		pos, err := submit(n, "key", "new")
+		if err != nil {
+			t.Fatal(err)
+		}
+		target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
+		convert := func() (mode int32) {
+			n.worker.doAndWait(func() {
+				if p.mode.Load() <= modeConverting { // the worker also does it by itself
+					n.worker.convertToRaft(p, target)
+				}
+				mode = p.mode.Load()
+			})
+			return mode
+		}
+		if mode := convert(); mode != modeConverting || n.Safe(pos) {
+			t.Errorf("mode %d while the log hangs", mode)
+		}
+		release()
+		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == modeRaft })
+		if !n.Safe(pos) {
+			t.Error("its last entry is not durable")
+		}
+	})
 }
 
 // TestPositions_SweeperLeavesWhatIsNotDurable: a read that misses the swept entry would depend on nothing, and after a power

@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // sending is a snapshot as a leader would send it to a replica of p on n: of the state
@@ -84,221 +86,235 @@ func (c *peers) follower(partition int) (*Node, *Partition, *switchable) {
 // the worker hears of either.
 func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	for partition := range c.nodes[0].present() {
-		n, p, hook := c.follower(partition)
-		all := []sending{makeSending(t, n, p, 100), makeSending(t, n, p, 200)}
-		var published atomic.Int32
-		both := make(chan struct{})
-		hook.set(func(op vfs.Op) error {
-			if op.Kind != vfs.OpSync || !strings.Contains(op.Name, "snapshots/p") {
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		for partition := range c.nodes[0].present() {
+			n, p, hook := c.follower(partition)
+			all := []sending{makeSending(t, n, p, 100), makeSending(t, n, p, 200)}
+			var published atomic.Int32
+			both := make(chan struct{})
+			hook.set(func(op vfs.Op) error {
+				if op.Kind != vfs.OpSync || !strings.Contains(op.Name, "snapshots/p") {
+					return nil
+				}
+				if published.Add(1) == 2 {
+					// The worker decides when both wait for it, should they.
+					n.worker.do(func() { time.Sleep(50 * time.Millisecond) })
+					close(both)
+				}
+				<-both
 				return nil
+			})
+			var arrivals sync.WaitGroup
+			errs := make([]error, len(all))
+			for i, s := range all {
+				arrivals.Go(func() { errs[i] = s.to(t.Context(), n) })
 			}
-			if published.Add(1) == 2 {
-				// The worker decides when both wait for it, should they.
-				n.worker.do(func() { time.Sleep(50 * time.Millisecond) })
-				close(both)
+			arrivals.Wait()
+			hook.clear()
+			taken := uint64(0)
+			for i, err := range errs {
+				if err == nil {
+					taken = max(taken, all[i].index)
+				}
 			}
-			<-both
-			return nil
-		})
-		var arrivals sync.WaitGroup
-		errs := make([]error, len(all))
-		for i, s := range all {
-			arrivals.Go(func() { errs[i] = s.to(t.Context(), n) })
-		}
-		arrivals.Wait()
-		hook.clear()
-		taken := uint64(0)
-		for i, err := range errs {
-			if err == nil {
-				taken = max(taken, all[i].index)
+			if taken == 0 {
+				t.Fatalf("partition %d: neither was taken: %v", partition, errs)
 			}
+			suite.Eventually(t, "the one that was taken is installed", func() bool { return p.State().Index >= taken })
 		}
-		if taken == 0 {
-			t.Fatalf("partition %d: neither was taken: %v", partition, errs)
-		}
-		eventually(t, "the one that was taken is installed", func() bool { return p.State().Index >= taken })
-	}
+	})
 }
 
 // A replica that has accepted a snapshot cannot refuse it any more.
 func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n, p, hook := c.follower(0)
-	s := makeSending(t, n, p, 100)
-	var opens atomic.Int32
-	hook.set(func(op vfs.Op) error {
-		switch {
-		case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(groupID(0), s.index)) && opens.Add(1) <= 3:
-			return syscall.EMFILE
-		case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
-			return syscall.EIO // older snapshots that stay do no harm
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n, p, hook := c.follower(0)
+		s := makeSending(t, n, p, 100)
+		var opens atomic.Int32
+		hook.set(func(op vfs.Op) error {
+			switch {
+			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(groupID(0), s.index)) && opens.Add(1) <= 3:
+				return syscall.EMFILE
+			case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
+				return syscall.EIO // older snapshots that stay do no harm
+			}
+			return nil
+		})
+		defer hook.clear()
+		if err := s.to(t.Context(), n); err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		suite.Eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
+		if opens.Load() < 4 {
+			t.Errorf("the file was opened %d times", opens.Load())
+		}
 	})
-	defer hook.clear()
-	if err := s.to(t.Context(), n); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
-	if opens.Load() < 4 {
-		t.Errorf("the file was opened %d times", opens.Load())
-	}
 }
 
 // TestReceivedSnapshot_RefusedSnapshotLeavesNoFile: what is of no use any more when it is complete is
 // not kept on disk.
 func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n, p, hook := c.follower(0)
-	s := makeSending(t, n, p, 50)
-	newer := makeSending(t, n, p, 500)
-	var once sync.Once
-	var between error
-	hook.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(groupID(0), s.index)) {
-			once.Do(func() { between = newer.to(t.Context(), n) })
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n, p, hook := c.follower(0)
+		s := makeSending(t, n, p, 50)
+		newer := makeSending(t, n, p, 500)
+		var once sync.Once
+		var between error
+		hook.set(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(groupID(0), s.index)) {
+				once.Do(func() { between = newer.to(t.Context(), n) })
+			}
+			return nil
+		})
+		err := s.to(t.Context(), n)
+		hook.clear()
+		if between != nil || err != nil && !strings.Contains(err.Error(), "no use") {
+			t.Fatalf("the newer one: %v; the older one: %v", between, err)
 		}
-		return nil
+		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
+		for _, path := range files(t, n.fs, "snapshots", "") {
+			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+				t.Errorf("%s was left behind", path)
+			}
+		}
 	})
-	err := s.to(t.Context(), n)
-	hook.clear()
-	if between != nil || err != nil && !strings.Contains(err.Error(), "no use") {
-		t.Fatalf("the newer one: %v; the older one: %v", between, err)
-	}
-	eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
-	for _, path := range files(t, n.fs, "snapshots", "") {
-		if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
-			t.Errorf("%s was left behind", path)
-		}
-	}
 }
 
 // TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure: a replica that was killed may have more than
 // its leader remembers. A leader that is refused sends the same snapshot for ever.
 func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n, p, _ := c.follower(0)
-	s := makeSending(t, n, p, 0)
-	if err := s.to(t.Context(), n); err != nil {
-		t.Errorf("refused: %v", err)
-	}
-	for _, path := range files(t, n.fs, "snapshots", "") {
-		if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
-			t.Errorf("%s was published", path)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n, p, _ := c.follower(0)
+		s := makeSending(t, n, p, 0)
+		if err := s.to(t.Context(), n); err != nil {
+			t.Errorf("refused: %v", err)
 		}
-	}
+		for _, path := range files(t, n.fs, "snapshots", "") {
+			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+				t.Errorf("%s was published", path)
+			}
+		}
+	})
 }
 
 // TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica drops a replica at the very moment when a
 // snapshot of it, received or its own, is to be published.
 func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	for _, own := range []bool{false, true} {
-		partition := 0
-		if own {
-			partition = 1
-		}
-		n, p, hook := c.follower(partition)
-		group := groupID(partition)
-		s := makeSending(t, n, p, 100)
-		var once sync.Once
-		hook.set(func(op vfs.Op) error {
-			if op.Kind != vfs.OpRename || !strings.Contains(op.Name, "snapshots/p0000"+string(rune('0'+group))) {
-				return nil
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		for _, own := range []bool{false, true} {
+			partition := 0
+			if own {
+				partition = 1
 			}
-			once.Do(func() {
-				n.worker.doAndWait(func() {
-					st, _ := n.worker.host.Status(group)
-					n.worker.removeReplica(&st, &meta.Placement{})
+			n, p, hook := c.follower(partition)
+			group := groupID(partition)
+			s := makeSending(t, n, p, 100)
+			var once sync.Once
+			hook.set(func(op vfs.Op) error {
+				if op.Kind != vfs.OpRename || !strings.Contains(op.Name, "snapshots/p0000"+string(rune('0'+group))) {
+					return nil
+				}
+				once.Do(func() {
+					n.worker.doAndWait(func() {
+						st, _ := n.worker.host.Status(group)
+						n.worker.removeReplica(&st, &meta.Placement{})
+					})
+					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.mode.Load() != modeAbsent; {
+						time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
+					}
 				})
-				for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.mode.Load() != modeAbsent; {
-					time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
-				}
+				return nil
 			})
-			return nil
-		})
-		if own {
-			if _, err := n.files.writePartition(t.Context(), p); err != nil {
-				t.Fatal(err)
+			if own {
+				if _, err := n.files.writePartition(t.Context(), p); err != nil {
+					t.Fatal(err)
+				}
+			} else if err := s.to(t.Context(), n); err == nil {
+				t.Error("a snapshot for a replica that is gone was taken")
 			}
-		} else if err := s.to(t.Context(), n); err == nil {
-			t.Error("a snapshot for a replica that is gone was taken")
-		}
-		eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
-		hook.clear()
-		for i, other := range c.nodes {
-			if other != n {
-				continue
-			}
-			for _, path := range files(t, c.disks[i], "snapshots", "") {
-				if strings.Contains(path, "p0000"+string(rune('0'+group))) {
-					t.Errorf("own %v: %s is left of a replica that is gone", own, path)
+			suite.Eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
+			hook.clear()
+			for i, other := range c.nodes {
+				if other != n {
+					continue
+				}
+				for _, path := range files(t, c.disks[i], "snapshots", "") {
+					if strings.Contains(path, "p0000"+string(rune('0'+group))) {
+						t.Errorf("own %v: %s is left of a replica that is gone", own, path)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain: the partition could not come back to the node
 // before its next start.
 func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 2, wal.Always)
-	c.settled(2)
-	n, p, hook := c.follower(0)
-	if _, err := n.files.writePartition(t.Context(), p); err != nil { // so that there is something to remove
-		t.Fatal(err)
-	}
-	var failures atomic.Int32
-	hook.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/p00001") && failures.Add(1) == 1 {
-			return syscall.EIO
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		n, p, hook := c.follower(0)
+		if _, err := n.files.writePartition(t.Context(), p); err != nil { // so that there is something to remove
+			t.Fatal(err)
 		}
-		return nil
+		var failures atomic.Int32
+		hook.set(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/p00001") && failures.Add(1) == 1 {
+				return syscall.EIO
+			}
+			return nil
+		})
+		n.worker.doAndWait(func() {
+			st, _ := n.worker.host.Status(1)
+			n.worker.removeReplica(&st, &meta.Placement{})
+		})
+		suite.Eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
+		if failures.Load() < 2 {
+			t.Errorf("%d files were removed: nothing was refused", failures.Load())
+		}
 	})
-	n.worker.doAndWait(func() {
-		st, _ := n.worker.host.Status(1)
-		n.worker.removeReplica(&st, &meta.Placement{})
-	})
-	eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
-	if failures.Load() < 2 {
-		t.Errorf("%d files were removed: nothing was refused", failures.Load())
-	}
 }
 
 // TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime: the snapshotter and those who send
 // it to laggards would use the same temporary file.
 func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.Always)
-	n := c.nodes[0]
-	for round := range uint64(50) {
-		n.meta.mu.Lock()
-		st := n.meta.group.State()
-		n.meta.group.Advance(st.Index+1, st.Term, nil)
-		n.meta.mu.Unlock()
-		var writers sync.WaitGroup
-		for range 4 {
-			writers.Go(func() {
-				if err := n.files.writeMeta(t.Context()); err != nil {
-					t.Errorf("round %d: %v", round, err)
-				}
-			})
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n := c.nodes[0]
+		for round := range uint64(50) {
+			n.meta.mu.Lock()
+			st := n.meta.group.State()
+			n.meta.group.Advance(st.Index+1, st.Term, nil)
+			n.meta.mu.Unlock()
+			var writers sync.WaitGroup
+			for range 4 {
+				writers.Go(func() {
+					if err := n.files.writeMeta(t.Context()); err != nil {
+						t.Errorf("round %d: %v", round, err)
+					}
+				})
+			}
+			writers.Wait()
+			if t.Failed() {
+				return
+			}
 		}
-		writers.Wait()
-		if t.Failed() {
-			return
-		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // smallDisk has room for a dozen segments of the logs in these tests. What is written is many times that, and no
@@ -112,23 +113,25 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 // TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
 func TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	for i := range c.nodes {
-		c.disks[i].SetLimit(c.disks[i].Used() + 4*256<<10)
-	}
-	want := map[string]string{}
-	for i := range 4000 {
-		key := fmt.Sprintf("key-%d", i%20)
-		want[key] = strings.Repeat(string(rune('a'+i%26)), 1000)
-		c.put(key, want[key]) // again and again, for a minute at most
-	}
-	for i, n := range c.nodes {
-		if n.SnapshotStatus().Written == 0 {
-			t.Errorf("node %d has written no snapshot: its disk is too large to prove anything", i)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		for i := range c.nodes {
+			c.disks[i].SetLimit(c.disks[i].Used() + 4*256<<10)
 		}
-	}
-	c.holdEverywhere(want)
+		want := map[string]string{}
+		for i := range 4000 {
+			key := fmt.Sprintf("key-%d", i%20)
+			want[key] = strings.Repeat(string(rune('a'+i%26)), 1000)
+			c.put(key, want[key]) // again and again, for a minute at most
+		}
+		for i, n := range c.nodes {
+			if n.SnapshotStatus().Written == 0 {
+				t.Errorf("node %d has written no snapshot: its disk is too large to prove anything", i)
+			}
+		}
+		c.holdEverywhere(want)
+	})
 }
 
 // TestSpareRoom_IsLeftFreeByTheLog is as much as the snapshots take that are not there yet.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestResolve_PeerIsLookedForWhereItsLaterRunIs: two nodes have moved one after the other, and this one knows of the later
@@ -22,7 +23,7 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	}
 	s.contactWith(peer).at.Store(s.steadyMs() - silentMs)
 	seen := map[string]bool{}
-	eventually(t, "a silent one is looked for at both addresses", func() bool {
+	suite.Eventually(t, "a silent one is looked for at both addresses", func() bool {
 		addr, _ := s.resolve(view, peer)
 		seen[addr] = true
 		return seen[known] && seen[was]

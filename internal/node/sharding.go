@@ -188,15 +188,3 @@ func (s *Sharding) storeOneShard() {
 		s.logger.Info("a client depends on one shard: the cluster's setting one-shard is now on")
 	}
 }
-
-// ExpectsSplits reports whether the cluster has too few partitions for its nodes, and will split some. If
-// it has too few, ExpectsSplits asks all nodes for their measurements.
-func (n *Node) ExpectsSplits() bool {
-	view := n.meta.view.Load()
-	if n.sharding == nil || view == nil {
-		return false
-	}
-	rules := splitRules(view)
-	return slices.ContainsFunc(meta.JudgeSplits(view, rules, nil), meta.SplitVerdict.Due) &&
-		slices.ContainsFunc(meta.JudgeSplits(view, rules, n.sharding.collect(view).of), meta.SplitVerdict.Due)
-}

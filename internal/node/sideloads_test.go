@@ -18,6 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // keyIn returns a key of a partition.
@@ -183,31 +185,33 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 }
 
 func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
-	c := startPeers(t, 1, wal.Always)
-	n := c.nodes[0]
-	c.hooks[0].set(refuseSideloaded)
-	growList(t, n, 2, 0)
-	if err := moveList(t, n, 2, 1, true); err != nil {
-		t.Fatal(err)
-	}
-	want := lists(n)
-	c.add(wal.Always)
-	c.add(wal.Always)
-	eventually(t, "the node has peers", n.Clustered)
-	if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
-		t.Errorf("a move in a cluster: %v", err)
-	}
-	n.worker.doAndWait(func() {}) // its turn is over
-	if n.partitions[2].mode.Load() != modeSolo {
-		t.Error("the partition has peers, although only its log has the list")
-	}
-	c.stop(0)
-	c.hooks[0].clear()
-	c.start(0)
-	c.settled(3)
-	c.stop(0)
-	c.start(0)
-	for i, n := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		n := c.nodes[0]
+		c.hooks[0].set(refuseSideloaded)
+		growList(t, n, 2, 0)
+		if err := moveList(t, n, 2, 1, true); err != nil {
+			t.Fatal(err)
+		}
+		want := lists(n)
+		c.add(wal.Always)
+		c.add(wal.Always)
+		suite.Eventually(t, "the node has peers", n.Clustered)
+		if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
+			t.Errorf("a move in a cluster: %v", err)
+		}
+		n.worker.doAndWait(func() {}) // its turn is over
+		if n.partitions[2].mode.Load() != modeSolo {
+			t.Error("the partition has peers, although only its log has the list")
+		}
+		c.stop(0)
+		c.hooks[0].clear()
+		c.start(0)
+		c.settled(3)
+		c.stop(0)
+		c.start(0)
+		for i, n := range c.nodes {
+			suite.Eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // TestSnapshot_IdlePartitionDoesNotPinTheLog writes to every partition, then to one
@@ -176,25 +177,27 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 // rarely, and its records lie where the log begins.
 func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		c := startPeers(t, nodes, wal.Always)
-		c.settled(nodes)
-		value := strings.Repeat("v", 4<<10)
-		for range 12 {
-			for i := range 100 {
-				c.put(fmt.Sprint("key-", i), value)
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			c := startPeers(t, nodes, wal.Always)
+			c.settled(nodes)
+			value := strings.Repeat("v", 4<<10)
+			for range 12 {
+				for i := range 100 {
+					c.put(fmt.Sprint("key-", i), value)
+				}
+				for _, n := range c.nodes {
+					snapshotNow(t, n)
+				}
 			}
-			for _, n := range c.nodes {
-				snapshotNow(t, n)
+			for i, n := range c.nodes {
+				// Those of the two rounds that snapshots are kept of, and prepared ones.
+				if st := n.log.Stats(); st.Segments > 14 {
+					t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.Laggards())
+				}
 			}
 		}
-		for i, n := range c.nodes {
-			// Those of the two rounds that snapshots are kept of, and prepared ones.
-			if st := n.log.Stats(); st.Segments > 14 {
-				t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.Laggards())
-			}
-		}
-	}
+	})
 }
 
 func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {

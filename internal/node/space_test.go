@@ -18,6 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // tryPut writes at the leader, and returns the result. Like a client, it tries again while leadership moves.
@@ -118,7 +120,7 @@ func (c *peers) read(key string, level wire.Consistency) (string, error) {
 func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
-		t.Run(policy.String(), func(t *testing.T) {
+		bubble.Run(t, policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
 			c.settled(3)
 			want := map[string]string{}
@@ -176,7 +178,7 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("a group has lost its leader in each attempt")
 		}
-		t.Run("attempt", func(t *testing.T) { keptLeaders = readWithoutRoom(t) })
+		bubble.Run(t, "attempt", func(t *testing.T) { keptLeaders = readWithoutRoom(t) })
 	}
 }
 
@@ -226,7 +228,7 @@ func readWithoutRoom(t *testing.T) bool {
 			n.log.Kick()
 		}
 	}
-	eventually(t, "all know that all are full, and no leadership moves", func() bool {
+	suite.Eventually(t, "all know that all are full, and no leadership moves", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
@@ -252,7 +254,7 @@ func readWithoutRoom(t *testing.T) bool {
 	background.Go(func() { _, _ = c.nodes[0].meta.propose(ctx, &meta.Pause{}) })
 	background.Go(func() { c.emptyDisksWithoutLeader(ctx, &emptied) })
 	defer func() { cancel(); background.Wait() }()
-	eventually(t, "something waits for room", func() bool {
+	suite.Eventually(t, "something waits for room", func() bool {
 		return emptied.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
 			n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
@@ -282,79 +284,83 @@ func readWithoutRoom(t *testing.T) bool {
 // space.
 func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	p := c.partitionOf("k")
-	c.put("k", "before")
-	var full *Node
-	eventually(t, "the preferred leader leads", func() bool {
-		full = c.leader(p)
-		return full.meta.view.Load().Group(uint64(p) + 1).Target[0].Node == full.cluster.self
-	})
-	i := slices.Index(c.nodes, full)
-	c.fillDisk(i)
-	want := map[string]string{}
-	for round := 0; !full.cluster.diskFull.Load(); round++ {
-		key := fmt.Sprint("fill-", round)
-		want[key] = strings.Repeat("x", 1000)
-		c.put(key, want[key])
-	}
-	eventually(t, "it leads nothing", func() bool {
-		return !slices.ContainsFunc(full.present(), full.Leads)
-	})
-	for round := range 300 { // more than its reserve
-		key := fmt.Sprint("on-", round)
-		want[key] = strings.Repeat("y", 1000)
-		if err := c.tryPut(key, want[key]); err != nil {
-			t.Fatalf("write %d beside a full disk: %v", round, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		p := c.partitionOf("k")
+		c.put("k", "before")
+		var full *Node
+		suite.Eventually(t, "the preferred leader leads", func() bool {
+			full = c.leader(p)
+			return full.meta.view.Load().Group(uint64(p) + 1).Target[0].Node == full.cluster.self
+		})
+		i := slices.Index(c.nodes, full)
+		c.fillDisk(i)
+		want := map[string]string{}
+		for round := 0; !full.cluster.diskFull.Load(); round++ {
+			key := fmt.Sprint("fill-", round)
+			want[key] = strings.Repeat("x", 1000)
+			c.put(key, want[key])
 		}
-	}
-	c.readAll(want)
-	if got := lookUp(full.partitions[p], "k"); got != "before" { // a local read
-		t.Errorf("it reads %q", got)
-	}
-	c.emptyDisk(i)
-	eventually(t, "it leads again", func() bool { return leadsItsShare(full) })
-	c.holdEverywhere(want)
+		suite.Eventually(t, "it leads nothing", func() bool {
+			return !slices.ContainsFunc(full.present(), full.Leads)
+		})
+		for round := range 300 { // more than its reserve
+			key := fmt.Sprint("on-", round)
+			want[key] = strings.Repeat("y", 1000)
+			if err := c.tryPut(key, want[key]); err != nil {
+				t.Fatalf("write %d beside a full disk: %v", round, err)
+			}
+		}
+		c.readAll(want)
+		if got := lookUp(full.partitions[p], "k"); got != "before" { // a local read
+			t.Errorf("it reads %q", got)
+		}
+		c.emptyDisk(i)
+		suite.Eventually(t, "it leads again", func() bool { return leadsItsShare(full) })
+		c.holdEverywhere(want)
+	})
 }
 
 // TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain: its worker was busy while the leader sent more than its log has room for. Only
 // a shorter log can make room on its disk, and for that the node must append a few records of its own.
 func TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	n, p, hook := c.follower(0)
-	release := make(chan struct{})
-	let := sync.OnceFunc(func() { close(release) })
-	t.Cleanup(let)
-	hook.set(func(op vfs.Op) error { // no snapshot, so the log stays as long as it is
-		if op.Kind == vfs.OpCreate && strings.HasPrefix(op.Name, "data/snapshots") {
-			<-release
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		n, p, hook := c.follower(0)
+		release := make(chan struct{})
+		let := sync.OnceFunc(func() { close(release) })
+		t.Cleanup(let)
+		hook.set(func(op vfs.Op) error { // no snapshot, so the log stays as long as it is
+			if op.Kind == vfs.OpCreate && strings.HasPrefix(op.Name, "data/snapshots") {
+				<-release
+			}
+			return nil
+		})
+		want := map[string]string{}
+		writes := 0
+		put := func() {
+			key := fmt.Sprintf("key-%d", writes%20)
+			if writes++; c.partitionOf(key) == p.Number {
+				want[key] = strings.Repeat(string(rune('a'+writes%26)), 1000)
+				c.put(key, want[key])
+			}
 		}
-		return nil
+		for n.log.Stats().Segments < 4 {
+			put()
+		}
+		i := slices.Index(c.nodes, n)
+		c.disks[i].SetLimit(c.disks[i].Used() + 200<<10) // enough for snapshots, not for another segment
+		for limited := false; !limited; _, _, limited = n.log.Room() {
+			put()
+		}
+		n.worker.do(func() { <-release })
+		for range 1600 {
+			put()
+		}
+		let()
+		c.holdEverywhere(want)
 	})
-	want := map[string]string{}
-	writes := 0
-	put := func() {
-		key := fmt.Sprintf("key-%d", writes%20)
-		if writes++; c.partitionOf(key) == p.Number {
-			want[key] = strings.Repeat(string(rune('a'+writes%26)), 1000)
-			c.put(key, want[key])
-		}
-	}
-	for n.log.Stats().Segments < 4 {
-		put()
-	}
-	i := slices.Index(c.nodes, n)
-	c.disks[i].SetLimit(c.disks[i].Used() + 200<<10) // enough for snapshots, not for another segment
-	for limited := false; !limited; _, _, limited = n.log.Room() {
-		put()
-	}
-	n.worker.do(func() { <-release })
-	for range 1600 {
-		put()
-	}
-	let()
-	c.holdEverywhere(want)
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // reserveSplit lets the meta group order a split in the middle, and returns the new partition.
@@ -24,7 +26,7 @@ func (c *peers) reserveSplit(parent int) (into int) {
 	c.t.Helper()
 	n := c.nodes[0]
 	into = len(n.meta.view.Load().Placements)
-	eventually(c.t, "the split is reserved", func() bool {
+	suite.Eventually(c.t, "the split is reserved", func() bool {
 		view := n.meta.view.Load()
 		if len(view.Placements) == into && agreedVersion(view) >= versionGrowth {
 			_, _ = n.meta.propose(c.t.Context(), &meta.Split{Partition: parent, At: view.Slots().Middle(parent)})
@@ -70,82 +72,86 @@ func (c *peers) restartAll() {
 
 func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	want := map[string]string{}
-	c.putMany(want, "before-", 60, "old")
-	c.failSnapshotsOf(c.nodes[0].slots.Load().Len())
-	child := c.reserveSplit(0)
-	c.divided(0, child)
-	c.settled(3)
-	c.putMany(want, "before-", 30, "new")
-	for _, n := range c.nodes {
-		if _, err := n.files.writePartition(t.Context(), n.partitions[0]); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		want := map[string]string{}
+		c.putMany(want, "before-", 60, "old")
+		c.failSnapshotsOf(c.nodes[0].slots.Load().Len())
+		child := c.reserveSplit(0)
+		c.divided(0, child)
+		c.settled(3)
+		c.putMany(want, "before-", 30, "new")
+		for _, n := range c.nodes {
+			if _, err := n.files.writePartition(t.Context(), n.partitions[0]); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	// The child of the child needs the logs of both.
-	c.failSnapshotsOf(child)
-	grandchild := c.reserveSplit(child)
-	c.divided(child, grandchild)
-	c.putMany(want, "after-", 30, "new")
+		// The child of the child needs the logs of both.
+		c.failSnapshotsOf(child)
+		grandchild := c.reserveSplit(child)
+		c.divided(child, grandchild)
+		c.putMany(want, "after-", 30, "new")
 
-	c.restartAll()
-	for key, value := range want {
-		if got := c.get(key); got != value {
-			t.Errorf("%s is %q, not %q", key, got, value)
+		c.restartAll()
+		for key, value := range want {
+			if got := c.get(key); got != value {
+				t.Errorf("%s is %q, not %q", key, got, value)
+			}
 		}
-	}
-	for _, hook := range c.hooks {
-		hook.clear()
-	}
-	for i, n := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d has each key once, and all snapshots", i), func() bool {
-			return n.Keys() == int64(len(want)) && n.partitions[0].unsaved.Load() == 0
-		})
-	}
+		for _, hook := range c.hooks {
+			hook.clear()
+		}
+		for i, n := range c.nodes {
+			suite.Eventually(t, fmt.Sprintf("node %d has each key once, and all snapshots", i), func() bool {
+				return n.Keys() == int64(len(want)) && n.partitions[0].unsaved.Load() == 0
+			})
+		}
+	})
 }
 
 func TestSplit_WaitsForMemory(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	want := map[string]string{}
-	middle := c.nodes[0].slots.Load().Middle(0)
-	for i := 0; len(want) < 200; i++ {
-		if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
-			want[key] = strings.Repeat("x", 6<<10)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		want := map[string]string{}
+		middle := c.nodes[0].slots.Load().Middle(0)
+		for i := 0; len(want) < 200; i++ {
+			if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
+				want[key] = strings.Repeat("x", 6<<10)
+				c.put(key, want[key])
+			}
+		}
+		c.holdEverywhere(want)
+		for _, n := range c.nodes {
+			n.memory.SetLimit(n.partitions[0].Table.Stats().Data * 5 / 4)
+		}
+		into := c.reserveSplit(0)
+		for key := range want { // the parent goes on
+			want[key] = strings.Repeat("y", 6<<10)
 			c.put(key, want[key])
 		}
-	}
-	c.holdEverywhere(want)
-	for _, n := range c.nodes {
-		n.memory.SetLimit(n.partitions[0].Table.Stats().Data * 5 / 4)
-	}
-	into := c.reserveSplit(0)
-	for key := range want { // the parent goes on
-		want[key] = strings.Repeat("y", 6<<10)
-		c.put(key, want[key])
-	}
-	for i, n := range c.nodes {
-		if n.slots.Load().Len() > into || n.splitter.reserved.Load() > 0 {
-			t.Fatalf("the split has not waited on node %d", i)
+		for i, n := range c.nodes {
+			if n.slots.Load().Len() > into || n.splitter.reserved.Load() > 0 {
+				t.Fatalf("the split has not waited on node %d", i)
+			}
 		}
-	}
-	for _, n := range c.nodes {
-		n.memory.SetLimit(0)
-	}
-	c.divided(0, into)
-	c.holdEverywhere(want)
-	for _, n := range c.nodes {
-		eventually(t, "no memory is reserved", func() bool { return n.splitter.reserved.Load() == 0 })
-	}
+		for _, n := range c.nodes {
+			n.memory.SetLimit(0)
+		}
+		c.divided(0, into)
+		c.holdEverywhere(want)
+		for _, n := range c.nodes {
+			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.reserved.Load() == 0 })
+		}
+	})
 }
 
 // backUpAtOneMoment returns the entries of a backup of all partitions. Each key must be in one file.
 func (c *peers) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()
-	eventually(c.t, "a backup is read", func() bool {
+	suite.Eventually(c.t, "a backup is read", func() bool {
 		token, partitions, err := c.leader(0).BeginBackup(c.t.Context(), 0)
 		if err != nil {
 			return false
@@ -173,63 +179,65 @@ func (c *peers) backUpAtOneMoment() (all map[string]string) {
 
 func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T) {
 	t.Parallel()
-	mayDrop := make(chan struct{})
-	c := &peers{t: t, beforeDrop: func(ctx context.Context) {
-		select {
-		case <-mayDrop:
-		case <-ctx.Done():
+	bubble.Test(t, func(t *testing.T) {
+		mayDrop := make(chan struct{})
+		c := &peers{t: t, beforeDrop: func(ctx context.Context) {
+			select {
+			case <-mayDrop:
+			case <-ctx.Done():
+			}
+		}}
+		for range 3 {
+			c.add(wal.Always)
 		}
-	}}
-	for range 3 {
-		c.add(wal.Always)
-	}
-	c.settled(3)
-	want := map[string]string{}
-	c.putMany(want, "key-", 60, "old")
-	into := c.reserveSplit(0)
-	c.settled(3)
-	c.putMany(want, "key-", 60, "new")
-	expect := func(when string, want map[string]string) {
-		t.Helper()
-		if got := c.backUpAtOneMoment(); canonical(got) != canonical(want) {
-			t.Errorf("%s, a backup has\n%s\nwant\n%s", when, canonical(got), canonical(want))
+		c.settled(3)
+		want := map[string]string{}
+		c.putMany(want, "key-", 60, "old")
+		into := c.reserveSplit(0)
+		c.settled(3)
+		c.putMany(want, "key-", 60, "new")
+		expect := func(when string, want map[string]string) {
+			t.Helper()
+			if got := c.backUpAtOneMoment(); canonical(got) != canonical(want) {
+				t.Errorf("%s, a backup has\n%s\nwant\n%s", when, canonical(got), canonical(want))
+			}
+			for i, n := range c.nodes {
+				suite.Eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
+					keys := 0
+					for _, p := range n.present() {
+						keys += p.Len()
+					}
+					return keys == len(want)
+				})
+			}
 		}
-		for i, n := range c.nodes {
-			eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
-				keys := 0
-				for _, p := range n.present() {
-					keys += p.Len()
-				}
-				return keys == len(want)
-			})
+		expect("after the split", want)
+
+		once := &command.Session{Seq: 1}
+		binary.BigEndian.PutUint64(once.ID[:], uint64(c.nodes[1].Now()))
+		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].SwapDatabases(t.Context(), 0, 1, once) == nil })
+		swapped := map[string]string{}
+		for key, value := range want {
+			swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value
 		}
-	}
-	expect("after the split", want)
+		clear(want)
+		c.putMany(want, "key-", 30, "later")
+		maps.Copy(swapped, want)
+		expect("after SWAPDB", swapped)
 
-	once := &command.Session{Seq: 1}
-	binary.BigEndian.PutUint64(once.ID[:], uint64(c.nodes[1].Now()))
-	eventually(t, "SWAPDB", func() bool { return c.nodes[1].SwapDatabases(t.Context(), 0, 1, once) == nil })
-	swapped := map[string]string{}
-	for key, value := range want {
-		swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value
-	}
-	clear(want)
-	c.putMany(want, "key-", 30, "later")
-	maps.Copy(swapped, want)
-	expect("after SWAPDB", swapped)
+		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Flush(t.Context(), 1) == nil })
+		expect("after FLUSHDB", want)
+		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Flush(t.Context(), database.All) == nil })
+		clear(want)
+		c.putMany(want, "last-", 30, "last")
+		expect("after FLUSHALL", want)
 
-	eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Flush(t.Context(), 1) == nil })
-	expect("after FLUSHDB", want)
-	eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Flush(t.Context(), database.All) == nil })
-	clear(want)
-	c.putMany(want, "last-", 30, "last")
-	expect("after FLUSHALL", want)
-
-	if c.leader(0).partitions[0].splitting.Load() == 0 {
-		t.Fatal("the moved keys were deleted too early for this test")
-	}
-	close(mayDrop)
-	c.divided(0, into)
-	c.restartAll()
-	c.holdEverywhere(want)
+		if c.leader(0).partitions[0].splitting.Load() == 0 {
+			t.Fatal("the moved keys were deleted too early for this test")
+		}
+		close(mayDrop)
+		c.divided(0, into)
+		c.restartAll()
+		c.holdEverywhere(want)
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // split orders a partition to give its upper half to a new one, until its leader has done it.
@@ -21,7 +23,7 @@ func (c *peers) split(parent, into int) {
 	c.t.Helper()
 	first, last := c.leader(parent).slots.Load().Range(parent)
 	at := first + (last-first)/2 + 1
-	eventually(c.t, "the partition is split", func() bool {
+	suite.Eventually(c.t, "the partition is split", func() bool {
 		n := c.leader(parent)
 		if n.slots.Load().Len() > into {
 			return true
@@ -37,7 +39,7 @@ func (c *peers) split(parent, into int) {
 // divided waits until nothing of a split is left to do on any node.
 func (c *peers) divided(parent, into int) {
 	c.t.Helper()
-	eventually(c.t, "the split is complete", func() bool {
+	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
 			if n != nil && (n.slots.Load().Len() <= into || n.partitions[parent].splitting.Load() > 0 || n.partitions[into].mode.Load() != modeRaft) {
 				return false
@@ -49,68 +51,69 @@ func (c *peers) divided(parent, into int) {
 
 func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	into := c.nodes[0].slots.Load().Len()
-	want, stop := map[string]string{}, make(chan struct{})
-	for i := range 500 {
-		want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
-		c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
-	}
-	var wg sync.WaitGroup
-	var written [4]int
-	for w := range written {
-		wg.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					written[w] = i
-					return
-				default:
-					c.put(fmt.Sprint(w, "-", i), fmt.Sprint(i))
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		into := c.nodes[0].slots.Load().Len()
+		want, stop := map[string]string{}, make(chan struct{})
+		for i := range 500 {
+			want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
+			c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
+		}
+		var wg sync.WaitGroup
+		var written [4]int
+		for w := range written {
+			wg.Go(func() {
+				for i := 0; ; i++ {
+					select {
+					case <-stop:
+						written[w] = i
+						return
+					default:
+						c.put(fmt.Sprint(w, "-", i), fmt.Sprint(i))
+					}
 				}
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		began := time.Now()
+		c.split(0, into)
+		c.divided(0, into)
+		t.Logf("the split took %v", time.Since(began))
+		time.Sleep(50 * time.Millisecond)
+		close(stop)
+		wg.Wait()
+		moved := 0
+		for w, n := range written {
+			for i := range n {
+				want[fmt.Sprint(w, "-", i)] = fmt.Sprint(i)
 			}
-		})
-	}
-	time.Sleep(50 * time.Millisecond)
-	began := time.Now()
-	c.split(0, into)
-	c.divided(0, into)
-	t.Logf("the split took %v", time.Since(began))
-	time.Sleep(50 * time.Millisecond)
-	close(stop)
-	wg.Wait()
-	moved := 0
-	for w, n := range written {
-		for i := range n {
-			want[fmt.Sprint(w, "-", i)] = fmt.Sprint(i)
 		}
-	}
-	for key, value := range want {
-		if got := c.get(key); got != value {
-			t.Errorf("%s is %q, not %q", key, got, value)
+		for key, value := range want {
+			if got := c.get(key); got != value {
+				t.Errorf("%s is %q, not %q", key, got, value)
+			}
+			if c.partitionOf(key) == into {
+				moved++
+			}
 		}
-		if c.partitionOf(key) == into {
-			moved++
+		if moved == 0 {
+			t.Error("no key has moved")
 		}
-	}
-	if moved == 0 {
-		t.Error("no key has moved")
-	}
-	c.holdEverywhere(want)
-	for i, n := range c.nodes {
-		if keys := n.Keys(); keys != int64(len(want)) {
-			t.Errorf("node %d has %d keys, not %d", i, keys, len(want))
+		c.holdEverywhere(want)
+		for i, n := range c.nodes {
+			if keys := n.Keys(); keys != int64(len(want)) {
+				t.Errorf("node %d has %d keys, not %d", i, keys, len(want))
+			}
 		}
-	}
 
+	})
 }
 
 // Nodes lose their power at any moment of a split: one, or all.
 func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	for round := range 8 {
-		t.Run(fmt.Sprint(round), func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
 			into := c.nodes[0].slots.Load().Len()
@@ -155,7 +158,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 				}
 			}
 			for i := range c.nodes {
-				eventually(t, fmt.Sprintf("node %d has %d keys", i, len(want)), func() bool { return c.nodes[i].Keys() == int64(len(want)) })
+				suite.Eventually(t, fmt.Sprintf("node %d has %d keys", i, len(want)), func() bool { return c.nodes[i].Keys() == int64(len(want)) })
 			}
 		})
 	}
@@ -164,149 +167,157 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 // The way from a request to the meta group to a partition that clients use.
 func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	n := c.nodes[0]
-	into := n.slots.Load().Len()
-	first, last := n.slots.Load().Range(1)
-	want := map[string]string{}
-	for i := range 300 {
-		want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
-		c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
-	}
-	eventually(t, "the split is reserved", func() bool {
-		r, err := n.meta.propose(t.Context(), &meta.Split{Partition: 1, At: first + (last-first)/2})
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		n := c.nodes[0]
+		into := n.slots.Load().Len()
+		first, last := n.slots.Load().Range(1)
+		want := map[string]string{}
+		for i := range 300 {
+			want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
+			c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
 		}
-		return r.Code == meta.OK
+		suite.Eventually(t, "the split is reserved", func() bool {
+			r, err := n.meta.propose(t.Context(), &meta.Split{Partition: 1, At: first + (last-first)/2})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return r.Code == meta.OK
+		})
+		c.divided(1, into)
+		c.settled(3)
+		c.holdEverywhere(want)
+		for _, n := range c.nodes {
+			if got := len(n.meta.view.Load().Placements); got != into+1 {
+				t.Errorf("%d placements", got)
+			}
+		}
+		for i := range 300 {
+			c.put(fmt.Sprint("key-", i), "again")
+			want[fmt.Sprint("key-", i)] = "again"
+		}
+		// A node that joins gets the new partition like the others.
+		c.add(wal.Always)
+		c.settled(3)
+		c.holdEverywhere(want)
 	})
-	c.divided(1, into)
-	c.settled(3)
-	c.holdEverywhere(want)
-	for _, n := range c.nodes {
-		if got := len(n.meta.view.Load().Placements); got != into+1 {
-			t.Errorf("%d placements", got)
-		}
-	}
-	for i := range 300 {
-		c.put(fmt.Sprint("key-", i), "again")
-		want[fmt.Sprint("key-", i)] = "again"
-	}
-	// A node that joins gets the new partition like the others.
-	c.add(wal.Always)
-	c.settled(3)
-	c.holdEverywhere(want)
 }
 
 // A node that has not heard of a split would leave the entries of the new partition.
 func TestSplit_FlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	into := c.nodes[0].slots.Load().Len()
-	c.put("key", "value")
-	parent := c.partitionOf("key")
-	c.split(parent, into)
-	c.divided(parent, into)
-	n := c.leader(parent)
-	if done, err := n.flushLocal(t.Context(), database.All, []int{parent}, into); len(done) > 0 || err != nil {
-		t.Errorf("asked by a node that knows %d partitions: %v, %v", into, done, err)
-	}
-	if err := c.nodes[0].Flush(t.Context(), database.All); err != nil {
-		t.Error(err)
-	}
-	if got := c.get("key"); got != "" {
-		t.Errorf("after the flush: %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		into := c.nodes[0].slots.Load().Len()
+		c.put("key", "value")
+		parent := c.partitionOf("key")
+		c.split(parent, into)
+		c.divided(parent, into)
+		n := c.leader(parent)
+		if done, err := n.flushLocal(t.Context(), database.All, []int{parent}, into); len(done) > 0 || err != nil {
+			t.Errorf("asked by a node that knows %d partitions: %v, %v", into, done, err)
+		}
+		if err := c.nodes[0].Flush(t.Context(), database.All); err != nil {
+			t.Error(err)
+		}
+		if got := c.get("key"); got != "" {
+			t.Errorf("after the flush: %q", got)
+		}
+	})
 }
 
 // A cluster that has lost all nodes but one goes on from what that node has, also after a split.
 func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
 	t.Parallel()
-	for _, complete := range []bool{true, false} {
-		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
-		into := c.nodes[0].slots.Load().Len()
-		want := map[string]string{}
-		for i := range 200 {
-			want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
-			c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
-		}
-		c.holdEverywhere(want)
-		c.split(0, into)
-		if complete {
-			c.divided(0, into)
-		}
-		c.stop(1)
-		report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
-		if err != nil {
-			t.Fatal(err)
-		}
-		o := smallOptions(c.opts[1].FS, wal.Always)
-		o.Dir, o.Partitions = "data-new", 0
-		n := open(t, o)
-		if got := contents(n); got != canonical(want) || report.Keys != int64(len(want)) {
-			t.Errorf("complete %v: %+v:\n%s", complete, report, got)
-		}
-		for key, value := range want {
-			if got := lookUp(n.Partition([]byte(key)), key); got != value {
-				t.Errorf("complete %v: %s is %q", complete, key, got)
+	bubble.Test(t, func(t *testing.T) {
+		for _, complete := range []bool{true, false} {
+			c := startPeers(t, 3, wal.Always)
+			c.settled(3)
+			into := c.nodes[0].slots.Load().Len()
+			want := map[string]string{}
+			for i := range 200 {
+				want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
+				c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
 			}
+			c.holdEverywhere(want)
+			c.split(0, into)
+			if complete {
+				c.divided(0, into)
+			}
+			c.stop(1)
+			report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
+			if err != nil {
+				t.Fatal(err)
+			}
+			o := smallOptions(c.opts[1].FS, wal.Always)
+			o.Dir, o.Partitions = "data-new", 0
+			n := open(t, o)
+			if got := contents(n); got != canonical(want) || report.Keys != int64(len(want)) {
+				t.Errorf("complete %v: %+v:\n%s", complete, report, got)
+			}
+			for key, value := range want {
+				if got := lookUp(n.Partition([]byte(key)), key); got != value {
+					t.Errorf("complete %v: %s is %q", complete, key, got)
+				}
+			}
+			mustPut(t, n, "later", "x")
+			closeNode(t, n)
 		}
-		mustPut(t, n, "later", "x")
-		closeNode(t, n)
-	}
+	})
 }
 
 // An offered snapshot is on the disk before the log has a hard state of the replica.
 func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	c.put("key", "value")
-	n, parent := c.nodes[2], c.partitionOf("key")
-	c.holdEverywhere(map[string]string{"key": "value"})
-	for _, n := range c.nodes { // the split is reserved, but no node applies it
-		n.worker.doAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
-	}
-	into := n.slots.Load().Len()
-	first, last := n.slots.Load().Range(parent)
-	eventually(t, "the split is reserved", func() bool {
-		_, err := n.meta.propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
-		return err == nil && len(n.meta.view.Load().Placements) > into
-	})
-	m, img := n.files.imageOf(n.partitions[parent], noSnapshot)
-	m.Group = groupID(into)
-	offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
-	size := written.Bytes
-	img.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer offered.Close()
-	conf, err := configurationOf(m.Group, m)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	// The power is cut when the replica has begun, before the log stores that.
-	disk, left := c.disks[2], make(chan *vfs.Mem, 1)
-	cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
-	c.hooks[2].set(func(op vfs.Op) error {
-		if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].mode.Load() == modeRaft {
-			cut()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		c.put("key", "value")
+		n, parent := c.nodes[2], c.partitionOf("key")
+		c.holdEverywhere(map[string]string{"key": "value"})
+		for _, n := range c.nodes { // the split is reserved, but no node applies it
+			n.worker.doAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
 		}
-		return nil
+		into := n.slots.Load().Len()
+		first, last := n.slots.Load().Range(parent)
+		suite.Eventually(t, "the split is reserved", func() bool {
+			_, err := n.meta.propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
+			return err == nil && len(n.meta.view.Load().Placements) > into
+		})
+		m, img := n.files.imageOf(n.partitions[parent], noSnapshot)
+		m.Group = groupID(into)
+		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
+		size := written.Bytes
+		img.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer offered.Close()
+		conf, err := configurationOf(m.Group, m)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		// The power is cut when the replica has begun, before the log stores that.
+		disk, left := c.disks[2], make(chan *vfs.Mem, 1)
+		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
+		c.hooks[2].set(func(op vfs.Op) error {
+			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].mode.Load() == modeRaft {
+				cut()
+			}
+			return nil
+		})
+		if err := n.receiver.adopt(t.Context(), m.Group, conf.ReplicaOn(n.cluster.self), size, offered); err != nil {
+			t.Fatal(err)
+		}
+		c.disks[2] = <-left
+		if keys := n.partitions[into].Table.Len(); keys != 1 {
+			t.Errorf("the replica has begun with %d keys", keys)
+		}
+		c.hooks[2].clear()
+		c.stop(2)
+		c.start(2)
 	})
-	if err := n.receiver.adopt(t.Context(), m.Group, conf.ReplicaOn(n.cluster.self), size, offered); err != nil {
-		t.Fatal(err)
-	}
-	c.disks[2] = <-left
-	if keys := n.partitions[into].Table.Len(); keys != 1 {
-		t.Errorf("the replica has begun with %d keys", keys)
-	}
-	c.hooks[2].clear()
-	c.stop(2)
-	c.start(2)
 }

@@ -137,6 +137,11 @@ func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.
 	}
 }
 
+// ClusterStatus asks all nodes for their state. The node must be ready, and have a data directory.
+func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
+	return n.admin.status.collect(ctx)
+}
+
 // collect combines the reports of all nodes.
 func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	view := c.meta.view.Load()
@@ -224,6 +229,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	s.Archive = archiveStatus(view, s, reports)
 	s.Standby = c.standby.status()
 	s.MovesWaiting = meta.Waiting(view)
+	s.TargetsChange = !meta.KeepsTargets(view, wantsLeadersTogether(view))
 	s.Splits = splitStatus(view, reports)
 	return s
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // asking is a Waiter that looks at the partition when it is told.
@@ -25,65 +27,69 @@ func (a *asking) Failed(error)                { a.told <- 0 }
 // the outcome is known at once.
 func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 1, wal.EverySec)
-	n := c.nodes[0]
-	// Otherwise the worker would soon convert the partition to a Raft group.
-	n.worker.doAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
-	n.clustered.Store(true)
-	for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
-		"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
-		"several": func(p *Partition, entry []byte, w Waiter) (uint64, error) {
-			return n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: w}})
-		},
-	} {
-		p := n.Partition([]byte("k"))
-		a := &asking{n, p, make(chan uint64, 1)}
-		go func() {
-			entry := command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})
-			if pos, err := submit(p, entry, a); pos != 0 || err != nil {
-				t.Errorf("%s: %d, %v", what, pos, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.EverySec)
+		n := c.nodes[0]
+		// Otherwise the worker would soon convert the partition to a Raft group.
+		n.worker.doAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
+		n.clustered.Store(true)
+		for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
+			"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
+			"several": func(p *Partition, entry []byte, w Waiter) (uint64, error) {
+				return n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: w}})
+			},
+		} {
+			p := n.Partition([]byte("k"))
+			a := &asking{n, p, make(chan uint64, 1)}
+			go func() {
+				entry := command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})
+				if pos, err := submit(p, entry, a); pos != 0 || err != nil {
+					t.Errorf("%s: %d, %v", what, pos, err)
+				}
+			}()
+			select {
+			case index := <-a.told:
+				if index == 0 {
+					t.Errorf("%s: it has failed", what)
+				}
+			case <-time.After(time.Minute):
+				t.Errorf("%s: a waiter that asks for what is applied is stuck", what)
+				return
 			}
-		}()
-		select {
-		case index := <-a.told:
-			if index == 0 {
-				t.Errorf("%s: it has failed", what)
-			}
-		case <-time.After(time.Minute):
-			t.Errorf("%s: a waiter that asks for what is applied is stuck", what)
-			return
 		}
-	}
+	})
 }
 
 // TestNotification_LeaderLearnsThatFramesWereLost: what it has sent to a node that is gone, it must not
 // take for received.
 func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	n := c.leader(0)
-	for i, other := range c.nodes {
-		if other != n {
-			c.nodes[i] = nil
-			other.Close()
-			break
-		}
-	}
-	eventually(t, "the leader finds out what the node that is gone has", func() bool {
-		probing := 0
-		for _, n := range c.nodes { // whoever leads by now
-			if n == nil {
-				continue
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		n := c.leader(0)
+		for i, other := range c.nodes {
+			if other != n {
+				c.nodes[i] = nil
+				other.Close()
+				break
 			}
-			n.worker.doAndWait(func() {
-				n.worker.host.Progress(groupID(0), func(p replica.Progress) {
-					if p.Probing {
-						probing++
-					}
-				})
-			})
 		}
-		return probing == 1
+		suite.Eventually(t, "the leader finds out what the node that is gone has", func() bool {
+			probing := 0
+			for _, n := range c.nodes { // whoever leads by now
+				if n == nil {
+					continue
+				}
+				n.worker.doAndWait(func() {
+					n.worker.host.Progress(groupID(0), func(p replica.Progress) {
+						if p.Probing {
+							probing++
+						}
+					})
+				})
+			}
+			return probing == 1
+		})
 	})
 }

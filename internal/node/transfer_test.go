@@ -8,12 +8,14 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func (c *peers) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID, Partition: &partition}
-	eventually(c.t, "the transfer is possible", func() bool { // not while a leader is elected
+	suite.Eventually(c.t, "the transfer is possible", func() bool { // not while a leader is elected
 		text, err := asked.Admin(c.t.Context(), request.Append(nil))
 		if err != nil {
 			c.t.Log(err)
@@ -31,36 +33,38 @@ func (c *peers) transfer(asked *Node, partition int, to *Node) (reply wire.Admin
 // that is handed back is so every time.
 func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	t.Parallel()
-	const attempts = 10 // on a busy machine, a leader is sometimes replaced meanwhile
-	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
-	for i, to := range c.nodes {
-		stayed := false
-		for range attempts {
-			if stayed = c.staysAt(1, c.nodes[(i+1)%3], to); stayed {
-				break
+	bubble.Test(t, func(t *testing.T) {
+		const attempts = 10 // on a busy machine, a leader is sometimes replaced meanwhile
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		for i, to := range c.nodes {
+			stayed := false
+			for range attempts {
+				if stayed = c.staysAt(1, c.nodes[(i+1)%3], to); stayed {
+					break
+				}
+			}
+			if !stayed {
+				t.Fatalf("node %d has led partition 1 no longer after each of %d transfers", i, attempts)
+			}
+			idle := false
+			for range attempts {
+				if idle = !c.transfer(to, 1, to).Changed; idle {
+					break
+				}
+			}
+			if !idle {
+				t.Error("a transfer to who leads changed something each time")
 			}
 		}
-		if !stayed {
-			t.Fatalf("node %d has led partition 1 no longer after each of %d transfers", i, attempts)
-		}
-		idle := false
-		for range attempts {
-			if idle = !c.transfer(to, 1, to).Changed; idle {
-				break
-			}
-		}
-		if !idle {
-			t.Error("a transfer to who leads changed something each time")
-		}
-	}
+	})
 }
 
 // staysAt has a partition transferred and reports whether it stays there for longer than a
 // look for preferred leaders.
 func (c *peers) staysAt(partition int, asked, to *Node) bool {
 	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
-	eventually(c.t, "the asked node knows the leader", func() bool {
+	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
 		known, _ := asked.cluster.leaders.get(groupID(partition))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.Leads(leader.partitions[partition])
@@ -81,25 +85,27 @@ func (c *peers) staysAt(partition int, asked, to *Node) bool {
 // Nodes that stop at the same time must not wait for each other to take over.
 func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 	t.Parallel()
-	c := startPeers(t, 3, wal.Never)
-	c.settled(3)
-	for _, n := range c.nodes {
-		n.cluster.stopping.Store(true)
-		n.worker.do(n.cluster.broadcastLeaders)
-	}
-	// For a moment, all groups may be between two leaders. That would show nothing.
-	eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
-		left, leads := 0, 0
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
 		for _, n := range c.nodes {
-			n.worker.doAndWait(func() {
-				left += n.cluster.toHandOver()
-				n.worker.host.Groups(func(group uint32) {
-					if st, ok := n.worker.host.Status(group); ok && st.Leads {
-						leads++
-					}
-				})
-			})
+			n.cluster.stopping.Store(true)
+			n.worker.do(n.cluster.broadcastLeaders)
 		}
-		return left == 0 && leads > 0
+		// For a moment, all groups may be between two leaders. That would show nothing.
+		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
+			left, leads := 0, 0
+			for _, n := range c.nodes {
+				n.worker.doAndWait(func() {
+					left += n.cluster.toHandOver()
+					n.worker.host.Groups(func(group uint32) {
+						if st, ok := n.worker.host.Status(group); ok && st.Leads {
+							leads++
+						}
+					})
+				})
+			}
+			return left == 0 && leads > 0
+		})
 	})
 }

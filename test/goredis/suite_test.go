@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/verify/oneserver"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -48,7 +48,7 @@ var places = []struct {
 		}).Addr()
 	}},
 	{"proxy", func(t *testing.T) string {
-		return oneserver.Start(t, 3, withLargeValues)
+		return inprocess.OneServer(t, 3, withLargeValues)
 	}},
 }
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/verify/oneserver"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -59,7 +59,7 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			address := *server
 			if address == "" {
-				address = oneserver.Start(t, *nodes, func(c *vegadb.Config) {
+				address = inprocess.OneServer(t, *nodes, func(c *vegadb.Config) {
 					c.MaxValueBytes = vegadb.DefaultConfig().MaxValueBytes
 				})
 			}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -46,7 +47,7 @@ type Track struct {
 	files   []*file // guarded by io; oldest first
 	written []block // guarded by io; the memory for waiting
 
-	sealing sync.Mutex
+	sealing longlock.Mutex
 }
 
 // block has the records with an index above after, up to last.

@@ -318,6 +318,8 @@ type ClusterStatus struct {
 	Moves        []MoveStatus      `json:"moves"`
 	// MovesWaiting is the number of partitions whose replicas will be moved later, after the present moves.
 	MovesWaiting int `json:"moves_waiting"`
+	// TargetsChange is set if some partition is about to get other replicas or another preferred leader.
+	TargetsChange bool `json:"targets_change,omitempty"`
 	// Transactions is nil if the node that answers is too old to tell.
 	Transactions *TransactionStatus `json:"transactions,omitempty"`
 	Splits       SplitStatus        `json:"splits,omitzero"`

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -68,7 +68,7 @@ type Partition struct {
 
 // statusCache keeps the last status for a moment.
 type statusCache struct {
-	mu   sync.Mutex // held during a request to the node, so that only one runs
+	mu   longlock.Mutex // held during a request to the node, so that only one runs
 	last *status.View
 	at   time.Time
 }

@@ -24,8 +24,8 @@ var mayImport = map[string]string{
 	"cmd/vega-router": "cmd/router/...",
 	"cmd/vega-client": "cmd/client/...",
 
-	".":          "app node server/admin tools/backup",
-	"vegadbtest": ". client",
+	".":          "app cluster/status node server/admin tools/backup",
+	"vegadbtest": ". node verify/bubble",
 	"client/...": "client cluster/ring history retry",
 	"retry":      "",
 
@@ -95,7 +95,7 @@ var mayImport = map[string]string{
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 
 	// Tests and helpers for the build.
-	"verify/oneserver": ". vegadbtest",
+	"verify/inprocess": ". app client server/router vegadbtest verify/...",
 	"verify/...": ". verify/... client cluster/... command/... history/... node server/router " +
 		"storage/... tools/... types/...",
 	"test/...":      "",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -120,47 +121,6 @@ func (c *Cluster) WaitSettled(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return settled(s)
+		return status.Settled(&s)
 	})
-}
-
-// settled returns an error that describes what is missing.
-func settled(s wire.ClusterStatus) error {
-	active := make(map[string]bool)
-	for _, n := range s.Nodes {
-		active[n.ID] = n.State == wire.NodeActive
-		if n.State == wire.NodeJoining {
-			return fmt.Errorf("node %s is joining", n.ID)
-		}
-	}
-	want := 0
-	for _, is := range active {
-		if is {
-			want++
-		}
-	}
-	want = min(want, s.Replicas)
-	if len(s.Moves) > 0 {
-		return fmt.Errorf("%d replicas are being moved", len(s.Moves))
-	}
-	if s.Meta.Leader == "" {
-		return errors.New("the meta group has no leader")
-	}
-	for _, p := range s.Partitions {
-		voters := 0
-		for _, r := range p.Replicas {
-			if r.Role == wire.ReplicaVoter && active[r.Node] {
-				voters++
-			}
-		}
-		switch {
-		case p.Leader == "" || len(p.Target) > 0 && p.Leader != p.Target[0]:
-			return fmt.Errorf("partition %d has the leader %q and is to have %v",
-				p.Number, p.Leader, p.Target[:min(1, len(p.Target))])
-		case p.Moving || len(p.Replicas) != voters || voters < want:
-			return fmt.Errorf("partition %d has %d replicas, %d of them voters on active nodes, and is to have %d",
-				p.Number, len(p.Replicas), voters, want)
-		}
-	}
-	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/verify/oneserver"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
 )
 
@@ -63,7 +63,7 @@ type allowance struct{ command, redis, vega *regexp.Regexp }
 func newComparison(t *testing.T) *comparison {
 	c := &comparison{t: t, seen: map[string]bool{}, missing: map[string][]string{}, addresses: [2]string{realredis.Start(t), *server}}
 	if *server == "" {
-		c.addresses[1] = oneserver.Start(t, *nodes)
+		c.addresses[1] = inprocess.OneServer(t, *nodes)
 	}
 	c.connect(2)
 	c.connect(3)

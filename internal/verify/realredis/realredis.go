@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // replyWithin is the longest wait for the replies to one call of Do or Pipeline. Then the
@@ -40,15 +42,14 @@ func StartProgram(t testing.TB, program string, options ...string) string {
 		t.Fatalf("%v (install redis-server, or name it in REDIS_SERVER)", err)
 	}
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
-	for range 1000 {
-		if c, err := net.Dial("unix", socket); err == nil {
-			c.Close()
-			return socket
+	suite.EventuallySucceeds(t, func() error {
+		c, err := net.Dial("unix", socket)
+		if err != nil {
+			return err
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("redis-server does not listen")
-	return ""
+		return c.Close()
+	})
+	return socket
 }
 
 // Conn is a connection to any server that speaks RESP. Replies are returned as they came.
@@ -65,7 +66,7 @@ func Dial(t testing.TB, address string, setup ...string) *Conn {
 	if strings.HasPrefix(address, "/") {
 		network = "unix"
 	}
-	c, err := net.Dial(network, address)
+	c, err := bubble.Dialer(t)(t.Context(), network, address)
 	if err != nil {
 		t.Fatal(err)
 	}

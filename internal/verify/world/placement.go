@@ -5,7 +5,6 @@ package world
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -43,14 +42,17 @@ func (w *World) settles() bool {
 
 // misplaced describes a difference between the cluster and its target; "": there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
-	pending := len(st.Moves) + st.MovesWaiting + st.Splits.Waiting
-	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused || pending > 0 {
+	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused {
 		return h.Line()
+	}
+	// Leaders may be anywhere: the operator has moved some by hand.
+	if err := status.ReplicasPlaced(st); err != nil {
+		return err.Error()
 	}
 	v := status.New(st)
 	wrong := cmp.Or(w.wrongMembers(v), w.wrongVersion(st), wrongMetaVoters(v))
 	for i := range st.Partitions {
-		wrong = cmp.Or(wrong, wrongReplicas(v, &st.Partitions[i]))
+		wrong = cmp.Or(wrong, wrongZones(v, &st.Partitions[i]))
 	}
 	return wrong
 }
@@ -109,12 +111,8 @@ func wrongMetaVoters(v *status.View) string {
 	return ""
 }
 
-// wrongReplicas checks that a partition has the wanted number of voters, on active nodes in as many
-// zones as possible.
-func wrongReplicas(v *status.View, p *wire.PartitionStatus) string {
-	if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(v.Status.Replicas, v.Members()) {
-		return fmt.Sprintf("partition %d is moving or splitting, with %d replicas", p.Number, len(p.Replicas))
-	}
+// wrongZones checks that a partition has its replicas in as many zones as possible.
+func wrongZones(v *status.View, p *wire.PartitionStatus) string {
 	all, used := map[string]bool{}, map[string]bool{}
 	for _, n := range v.Status.Nodes {
 		if status.MayHold(&n) {
@@ -122,11 +120,7 @@ func wrongReplicas(v *status.View, p *wire.PartitionStatus) string {
 		}
 	}
 	for _, r := range p.Replicas {
-		n := v.Node(r.Node)
-		if n == nil || !status.MayHold(n) || r.Role != wire.ReplicaVoter || !slices.Contains(p.Target, r.Node) {
-			return fmt.Sprintf("partition %d has a %s on node %s", p.Number, r.Role, v.Name(r.Node))
-		}
-		used[n.Zone] = true
+		used[v.Node(r.Node).Zone] = true
 	}
 	if len(used) < min(len(all), len(p.Replicas)) {
 		return fmt.Sprintf("partition %d has replicas in %d of %d zones", p.Number, len(used), len(all))

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -19,7 +20,7 @@ import (
 type Sender struct {
 	Shared *session.Shared
 
-	sending sync.Mutex // held while changes are sent; it is locked before mu
+	sending longlock.Mutex // held while changes are sent; it is locked before mu
 
 	mu     sync.Mutex
 	unsent []config.Pair // guarded by mu; the changes of transactions, with each setting once

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Settled returns nil if the cluster plans no further change: its replicas are placed, and every
+// partition has the leader that it will keep. Otherwise the error names one thing that is missing.
+func Settled(st *wire.ClusterStatus) error {
+	if err := ReplicasPlaced(st); err != nil {
+		return err
+	}
+	for _, p := range st.Partitions {
+		if p.Leader != p.Target[0] {
+			return fmt.Errorf("partition %d has the leader %q instead of %s", p.Number, p.Leader, p.Target[0])
+		}
+	}
+	if st.TargetsChange {
+		return errors.New("some partitions will get another preferred leader")
+	}
+	return nil
+}
+
+// ReplicasPlaced is [Settled] without the leaders of the partitions: no move or split is
+// under way or due, and every partition has its voters on active nodes.
+func ReplicasPlaced(st *wire.ClusterStatus) error {
+	if st.Meta.Leader == "" {
+		return errors.New("the meta group has no leader")
+	}
+	if pending := len(st.Moves) + st.MovesWaiting + st.Splits.Waiting; pending > 0 {
+		return fmt.Errorf("%d moves or splits have not ended", pending)
+	}
+	active := map[string]bool{}
+	for _, n := range st.Nodes {
+		if MayHold(&n) && n.State != wire.NodeDown {
+			active[n.ID] = true
+		}
+	}
+	for _, p := range st.Partitions {
+		if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(st.Replicas, len(active)) {
+			return fmt.Errorf("partition %d is moving or splitting, with %d replicas", p.Number, len(p.Replicas))
+		}
+		for _, r := range p.Replicas {
+			if r.Role != wire.ReplicaVoter || !active[r.Node] || !slices.Contains(p.Target, r.Node) {
+				return fmt.Errorf("partition %d has a %s on node %s", p.Number, r.Role, r.Node)
+			}
+		}
+	}
+	return nil
+}
