@@ -24,6 +24,9 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 			c.put(fmt.Sprint("k", i), "v")
 			c.get(fmt.Sprint("k", i))
 		}
+		for _, n := range c.nodes { // computing takes no simulated time
+			n.worker.doAndWait(func() { time.Sleep(time.Millisecond) })
+		}
 		suite.Eventually(t, "the figures add up", func() bool {
 			var sum ClusterStats
 			for _, n := range c.nodes {
@@ -62,7 +65,6 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 // A node that hears nothing of who leads the meta group says so; that it was removed, too.
 func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		t.Parallel() // it waits most of the time
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		left, gone := c.nodes[0], c.nodes[2]

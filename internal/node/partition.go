@@ -49,7 +49,7 @@ type Partition struct {
 	snapshotting longlock.Mutex
 	// publishing is held from just before a received snapshot is put in place until the worker has decided
 	// whether to use it.
-	publishing sync.Mutex
+	publishing longlock.Mutex
 	// snapshotIndex is the index of the newest snapshot on disk.
 	snapshotIndex atomic.Uint64
 

@@ -6,10 +6,10 @@ import (
 	"io"
 	"math"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -42,7 +42,7 @@ type snapshotFiles struct {
 
 	// truncating is held while snapshots are checked and the log's floors are updated. It is also held
 	// while the snapshots and floors of a removed replica are deleted.
-	truncating sync.Mutex
+	truncating longlock.Mutex
 }
 
 // writePartition writes a snapshot of p and returns its size in bytes. It skips p if nothing has changed
