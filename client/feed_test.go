@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -26,7 +27,7 @@ type feedUser struct {
 
 // newFeedUser begins at a position; "": now.
 func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
-	c, err := Open(t.Context(), Options{Addresses: addresses, Timeout: time.Minute})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: addresses, Timeout: time.Minute})
 	must(t, err)
 	t.Cleanup(func() { c.Close() })
 	var options []Option
@@ -86,115 +87,125 @@ func onDisk(dir string) func(*vegadb.Config) {
 const scriptOnAB = "redis.call('incr',KEYS[1]);redis.call('set',KEYS[1],0,'nx');redis.call('spop',KEYS[2])"
 
 func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
-	dir := t.TempDir()
-	node := vegadbtest.Start(t, onDisk(dir))
-	u := newFeedUser(t, "", node.Addr())
-	start := u.feed.Position()
-	steps := []struct {
-		line string
-		want []string
-	}{
-		{"hset h f v", []string{"0 HSET h f v"}},
-		{"mset a 1 c 2 d 3", []string{"0 SET a 1", "0 SET c 2", "0 SET d 3"}},
-		{"set a 5 nx", nil},
-		{"move h 3", []string{"0 MOVE h 3"}},
-		{"swapdb 3 4", []string{"-1 SWAPDB 3 4"}},
-		{"sadd b x", []string{"0 SADD b x"}},
-		{"eval " + scriptOnAB + " 2 a b", []string{"0 DEL b", "0 SET a 2"}},
-		{"flushall", []string{"-1 FLUSHALL"}},
-	}
-	for _, step := range steps {
-		if u.do(step.line); step.want != nil {
-			u.expect(step.want...)
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		node := vegadbtest.Start(t, onDisk(dir))
+		u := newFeedUser(t, "", node.Addr())
+		start := u.feed.Position()
+		steps := []struct {
+			line string
+			want []string
+		}{
+			{"hset h f v", []string{"0 HSET h f v"}},
+			{"mset a 1 c 2 d 3", []string{"0 SET a 1", "0 SET c 2", "0 SET d 3"}},
+			{"set a 5 nx", nil},
+			{"move h 3", []string{"0 MOVE h 3"}},
+			{"swapdb 3 4", []string{"-1 SWAPDB 3 4"}},
+			{"sadd b x", []string{"0 SADD b x"}},
+			{"eval " + scriptOnAB + " 2 a b", []string{"0 DEL b", "0 SET a 2"}},
+			{"flushall", []string{"-1 FLUSHALL"}},
 		}
-	}
-	end := u.feed.Position()
-	vegadbtest.Stop(t, node)
+		for _, step := range steps {
+			if u.do(step.line); step.want != nil {
+				u.expect(step.want...)
+			}
+		}
+		end := u.feed.Position()
+		vegadbtest.Stop(t, node)
 
-	u = newFeedUser(t, start, vegadbtest.Start(t, onDisk(dir)).Addr())
-	var got, want []string
-	for _, step := range steps {
-		if step.want != nil {
-			want = append(want, fmt.Sprint(len(step.want)))
-			got = append(got, fmt.Sprint(len(u.next().Commands)))
+		u = newFeedUser(t, start, vegadbtest.Start(t, onDisk(dir)).Addr())
+		var got, want []string
+		for _, step := range steps {
+			if step.want != nil {
+				want = append(want, fmt.Sprint(len(step.want)))
+				got = append(got, fmt.Sprint(len(u.next().Commands)))
+			}
 		}
-	}
-	slices.Sort(got) // single writes in different partitions have no order
-	if slices.Sort(want); !slices.Equal(got, want) || u.feed.Position() != end {
-		t.Errorf("the transactions have %v commands, want %v; at %s, want %s", got, want, u.feed.Position(), end)
-	}
+		slices.Sort(got) // single writes in different partitions have no order
+		if slices.Sort(want); !slices.Equal(got, want) || u.feed.Position() != end {
+			t.Errorf("the transactions have %v commands, want %v; at %s, want %s", got, want, u.feed.Position(), end)
+		}
+	})
 }
 
 func TestFeed_HasACollectionThatTheLogHasOnlyAsAReference(t *testing.T) {
-	u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
-	u.do("rpush a" + strings.Repeat(" element", 3000))
-	u.next()
-	u.do("rename a b")
-	u.do("del b") // the history still gets the value
-	commands := u.next().Commands
-	i := slices.IndexFunc(commands, func(c Command) bool { return c.Name() == "RESTORE" })
-	if len(commands) != 2 || i < 0 {
-		t.Fatalf("%d commands, and RESTORE at %d", len(commands), i)
-	}
-	_, err := u.c.DoKey(t.Context(), []byte("b"), commands[i].Args, false, 2)
-	must(t, err)
-	if n, err := u.c.List("b").Len(t.Context()); n != 3000 {
-		t.Errorf("the list has %d elements: %v", n, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
+		u.do("rpush a" + strings.Repeat(" element", 3000))
+		u.next()
+		u.do("rename a b")
+		u.do("del b") // the history still gets the value
+		commands := u.next().Commands
+		i := slices.IndexFunc(commands, func(c Command) bool { return c.Name() == "RESTORE" })
+		if len(commands) != 2 || i < 0 {
+			t.Fatalf("%d commands, and RESTORE at %d", len(commands), i)
+		}
+		_, err := u.c.DoKey(t.Context(), []byte("b"), commands[i].Args, false, 2)
+		must(t, err)
+		if n, err := u.c.List("b").Len(t.Context()); n != 3000 {
+			t.Errorf("the list has %d elements: %v", n, err)
+		}
+	})
 }
 
 func TestFeed_HasAValueThatIsLargerThanAReply(t *testing.T) {
-	u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
-	large := strings.Repeat("0123456789", 500_000)
-	for _, value := range []string{"before", large, "after"} {
-		u.do("set b " + value)
-	}
-	for _, value := range []string{"before", large, "after"} {
-		u.expect("0 SET b " + value)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
+		large := strings.Repeat("0123456789", 500_000)
+		for _, value := range []string{"before", large, "after"} {
+			u.do("set b " + value)
+		}
+		for _, value := range []string{"before", large, "after"} {
+			u.expect("0 SET b " + value)
+		}
+	})
 }
 
 func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
-	u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
-	cluster, _, _ := strings.Cut(u.feed.Position(), "/")
-	if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
-		t.Errorf("another cluster: %v", err)
-	}
-	feed, err := u.c.Feed(t.Context(), After(cluster+"/0:99"))
-	must(t, err)
-	for _, err := range feed.Transactions(t.Context()) {
-		if !errors.Is(err, ErrCompacted) || !strings.Contains(err.Error(), "ahead of the partition's log") {
-			t.Errorf("a position in the future: %v", err)
+	bubble.Test(t, func(t *testing.T) {
+		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
+		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
+		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
+			t.Errorf("another cluster: %v", err)
 		}
-	}
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
-	must(t, err)
-	defer c.Close()
-	if _, err := c.Feed(t.Context()); !strings.Contains(fmt.Sprint(err), "keeps no history") {
-		t.Errorf("in memory: %v", err)
-	}
+		feed, err := u.c.Feed(t.Context(), After(cluster+"/0:99"))
+		must(t, err)
+		for _, err := range feed.Transactions(t.Context()) {
+			if !errors.Is(err, ErrCompacted) || !strings.Contains(err.Error(), "ahead of the partition's log") {
+				t.Errorf("a position in the future: %v", err)
+			}
+		}
+		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
+		must(t, err)
+		defer c.Close()
+		if _, err := c.Feed(t.Context()); !strings.Contains(fmt.Sprint(err), "keeps no history") {
+			t.Errorf("in memory: %v", err)
+		}
+	})
 }
 
 func TestFeed_GoesOnThroughASplitAndAFailover(t *testing.T) {
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
-	direct := newFeedUser(t, "", cluster.Addrs()...)
-	proxied := newFeedUser(t, "", cluster.Nodes()[2].ProxyAddr())
-	n := 0
-	write := func() {
-		n++
-		direct.do(fmt.Sprintf("mset a %d b %d", n, n))
-		for _, u := range []*feedUser{direct, proxied} {
-			u.expect(fmt.Sprint("0 SET a ", n), fmt.Sprint("0 SET b ", n))
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
+		direct := newFeedUser(t, "", cluster.Addrs()...)
+		proxied := newFeedUser(t, "", cluster.Nodes()[2].ProxyAddr())
+		n := 0
+		write := func() {
+			n++
+			direct.do(fmt.Sprintf("mset a %d b %d", n, n))
+			for _, u := range []*feedUser{direct, proxied} {
+				u.expect(fmt.Sprint("0 SET a ", n), fmt.Sprint("0 SET b ", n))
+			}
 		}
-	}
-	split, err := json.Marshal(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
-	must(t, err)
-	_, err = direct.c.Admin(t.Context(), split)
-	must(t, err)
-	for !strings.Contains(direct.feed.Position(), ",1:") {
+		split, err := json.Marshal(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+		must(t, err)
+		_, err = direct.c.Admin(t.Context(), split)
+		must(t, err)
+		for !strings.Contains(direct.feed.Position(), ",1:") {
+			write()
+		}
 		write()
-	}
-	write()
-	must(t, cluster.Stop(t.Context(), 0))
-	write()
+		must(t, cluster.Stop(t.Context(), 0))
+		write()
+	})
 }

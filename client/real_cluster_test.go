@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,41 +12,31 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/verify/testports"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // startCluster runs a cluster of n real nodes within this process.
 func startCluster(t *testing.T, n int, change ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions = "", 8
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	cfg.Fsync = "everysec"
-	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
-	for _, f := range change {
-		f(&cfg)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, n, vegadb.DevConfig{Node: cfg, Dir: t.TempDir(), Port: testports.Take(t, 10*n)})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close(context.Background())) })
-	return cluster
+	return vegadbtest.StartCluster(t, n, append(change, func(c *vegadb.Config) { c.Partitions, c.Fsync = 8, "everysec" })...)
 }
 
 func TestRealCluster_ServesTheClient(t *testing.T) {
 	t.Parallel()
-	cluster := startCluster(t, 3)
-	t.Run("answers every call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
-	t.Run("publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
-	t.Run("counts once over a rolling restart", func(t *testing.T) { countsOnce(t, cluster) })
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startCluster(t, 3)
+		bubble.Step(t, "answers every call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
+		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
+		bubble.Step(t, "counts once over a rolling restart", func(t *testing.T) { countsOnce(t, cluster) })
+	})
 }
 
 // publishesToAll uses new clients, which have connected only to the first node.
 func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 	addrs := cluster.Addrs()
 	for _, addr := range addrs {
-		subscriber, err := net.Dial("tcp", addr)
+		subscriber, err := bubble.Dial(t, addr)
 		must(t, err)
 		defer subscriber.Close()
 		_, err = subscriber.Write([]byte("SUBSCRIBE news\r\n"))
@@ -58,7 +47,7 @@ func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 	const clients = 10
 	reached := 0
 	for range clients {
-		c, err := Open(t.Context(), Options{Addresses: addrs[:1]})
+		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: addrs[:1]})
 		must(t, err)
 		if n, _ := c.Publish(t.Context(), "news", nil); n == int64(len(addrs)) {
 			reached++
@@ -72,21 +61,23 @@ func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 
 func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 	t.Parallel()
-	cert, key, pool := certificate(t, t.TempDir())
-	cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
-	security := &tls.Config{RootCAs: pool}
-	answersEveryCall(t, cluster, security)
-	for i := range 30 { // Close interrupts the handshakes with nodes that the first answer did not wait for
-		c, err := Open(context.Background(), Options{Addresses: cluster.Addrs(), TLS: security, Timeout: time.Minute})
-		must(t, err)
-		_, err = c.Put(context.Background(), fmt.Sprint("key-", i), nil)
-		must(t, err)
-		must(t, c.Close())
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cert, key, pool := certificate(t, t.TempDir())
+		cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
+		security := &tls.Config{RootCAs: pool}
+		answersEveryCall(t, cluster, security)
+		for i := range 30 { // Close interrupts the handshakes with nodes that the first answer did not wait for
+			c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: security, Timeout: time.Minute})
+			must(t, err)
+			_, err = c.Put(context.Background(), fmt.Sprint("key-", i), nil)
+			must(t, err)
+			must(t, c.Close())
+		}
+	})
 }
 
 func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Config) {
-	c, err := Open(context.Background(), Options{Addresses: cluster.Addrs()[:1], TLS: security, Timeout: time.Minute})
+	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: security, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
 	ctx := context.Background()
@@ -166,7 +157,7 @@ func transacted(c *Client, key string, n int64) (int64, error) {
 }
 
 func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
-	c, err := Open(context.Background(), Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
 	stop := make(chan struct{})

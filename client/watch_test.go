@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -41,7 +42,7 @@ func expectChanges(t *testing.T, w *Watcher, want ...string) {
 }
 
 func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()
 	ctx := t.Context()
@@ -81,52 +82,54 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 // The same at the data port and through a node that forwards to the others, while a node stops.
 func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	proxied := vegadbtest.StartCluster(t, 3)
-	for name, test := range map[string]struct {
-		cluster   *vegadb.DevCluster
-		addresses []string
-		stops     int
-	}{
-		"data port":  {cluster, cluster.Addrs(), 0},
-		"proxy port": {proxied, []string{proxied.Nodes()[0].ProxyAddr()}, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c, err := Open(t.Context(), Options{Addresses: test.addresses})
-			must(t, err)
-			defer c.Close()
-			w, err := c.WatchPrefix(t.Context(), "job:")
-			must(t, err)
-			const jobs, rounds = 10, 4
-			for round := range rounds {
-				for i := range jobs {
-					_, err := c.Increment(t.Context(), fmt.Sprintf("job:%d", i), 1)
-					must(t, err)
-				}
-				if round == 1 {
-					must(t, test.cluster.Stop(t.Context(), test.stops))
-				}
-			}
-			last := map[string]string{}
-			n := 0
-			for change, err := range w.Changes(t.Context()) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3)
+		proxied := vegadbtest.StartCluster(t, 3)
+		for name, test := range map[string]struct {
+			cluster   *vegadb.DevCluster
+			addresses []string
+			stops     int
+		}{
+			"data port":  {cluster, cluster.Addrs(), 0},
+			"proxy port": {proxied, []string{proxied.Nodes()[0].ProxyAddr()}, 1},
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: test.addresses})
 				must(t, err)
-				if string(change.Previous.Value) != last[change.Key] {
-					t.Errorf("%s: %s after %s", change.Key, change.Value, last[change.Key])
+				defer c.Close()
+				w, err := c.WatchPrefix(t.Context(), "job:")
+				must(t, err)
+				const jobs, rounds = 10, 4
+				for round := range rounds {
+					for i := range jobs {
+						_, err := c.Increment(t.Context(), fmt.Sprintf("job:%d", i), 1)
+						must(t, err)
+					}
+					if round == 1 {
+						must(t, test.cluster.Stop(t.Context(), test.stops))
+					}
 				}
-				last[change.Key] = string(change.Value)
-				if n++; n == jobs*rounds {
-					break
+				last := map[string]string{}
+				n := 0
+				for change, err := range w.Changes(t.Context()) {
+					must(t, err)
+					if string(change.Previous.Value) != last[change.Key] {
+						t.Errorf("%s: %s after %s", change.Key, change.Value, last[change.Key])
+					}
+					last[change.Key] = string(change.Value)
+					if n++; n == jobs*rounds {
+						break
+					}
 				}
-			}
-			if len(last) != jobs || last["job:7"] != fmt.Sprint(rounds) {
-				t.Errorf("the last values are %v", last)
-			}
-			if _, err := c.WatchPrefix(t.Context(), "job:", After("17")); !errors.Is(err, ErrInvalidArgument) {
-				t.Errorf("the position of a key for a prefix: %v", err)
-			}
-		})
-	}
+				if len(last) != jobs || last["job:7"] != fmt.Sprint(rounds) {
+					t.Errorf("the last values are %v", last)
+				}
+				if _, err := c.WatchPrefix(t.Context(), "job:", After("17")); !errors.Is(err, ErrInvalidArgument) {
+					t.Errorf("the position of a key for a prefix: %v", err)
+				}
+			})
+		}
+	})
 }
 
 func TestWatcher_ContinuesAfterARestart(t *testing.T) {
@@ -137,7 +140,7 @@ func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 		return node
 	}
 	node := start()
-	c, err := Open(t.Context(), Options{Addresses: []string{address}})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{address}})
 	must(t, err)
 	defer c.Close()
 	w, err := c.Watch(t.Context(), "k")
@@ -156,7 +159,7 @@ func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 }
 
 func TestWatcher_ThatDoesNotReadIsTold(t *testing.T) {
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()
 	w, err := c.Watch(t.Context(), "k")
@@ -179,7 +182,7 @@ func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "users.toml")
 	must(t, os.WriteFile(file, fmt.Appendf(nil, "[users.shop]\nrole = \"read\"\nprefixes = [\"shop:\"]\npassword = %q\n", hash), 0o600))
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.UsersFile = file })
-	c, err := Open(t.Context(), Options{Addresses: []string{node.Addr()}, Username: "shop", Password: "secret"})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{node.Addr()}, Username: "shop", Password: "secret"})
 	must(t, err)
 	defer c.Close()
 	for prefix, may := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/client/recipes"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -18,213 +20,222 @@ func open(t testing.TB) *client.Client { return connect(t, vegadbtest.Start(t).A
 
 func connect(t testing.TB, addr string) *client.Client {
 	t.Helper()
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
-	return db
+	return inprocess.Open(t, client.Options{Addresses: []string{addr}})
 }
 
 var long = recipes.Options{TTL: time.Minute}
 
 func TestLock_HasOneHolderAtATime(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	var holders, last atomic.Int64
-	var all sync.WaitGroup
-	for i := range 8 {
-		all.Go(func() {
-			for range 5 {
-				l, err := recipes.Acquire(t.Context(), db, "lock", long)
-				if err != nil {
-					t.Errorf("%d: %v", i, err)
-					return
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		var holders, last atomic.Int64
+		var all sync.WaitGroup
+		for i := range 8 {
+			all.Go(func() {
+				for range 5 {
+					l, err := recipes.Acquire(t.Context(), db, "lock", long)
+					if err != nil {
+						t.Errorf("%d: %v", i, err)
+						return
+					}
+					if n := holders.Add(1); n != 1 {
+						t.Errorf("%d holders", n)
+					}
+					if token := int64(l.Token()); last.Swap(token) >= token {
+						t.Errorf("token %d is not higher than the last", token)
+					}
+					holders.Add(-1)
+					l.Release()
 				}
-				if n := holders.Add(1); n != 1 {
-					t.Errorf("%d holders", n)
-				}
-				if token := int64(l.Token()); last.Swap(token) >= token {
-					t.Errorf("token %d is not higher than the last", token)
-				}
-				holders.Add(-1)
-				l.Release()
-			}
-		})
-	}
-	all.Wait()
+			})
+		}
+		all.Wait()
+	})
 }
 
 func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 6 * time.Second, Owner: "ann"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for version := l.Token(); version == l.Token(); { // until it was renewed
-		entry, err := db.GetEntry(t.Context(), "lock")
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 6 * time.Second, Owner: "ann"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		version = entry.Version
-	}
-	if other, err := recipes.TryAcquire(t.Context(), db, "lock", long); other != nil || err != nil {
-		t.Errorf("another holder: %v, %v", other, err)
-	}
-	if owner, ok, err := recipes.Leader(t.Context(), db, "lock"); owner != "ann" || !ok || err != nil {
-		t.Errorf("held by %q, %v, %v", owner, ok, err)
-	}
-	l.Release()
-	l.Release()
-	if _, ok, err := recipes.Leader(t.Context(), db, "lock"); ok || err != nil {
-		t.Errorf("it is still there: %v", err)
-	}
+		for version := l.Token(); version == l.Token(); { // until it was renewed
+			entry, err := db.GetEntry(t.Context(), "lock")
+			if err != nil {
+				t.Fatal(err)
+			}
+			version = entry.Version
+		}
+		if other, err := recipes.TryAcquire(t.Context(), db, "lock", long); other != nil || err != nil {
+			t.Errorf("another holder: %v, %v", other, err)
+		}
+		if owner, ok, err := recipes.Leader(t.Context(), db, "lock"); owner != "ann" || !ok || err != nil {
+			t.Errorf("held by %q, %v, %v", owner, ok, err)
+		}
+		l.Release()
+		l.Release()
+		if _, ok, err := recipes.Leader(t.Context(), db, "lock"); ok || err != nil {
+			t.Errorf("it is still there: %v", err)
+		}
+	})
 }
 
 func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 300 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := db.Put(t.Context(), "lock", []byte("somebody else")); err != nil {
-		t.Fatal(err)
-	}
-	<-l.Context().Done()
-	if err := context.Cause(l.Context()); !errors.Is(err, recipes.ErrLost) {
-		t.Errorf("the lock has ended because of %v", err)
-	}
-	l.Release()
-	if value, err := db.Get(t.Context(), "lock"); string(value) != "somebody else" {
-		t.Errorf("the lock of the next holder is %q, %v", value, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 300 * time.Millisecond})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := db.Put(t.Context(), "lock", []byte("somebody else")); err != nil {
+			t.Fatal(err)
+		}
+		<-l.Context().Done()
+		if err := context.Cause(l.Context()); !errors.Is(err, recipes.ErrLost) {
+			t.Errorf("the lock has ended because of %v", err)
+		}
+		l.Release()
+		if value, err := db.Get(t.Context(), "lock"); string(value) != "somebody else" {
+			t.Errorf("the lock of the next holder is %q, %v", value, err)
+		}
+	})
 }
 
 func TestSemaphore_HasSoManyPlaces(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	const places = 3
-	var holders atomic.Int64
-	var all sync.WaitGroup
-	for range 10 {
-		all.Go(func() {
-			for range 3 {
-				l, err := recipes.AcquireOneOf(t.Context(), db, "places", places, long)
-				if err != nil {
-					t.Error(err)
-					return
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		const places = 3
+		var holders atomic.Int64
+		var all sync.WaitGroup
+		for range 10 {
+			all.Go(func() {
+				for range 3 {
+					l, err := recipes.AcquireOneOf(t.Context(), db, "places", places, long)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					if n := holders.Add(1); n > places {
+						t.Errorf("%d holders", n)
+					}
+					holders.Add(-1)
+					l.Release()
 				}
-				if n := holders.Add(1); n > places {
-					t.Errorf("%d holders", n)
-				}
-				holders.Add(-1)
-				l.Release()
-			}
-		})
-	}
-	all.Wait()
+			})
+		}
+		all.Wait()
+	})
 }
 
 func TestElection_NextLeaderFollows(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	first := make(chan uint64)
-	done := make(chan error)
-	go func() {
-		done <- recipes.Lead(ctx, db, "leader", long, func(ctx context.Context, term uint64) error {
-			first <- term
-			<-ctx.Done()
-			return nil
-		})
-	}()
-	term := <-first
-	second := make(chan uint64, 1)
-	go func() {
-		done <- recipes.Lead(t.Context(), db, "leader", long, func(_ context.Context, term uint64) error {
-			second <- term
-			return errors.New("enough")
-		})
-	}()
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Errorf("the first: %v", err)
-	}
-	if next := <-second; next <= term {
-		t.Errorf("term %d after %d", next, term)
-	}
-	if err := <-done; err == nil || err.Error() != "enough" {
-		t.Errorf("the second: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		first := make(chan uint64)
+		done := make(chan error)
+		go func() {
+			done <- recipes.Lead(ctx, db, "leader", long, func(ctx context.Context, term uint64) error {
+				first <- term
+				<-ctx.Done()
+				return nil
+			})
+		}()
+		term := <-first
+		second := make(chan uint64, 1)
+		go func() {
+			done <- recipes.Lead(t.Context(), db, "leader", long, func(_ context.Context, term uint64) error {
+				second <- term
+				return errors.New("enough")
+			})
+		}()
+		cancel()
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Errorf("the first: %v", err)
+		}
+		if next := <-second; next <= term {
+			t.Errorf("term %d after %d", next, term)
+		}
+		if err := <-done; err == nil || err.Error() != "enough" {
+			t.Errorf("the second: %v", err)
+		}
+	})
 }
 
 // A holder that was killed, or paused for longer than its time to live, renews nothing. Without its client it does not either.
 func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	t.Parallel()
-	addr := vegadbtest.Start(t).Addr()
-	dying, db := connect(t, addr), connect(t, addr)
-	short := recipes.Options{TTL: 500 * time.Millisecond}
-	place, err := recipes.AcquireOneOf(t.Context(), dying, "places", 1, short)
-	if err != nil {
-		t.Fatal(err)
-	}
-	leads := make(chan context.Context, 1)
-	go recipes.Lead(t.Context(), dying, "leader", short, func(ctx context.Context, _ uint64) error {
-		leads <- ctx
-		<-ctx.Done()
-		return nil
-	})
-	first := <-leads
-	dying.Close()
-
-	next, err := recipes.AcquireOneOf(t.Context(), db, "places", 1, long)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if place.Context().Err() == nil || next.Token() <= place.Token() {
-		t.Errorf("two holders of one place, with the tokens %d and %d", place.Token(), next.Token())
-	}
-	enough := errors.New("enough")
-	if err := recipes.Lead(t.Context(), db, "leader", long, func(context.Context, uint64) error {
-		if first.Err() == nil {
-			t.Error("two leaders at once")
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t).Addr()
+		dying, db := connect(t, addr), connect(t, addr)
+		short := recipes.Options{TTL: 500 * time.Millisecond}
+		place, err := recipes.AcquireOneOf(t.Context(), dying, "places", 1, short)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return enough
-	}); !errors.Is(err, enough) {
-		t.Error(err)
-	}
+		leads := make(chan context.Context, 1)
+		go recipes.Lead(t.Context(), dying, "leader", short, func(ctx context.Context, _ uint64) error {
+			leads <- ctx
+			<-ctx.Done()
+			return nil
+		})
+		first := <-leads
+		dying.Close()
+
+		next, err := recipes.AcquireOneOf(t.Context(), db, "places", 1, long)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if place.Context().Err() == nil || next.Token() <= place.Token() {
+			t.Errorf("two holders of one place, with the tokens %d and %d", place.Token(), next.Token())
+		}
+		enough := errors.New("enough")
+		if err := recipes.Lead(t.Context(), db, "leader", long, func(context.Context, uint64) error {
+			if first.Err() == nil {
+				t.Error("two leaders at once")
+			}
+			return enough
+		}); !errors.Is(err, enough) {
+			t.Error(err)
+		}
+	})
 }
 
 func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 	t.Parallel()
-	db := open(t)
-	l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
-	for i := range 5 {
-		if wait, err := l.Allow(t.Context(), "k", 1); wait != 0 || err != nil {
-			t.Fatalf("permit %d: %v, %v", i, wait, err)
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
+		for i := range 5 {
+			if wait, err := l.Allow(t.Context(), "k", 1); wait != 0 || err != nil {
+				t.Fatalf("permit %d: %v, %v", i, wait, err)
+			}
 		}
-	}
-	if wait, err := l.Allow(t.Context(), "k", 1); wait < 59*time.Minute || wait > time.Hour || err != nil {
-		t.Errorf("a sixth at once: wait %v, %v", wait, err)
-	}
-	if wait, err := l.Allow(t.Context(), "other", 5); wait != 0 || err != nil {
-		t.Errorf("another key: %v, %v", wait, err)
-	}
-	if _, err := l.Allow(t.Context(), "k", 6); err == nil {
-		t.Error("more than ever fit")
-	}
-	began := time.Now()
-	fast := recipes.Limiter{DB: db, Rate: 1000, Per: time.Second, Burst: 1}
-	for range 100 {
-		if err := fast.Wait(t.Context(), "fast", 1); err != nil {
-			t.Fatal(err)
+		if wait, err := l.Allow(t.Context(), "k", 1); wait < 59*time.Minute || wait > time.Hour || err != nil {
+			t.Errorf("a sixth at once: wait %v, %v", wait, err)
 		}
-	}
-	if took := time.Since(began); took < 98*time.Millisecond {
-		t.Errorf("100 permits at 1000 per second took %v", took)
-	}
+		if wait, err := l.Allow(t.Context(), "other", 5); wait != 0 || err != nil {
+			t.Errorf("another key: %v, %v", wait, err)
+		}
+		if _, err := l.Allow(t.Context(), "k", 6); err == nil {
+			t.Error("more than ever fit")
+		}
+		began := time.Now()
+		fast := recipes.Limiter{DB: db, Rate: 1000, Per: time.Second, Burst: 1}
+		for range 100 {
+			if err := fast.Wait(t.Context(), "fast", 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took < 98*time.Millisecond {
+			t.Errorf("100 permits at 1000 per second took %v", took)
+		}
+	})
 }
 
 func ExampleLimiter() {

@@ -16,15 +16,18 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
-// realCluster is three nodes with peers, with disks in memory and sockets on the
-// loopback, behind servers.
+// realCluster is three nodes with peers, with disks in memory and ports on the
+// test's network, behind servers.
 func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Server)) (servers [3]*Server) {
 	var first *node.Node
 	for i := range servers {
@@ -35,7 +38,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		}
 		peers := &node.ClusterOptions{PeerAddr: "127.0.0.1:0", Replicas: 3, Version: "test"}
 		o := node.Options{
-			Commands: types.Table(), Machine: node.Machine{FS: vfs.NewMem()}, Dir: "data", Partitions: 8, Durability: policy, LogSegmentBytes: 1 << 20, LogQueueBytes: 4 << 20, MaxRecordBytes: 1 << 20, Cluster: peers,
+			Commands: types.Table(), Machine: node.Machine{FS: vfs.NewMem(), Network: bubble.Network(t)}, Dir: "data", Partitions: 8, Durability: policy, LogSegmentBytes: 1 << 20, LogQueueBytes: 4 << 20, MaxRecordBytes: 1 << 20, Cluster: peers,
 			OnFatal: func(err error) { t.Errorf("node %d: %v", i, err) },
 		}
 		if first != nil {
@@ -48,7 +51,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
+		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -68,24 +71,21 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 			t.Fatal(err)
 		}
 	}
-	h := &harness{t: t}
-	h.await("every partition has three replicas, and the preferred one leads", func() bool {
-		return !slices.ContainsFunc(servers[:], func(s *Server) bool {
-			n := engineOf(s).node.(*node.Node)
-			return !n.Settled() || !n.LeadersPlaced()
-		})
-	})
+	for _, s := range slices.Backward(servers[:]) {
+		n := engineOf(s).node.(*node.Node)
+		suite.EventuallySucceeds(t, func() error { return status.Settled(n.ClusterStatus(t.Context())) })
+	}
 	return servers
 }
 
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
-		t.Run(policy.String(), func(t *testing.T) {
+		bubble.Run(t, policy.String(), func(t *testing.T) {
 			servers := realCluster(t, policy)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 			defer cancel()
-			c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{servers[1].Addr().String()}, MaxRedirects: 16})
+			c := redis.NewClusterClient(&redis.ClusterOptions{Dialer: bubble.Dialer(t), Addrs: []string{servers[1].Addr().String()}, MaxRedirects: 16})
 			defer c.Close()
 			stop := make(chan struct{})
 			var wg sync.WaitGroup
@@ -148,7 +148,7 @@ type pipe struct {
 }
 
 func newPipe(t *testing.T, s *Server, key string) *pipe {
-	conn := (&harness{t: t, srv: s}).dial()
+	conn := (&harness{t: t, srv: s}).open()
 	return &pipe{t, conn, bufio.NewReader(conn), key}
 }
 
@@ -191,7 +191,7 @@ func transfer(t *testing.T, servers [3]*Server, partition int) {
 	h := &harness{t: t, srv: servers[0]}
 	topology, _ := servers[0].shared.Local.Topology()
 	to := topology.Nodes[(topology.Partitions[partition].Leader+1)%3].ID
-	conn := h.dial()
+	conn := h.open()
 	in := bufio.NewReader(conn)
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	write(t, conn, string(hello.Append(nil)))
@@ -205,7 +205,7 @@ func transfer(t *testing.T, servers [3]*Server, partition int) {
 func readEverywhere(t *testing.T, servers [3]*Server, key, want string) {
 	for i, s := range servers {
 		h := &harness{t: t, srv: s}
-		resp, native := h.dial(), h.dial()
+		resp, native := h.open(), h.open()
 		in := bufio.NewReader(native)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		write(t, native, string(hello.Append(nil)))

@@ -19,29 +19,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // A batch is prepared and acknowledged while a read waits for its stripe.
 func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
-	l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
-	l.send("MSET #a old #b old").expect(t, "+OK")
-	table := l.partition.Table
-	stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
-	stripe.Lock()
-	reading := l.send("MGET #a #b")
-	stacks := make([]byte, 8<<20)
-	l.await("the read waits for the stripe", func() bool {
-		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "engine.(*reader).runCommand")
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
+		l.send("MSET #a old #b old").expect(t, "+OK")
+		table := l.partition.Table
+		stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
+		stripe.Lock()
+		reading := l.send("MGET #a #b")
+		stacks := make([]byte, 8<<20)
+		l.await("the read waits for the stripe", func() bool {
+			return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "engine.(*reader).runCommand")
+		})
+		body := command.NewCommit(command.MaxValueBytes)
+		body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
+		l.id.Counter++
+		l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
+		stripe.Unlock()
+		l.send("INCR #free").expect(t, ":1") // it passes through the log, so the read has had its chance
+		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+		reading.expect(t, "new old")
 	})
-	body := command.NewCommit(command.MaxValueBytes)
-	body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
-	l.id.Counter++
-	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
-	stripe.Unlock()
-	l.send("INCR #free").expect(t, ":1") // it passes through the log, so the read has had its chance
-	l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-	reading.expect(t, "new old")
 }
 
 // noCopies is a remote.Workspace that drops the values.
@@ -53,152 +56,162 @@ func (noCopies) Replace(string, int, func() error) error { return nil }
 
 func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 	t.Parallel()
-	l := newLockedPartition(t)
-	l.send("SET #a old").expect(t, "+OK")
-	view := remote.NewClient(l.engine().Dataset, func() {}).NewView(noCopies{})
-	defer view.End()
-	isCurrent := func(name string, meanwhile func()) bool {
-		key := l.tag + name
-		var version uint64
-		l.await("the first step succeeds", func() bool {
-			view.Begin()
-			var err error
-			version, err = view.Copy(1, key, l.node.Now())
-			return err == nil // a slow machine may exceed the view's patience
-		})
-		meanwhile()
-		_, current, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t)
+		l.send("SET #a old").expect(t, "+OK")
+		view := remote.NewClient(l.engine().Dataset, func() {}).NewView(noCopies{})
+		defer view.End()
+		isCurrent := func(name string, meanwhile func()) bool {
+			key := l.tag + name
+			var version uint64
+			l.await("the first step succeeds", func() bool {
+				view.Begin()
+				var err error
+				version, err = view.Copy(1, key, l.node.Now())
+				return err == nil // a slow machine may exceed the view's patience
+			})
+			meanwhile()
+			_, current, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return current
 		}
-		return current
-	}
-	for _, name := range []string{"a", "absent"} {
-		l.await("an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
-	}
-	if isCurrent("a", func() { l.send("SET #a changed").expect(t, "+OK") }) {
-		t.Error("a key that was written counts as unchanged")
-	}
-	if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").expect(t, "+OK :1") }) {
-		t.Error("a key that has come and gone counts as unchanged")
-	}
-	if isCurrent("a", l.prepare) {
-		t.Error("a key that a pending batch writes counts as unchanged")
-	}
+		for _, name := range []string{"a", "absent"} {
+			l.await("an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
+		}
+		if isCurrent("a", func() { l.send("SET #a changed").expect(t, "+OK") }) {
+			t.Error("a key that was written counts as unchanged")
+		}
+		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").expect(t, "+OK :1") }) {
+			t.Error("a key that has come and gone counts as unchanged")
+		}
+		if isCurrent("a", l.prepare) {
+			t.Error("a key that a pending batch writes counts as unchanged")
+		}
+	})
 }
 
 // The first attempt changes the branch that a second execution would take.
 func TestJobAcross_IsNotRepeatedInAnotherBranch(t *testing.T) {
 	t.Parallel()
-	s, _ := coordinatorOf(t)
-	var keys []string // of the first three partitions
-	for i := 0; len(keys) < 3; i++ {
-		if key := strconv.Itoa(i); engineOf(s).partition([]byte(key)).Number == len(keys) {
-			keys = append(keys, key)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := coordinatorOf(t)
+		var keys []string // of the first three partitions
+		for i := 0; len(keys) < 3; i++ {
+			if key := strconv.Itoa(i); engineOf(s).partition([]byte(key)).Number == len(keys) {
+				keys = append(keys, key)
+			}
 		}
-	}
-	const script = `
+		const script = `
 local n = redis.call('INCR', KEYS[1])
 redis.call('SET', KEYS[1 + n], 'written')
 return n`
-	c := newNativeClient(t, s)
-	for attempt := 1; attempt <= 2; attempt++ {
-		if got := c.do(1, append([]string{"EVAL", script, "3"}, keys...)...); got != ":1\r\n" {
-			t.Fatalf("attempt %d: %q", attempt, got)
+		c := newNativeClient(t, s)
+		for attempt := 1; attempt <= 2; attempt++ {
+			if got := c.do(1, append([]string{"EVAL", script, "3"}, keys...)...); got != ":1\r\n" {
+				t.Fatalf("attempt %d: %q", attempt, got)
+			}
 		}
-	}
+	})
 }
 
 // Side by side, each would get some partitions and wait for the others.
 func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T) {
 	t.Parallel()
-	s, n := coordinatorOf(t)
-	h := &harness{t: t}
-	flush := func() bool { return n.Flush(t.Context(), 0) == nil }
-	h.await("a flush succeeds", flush)
+	bubble.Test(t, func(t *testing.T) {
+		s, n := coordinatorOf(t)
+		h := &harness{t: t}
+		flush := func() bool { return n.Flush(t.Context(), 0) == nil }
+		h.await("a flush succeeds", flush)
 
-	view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
-	defer view.End() // only then, as for an endless script
-	view.Begin()
-	view.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
-	before := n.Transactions().Coordinator.Stats()
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	_ = n.Flush(ctx, 0)
-	if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
-		t.Error("the flush has begun a batch before its turn")
-	}
-	if suite.Long {
-		h.await("the flush succeeds after the reservation", flush)
-	}
+		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
+		defer view.End() // only then, as for an endless script
+		view.Begin()
+		view.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
+		before := n.Transactions().Coordinator.Stats()
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_ = n.Flush(ctx, 0)
+		if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
+			t.Error("the flush has begun a batch before its turn")
+		}
+		if suite.Long {
+			h.await("the flush succeeds after the reservation", flush)
+		}
+	})
 }
 
 func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
-	servers := realCluster(t, wal.EverySec) // not parallel: it looks for the listing among all goroutines
-	h := &harness{t: t}
-	var views [2]*remote.View
-	for i := range views {
-		h.await("all nodes have agreed on their version", engineOf(servers[i]).node.(*node.Node).MayCoordinate)
-		views[i] = remote.NewClient(engineOf(servers[i]).Dataset, func() {}).NewView(noCopies{})
-		views[i].Begin()
-		defer views[i].End()
-	}
-	earlier, listing := views[0], views[1]
-	earlier.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
-	began := time.Now()
-	var reserved atomic.Bool
-	go func() {
-		listing.Reserve(&remote.Wish{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
-		reserved.Store(true)
-	}()
-
-	stacks := make([]byte, 8<<20)
-	h.await("the listing waits at the leader", func() bool {
-		all := string(stacks[:runtime.Stack(stacks, true)])
-		return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
-	})
-	for _, s := range servers {
-		if engineOf(s).Partitions[0].Held() && time.Since(began) < reserve.Longest/2 {
-			t.Error("partition 0 refuses writes, although the listing cannot run yet")
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec) // not parallel: it looks for the listing among all goroutines
+		h := &harness{t: t}
+		var views [2]*remote.View
+		for i := range views {
+			h.await("all nodes have agreed on their version", engineOf(servers[i]).node.(*node.Node).MayCoordinate)
+			views[i] = remote.NewClient(engineOf(servers[i]).Dataset, func() {}).NewView(noCopies{})
+			views[i].Begin()
+			defer views[i].End()
 		}
-	}
-	earlier.End()
-	h.await("the listing has its reservation", reserved.Load)
+		earlier, listing := views[0], views[1]
+		earlier.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
+		began := time.Now()
+		var reserved atomic.Bool
+		go func() {
+			listing.Reserve(&remote.Wish{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
+			reserved.Store(true)
+		}()
+
+		stacks := make([]byte, 8<<20)
+		h.await("the listing waits at the leader", func() bool {
+			all := string(stacks[:runtime.Stack(stacks, true)])
+			return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
+		})
+		for _, s := range servers {
+			if engineOf(s).Partitions[0].Held() && time.Since(began) < reserve.Longest/2 {
+				t.Error("partition 0 refuses writes, although the listing cannot run yet")
+			}
+		}
+		earlier.End()
+		h.await("the listing has its reservation", reserved.Load)
+	})
 }
 
 func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 	t.Parallel()
-	h := &harness{t: t}
-	var first *Server // the coordinator
-	var other *node.Node
-	for _, s := range realCluster(t, wal.EverySec) {
-		n := engineOf(s).node.(*node.Node)
-		h.await("all nodes have agreed on their version", n.MayCoordinate)
-		if first == nil && n.Leads(n.Partitions()[0]) {
-			first = s
-		} else {
-			other = n
+	bubble.Test(t, func(t *testing.T) {
+		h := &harness{t: t}
+		var first *Server // the coordinator
+		var other *node.Node
+		for _, s := range realCluster(t, wal.EverySec) {
+			n := engineOf(s).node.(*node.Node)
+			h.await("all nodes have agreed on their version", n.MayCoordinate)
+			if first == nil && n.Leads(n.Partitions()[0]) {
+				first = s
+			} else {
+				other = n
+			}
 		}
-	}
-	partition := slices.IndexFunc(other.Partitions(), other.Leads)
-	if first == nil || partition < 1 {
-		t.Fatal("the leaders are not in their places")
-	}
-	view := remote.NewClient(engineOf(first).Dataset, func() {}).NewView(noCopies{})
-	view.Begin()
-	defer view.End()
-	began := time.Now()
-	view.Reserve(&remote.Wish{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
-	if !other.Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
-		t.Fatal("the partition is not reserved")
-	}
+		partition := slices.IndexFunc(other.Partitions(), other.Leads)
+		if first == nil || partition < 1 {
+			t.Fatal("the leaders are not in their places")
+		}
+		view := remote.NewClient(engineOf(first).Dataset, func() {}).NewView(noCopies{})
+		view.Begin()
+		defer view.End()
+		began := time.Now()
+		view.Reserve(&remote.Wish{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
+		if !other.Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
+			t.Fatal("the partition is not reserved")
+		}
 
-	engineOf(first).node.(*node.Node).HandOver(t.Context())
-	inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
-	h.await("the reservation ends", func() bool { return !other.Partitions()[partition].Held() })
-	if inTime && time.Since(began) >= reserve.Longest {
-		t.Error("the reservation has lasted until it expired")
-	}
+		engineOf(first).node.(*node.Node).HandOver(t.Context())
+		inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
+		h.await("the reservation ends", func() bool { return !other.Partitions()[partition].Held() })
+		if inTime && time.Since(began) >= reserve.Longest {
+			t.Error("the reservation has lasted until it expired")
+		}
+	})
 }
 
 // coordinatorOf starts a cluster, and returns the leader of partition 0.
@@ -216,15 +229,17 @@ func coordinatorOf(t *testing.T) (*Server, *node.Node) {
 // No version shows that a key was created, so only a reservation protects a listing.
 func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 	t.Parallel()
-	s, n := coordinatorOf(t)
-	view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
-	defer view.End()
-	(&harness{t: t}).await("the partition votes no", func() bool {
-		view.Begin()
-		err := view.Commit([]node.Part{{Partition: n.Partitions()[1]}}, true, nil)
-		if err == nil {
-			t.Fatal("the batch is committed")
-		}
-		return errors.Is(err, coordinator.ErrConflict)
+	bubble.Test(t, func(t *testing.T) {
+		s, n := coordinatorOf(t)
+		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
+		defer view.End()
+		(&harness{t: t}).await("the partition votes no", func() bool {
+			view.Begin()
+			err := view.Commit([]node.Part{{Partition: n.Partitions()[1]}}, true, nil)
+			if err == nil {
+				t.Fatal("the batch is committed")
+			}
+			return errors.Is(err, coordinator.ErrConflict)
+		})
 	})
 }

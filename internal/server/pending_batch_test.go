@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // lockedPartition is a partition's leader, at which the test acts as the coordinator.
@@ -74,7 +75,7 @@ type lineConn struct {
 }
 
 func (l *lockedPartition) send(commands string) *lineConn {
-	c := &lineConn{l: l, conn: l.dial()}
+	c := &lineConn{l: l, conn: l.open()}
 	c.in = bufio.NewReader(c.conn)
 	write(l.t, c.conn, strings.NewReplacer("#", l.tag, "; ", "\r\n").Replace(commands)+"\r\n")
 	return c
@@ -103,35 +104,37 @@ func (c *lineConn) expect(t *testing.T, want string) {
 // A batch is acknowledged before FINISH. So each request that begins while it is pending must see its writes.
 func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
 	t.Parallel()
-	l := newLockedPartition(t)
-	const script = `EVAL "return redis.call('%s', KEYS[1]%s)" 1 #a`
-	for _, c := range []struct{ commands, want string }{
-		{"GET #a", "new"},
-		{"MGET #b #a; GET #b", "old new old"},
-		{"MULTI; GET #b; GET #a; EXEC", "+OK +QUEUED +QUEUED old new"},
-		{"WATCH #a; GET #a; MULTI; SET #b 1; EXEC", "+OK new +OK +QUEUED +OK"},
-		{"SORT #other BY nosort GET #*", "new"},
-		{"DBSIZE", ":5"},
-		{"KEYS *list", "#list"},
-		{"SCAN 0 MATCH *list COUNT 1000", "0 #list"},
-		{"BLPOP #list #other 0.001", "#list new"},
-		{"APPEND #a !; GET #a", ":4 new!"},
-		{"SET #a 1; SETNX #absent 1; RENAME #absent #c; SET #c 2; GET #c", "+OK :1 +OK +OK 2"},
-		{fmt.Sprintf(script, "GET", ""), "new"},
-		{fmt.Sprintf(script, "APPEND", ", '!'") + "; GET #a", ":4 new!"},
-	} {
-		l.send("DEL #list #other #absent #c; MSET #a old #b old #free 0; RPUSH #other a; PING").skipTo("+PONG")
-		l.prepare()
-		waiting := l.send(c.commands)
-		// These pass through the log, so the waiting request has had its chance to run too early.
-		l.send("INCR #free; GET #absent; INCR #free; GET #b").expect(t, ":1 $-1 :2 old")
-		l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).expect(t, ":3")
-		l.send("READONLY; GET #a").expect(t, "+OK old")
-		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-		if !t.Run(c.commands, func(t *testing.T) { waiting.expect(t, c.want) }) {
-			return
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t)
+		const script = `EVAL "return redis.call('%s', KEYS[1]%s)" 1 #a`
+		for _, c := range []struct{ commands, want string }{
+			{"GET #a", "new"},
+			{"MGET #b #a; GET #b", "old new old"},
+			{"MULTI; GET #b; GET #a; EXEC", "+OK +QUEUED +QUEUED old new"},
+			{"WATCH #a; GET #a; MULTI; SET #b 1; EXEC", "+OK new +OK +QUEUED +OK"},
+			{"SORT #other BY nosort GET #*", "new"},
+			{"DBSIZE", ":5"},
+			{"KEYS *list", "#list"},
+			{"SCAN 0 MATCH *list COUNT 1000", "0 #list"},
+			{"BLPOP #list #other 0.001", "#list new"},
+			{"APPEND #a !; GET #a", ":4 new!"},
+			{"SET #a 1; SETNX #absent 1; RENAME #absent #c; SET #c 2; GET #c", "+OK :1 +OK +OK 2"},
+			{fmt.Sprintf(script, "GET", ""), "new"},
+			{fmt.Sprintf(script, "APPEND", ", '!'") + "; GET #a", ":4 new!"},
+		} {
+			l.send("DEL #list #other #absent #c; MSET #a old #b old #free 0; RPUSH #other a; PING").skipTo("+PONG")
+			l.prepare()
+			waiting := l.send(c.commands)
+			// These pass through the log, so the waiting request has had its chance to run too early.
+			l.send("INCR #free; GET #absent; INCR #free; GET #b").expect(t, ":1 $-1 :2 old")
+			l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).expect(t, ":3")
+			l.send("READONLY; GET #a").expect(t, "+OK old")
+			l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+			if !bubble.Step(t, c.commands, func(t *testing.T) { waiting.expect(t, c.want) }) {
+				return
+			}
 		}
-	}
+	})
 }
 
 func (c *lineConn) skipTo(last string) {
@@ -149,17 +152,19 @@ func (c *lineConn) skipTo(last string) {
 
 func TestPendingBatch_ScriptsThatWaitTooLongGetClusterDown(t *testing.T) {
 	t.Parallel()
-	l := newLockedPartition(t)
-	l.prepare()
-	var waiting []*lineConn
-	for range 3 {
-		waiting = append(waiting, l.send(`EVAL "return redis.pcall('APPEND', KEYS[1], '!')" 1 #a`))
-	}
-	for _, c := range waiting {
-		if line, err := c.in.ReadString('\n'); !strings.HasPrefix(line, "-CLUSTERDOWN") {
-			t.Errorf("%q, %v", line, err)
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t)
+		l.prepare()
+		var waiting []*lineConn
+		for range 3 {
+			waiting = append(waiting, l.send(`EVAL "return redis.pcall('APPEND', KEYS[1], '!')" 1 #a`))
 		}
-	}
-	l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-	l.send("GET #a").expect(t, "new")
+		for _, c := range waiting {
+			if line, err := c.in.ReadString('\n'); !strings.HasPrefix(line, "-CLUSTERDOWN") {
+				t.Errorf("%q, %v", line, err)
+			}
+		}
+		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+		l.send("GET #a").expect(t, "new")
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // ledKey returns a key whose partition this server leads, and the partition's number.
@@ -30,32 +31,34 @@ func ledKey(t *testing.T, s *Server) (key string, partition int) {
 
 func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 	t.Parallel()
-	servers := realCluster(t, wal.EverySec)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	s := servers[0]
-	key, partition := ledKey(t, s)
-	c := redis.NewClient(&redis.Options{Addr: s.Addr().String()})
-	defer c.Close()
-	if err := c.Set(ctx, key, 0, 0).Err(); err != nil {
-		t.Fatal(err)
-	}
-	p := engineOf(s).present()[partition]
-	before := p.State().Index
-	var wg sync.WaitGroup
-	for range 4 {
-		wg.Go(func() {
-			for range 25 {
-				if n, err := c.Eval(ctx, "if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end return redis.call('STRLEN', KEYS[1])", []string{key}).Int(); n != 1 || err != nil {
-					t.Errorf("%d, %v", n, err)
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		s := servers[0]
+		key, partition := ledKey(t, s)
+		c := redis.NewClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: s.Addr().String()})
+		defer c.Close()
+		if err := c.Set(ctx, key, 0, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+		p := engineOf(s).present()[partition]
+		before := p.State().Index
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() {
+				for range 25 {
+					if n, err := c.Eval(ctx, "if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end return redis.call('STRLEN', KEYS[1])", []string{key}).Int(); n != 1 || err != nil {
+						t.Errorf("%d, %v", n, err)
+					}
 				}
-			}
-		})
-	}
-	wg.Wait()
-	if added := p.State().Index - before; added > 5 { // entries of Raft itself
-		t.Errorf("100 scripts that only read have added %d entries", added)
-	}
+			})
+		}
+		wg.Wait()
+		if added := p.State().Index - before; added > 5 { // entries of Raft itself
+			t.Errorf("100 scripts that only read have added %d entries", added)
+		}
+	})
 }
 
 // nativeClient sends requests of one session to a node.
@@ -70,7 +73,7 @@ type nativeClient struct {
 }
 
 func newNativeClient(t *testing.T, s *Server) *nativeClient {
-	conn := (&harness{t: t, srv: s}).dial()
+	conn := (&harness{t: t, srv: s}).open()
 	c := &nativeClient{t: t, conn: conn, in: bufio.NewReader(conn)}
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	write(t, conn, string(hello.Append(nil)))
@@ -95,78 +98,86 @@ func (c *nativeClient) do(sequence uint64, args ...string) string {
 // The first attempt of an EVALSHA was executed in a partition that only the script has known. The next leader does not know the script.
 func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
-	servers := realCluster(t, wal.EverySec)
-	s := servers[0]
-	key, _ := ledKey(t, s)
-	scripts := redis.NewClient(&redis.Options{Addr: s.Addr().String()})
-	defer scripts.Close()
-	sha, err := scripts.ScriptLoad(t.Context(), "return redis.call('INCR', '"+key+"')").Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := newNativeClient(t, s)
-	if got := c.do(1, "EVALSHA", sha, "0"); got != ":1\r\n" {
-		t.Fatalf("first: %q", got)
-	}
-	scripts.ScriptFlush(t.Context())
-	if got := c.do(1, "EVALSHA", sha, "0"); got != ":1\r\n" {
-		t.Errorf("repeated: %q", got)
-	}
-	if got := c.do(2, "EVALSHA", sha, "0"); !strings.HasPrefix(got, "-NOSCRIPT ") {
-		t.Errorf("another: %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec)
+		s := servers[0]
+		key, _ := ledKey(t, s)
+		scripts := redis.NewClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: s.Addr().String()})
+		defer scripts.Close()
+		sha, err := scripts.ScriptLoad(t.Context(), "return redis.call('INCR', '"+key+"')").Result()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newNativeClient(t, s)
+		if got := c.do(1, "EVALSHA", sha, "0"); got != ":1\r\n" {
+			t.Fatalf("first: %q", got)
+		}
+		scripts.ScriptFlush(t.Context())
+		if got := c.do(1, "EVALSHA", sha, "0"); got != ":1\r\n" {
+			t.Errorf("repeated: %q", got)
+		}
+		if got := c.do(2, "EVALSHA", sha, "0"); !strings.HasPrefix(got, "-NOSCRIPT ") {
+			t.Errorf("another: %q", got)
+		}
+	})
 }
 
 // A script decides by what it finds. Its second attempt finds what the first one has written, and must give the reply of the first.
 func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 	t.Parallel()
-	servers := realCluster(t, wal.EverySec)
-	key, _ := ledKey(t, servers[0])
-	c := newNativeClient(t, servers[0])
-	for _, try := range []string{"first", "repeated"} {
-		if got := c.do(1, "EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key); got != bulk("mine") {
-			t.Errorf("%s: %q", try, got)
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(t, servers[0])
+		for _, try := range []string{"first", "repeated"} {
+			if got := c.do(1, "EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key); got != bulk("mine") {
+				t.Errorf("%s: %q", try, got)
+			}
 		}
-	}
+	})
 }
 
 // A client gives up an attempt and sends the script again, on another connection. The first attempt arrives later, when it would find something else.
 func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	t.Parallel()
-	servers := realCluster(t, wal.EverySec)
-	key, _ := ledKey(t, servers[0])
-	c := newNativeClient(t, servers[0])
-	c.do(1, "SET", key, "other")
-	lock := []string{"EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 'mine') return 'mine'", "1", key}
-	if got := c.do(2, lock...); got != bulk("taken") {
-		t.Fatalf("repeated: %q", got)
-	}
-	c.do(3, "DEL", key)
-	if got := c.do(2, lock...); got != bulk("taken") {
-		t.Errorf("first: %q", got)
-	}
-	if got := c.do(4, "EXISTS", key); got != ":0\r\n" {
-		t.Errorf("the late attempt has written: %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(t, servers[0])
+		c.do(1, "SET", key, "other")
+		lock := []string{"EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 'mine') return 'mine'", "1", key}
+		if got := c.do(2, lock...); got != bulk("taken") {
+			t.Fatalf("repeated: %q", got)
+		}
+		c.do(3, "DEL", key)
+		if got := c.do(2, lock...); got != bulk("taken") {
+			t.Errorf("first: %q", got)
+		}
+		if got := c.do(4, "EXISTS", key); got != ":0\r\n" {
+			t.Errorf("the late attempt has written: %q", got)
+		}
+	})
 }
 
 func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
 	t.Parallel()
-	servers := realCluster(t, wal.EverySec)
-	key, _ := ledKey(t, servers[0])
-	c := newNativeClient(t, servers[0])
-	c.do(1, "SET", key, "no number")
-	commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
-	repeated := c.do(2, commit...)
-	if got := c.do(3, "GETDEL", key); got != bulk("no number") || repeated[0] != '-' {
-		t.Fatalf("the reply is %q, and the value %q", repeated, got)
-	}
-	if got := c.do(2, commit...); got != repeated {
-		t.Errorf("first: %q", got)
-	}
-	if got := c.do(4, "EXISTS", key); got != ":0\r\n" {
-		t.Errorf("the late attempt has written: %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		servers := realCluster(t, wal.EverySec)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(t, servers[0])
+		c.do(1, "SET", key, "no number")
+		commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
+		repeated := c.do(2, commit...)
+		if got := c.do(3, "GETDEL", key); got != bulk("no number") || repeated[0] != '-' {
+			t.Fatalf("the reply is %q, and the value %q", repeated, got)
+		}
+		if got := c.do(2, commit...); got != repeated {
+			t.Errorf("first: %q", got)
+		}
+		if got := c.do(4, "EXISTS", key); got != ":0\r\n" {
+			t.Errorf("the late attempt has written: %q", got)
+		}
+	})
 }
 
 func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
@@ -197,16 +208,18 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 // The reply to a change of the libraries is lost, and the client sends it again to another node.
 func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
 	t.Parallel()
-	cluster := realCluster(t, wal.EverySec)
-	single, _ := scriptClient(t, harnessOptions{})
-	for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {
-		first, second := newNativeClient(t, pair[0]), newNativeClient(t, pair[1])
-		second.session = first.session
-		load, remove := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}, []string{"FUNCTION", "DELETE", "lib"}
-		got := first.do(1, load...) + second.do(1, load...) + first.do(2, load...) + first.do(3, remove...) + second.do(3, remove...) +
-			first.do(1, load...) + first.do(4, "FUNCTION", "LIST")
-		if want := bulk("lib") + bulk("lib") + "-ERR Library 'lib' already exists\r\n+OK\r\n+OK\r\n" + bulk("lib") + "*0\r\n"; got != want {
-			t.Errorf("got  %q\nwant %q", got, want)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := realCluster(t, wal.EverySec)
+		single, _ := scriptClient(t, harnessOptions{})
+		for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {
+			first, second := newNativeClient(t, pair[0]), newNativeClient(t, pair[1])
+			second.session = first.session
+			load, remove := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}, []string{"FUNCTION", "DELETE", "lib"}
+			got := first.do(1, load...) + second.do(1, load...) + first.do(2, load...) + first.do(3, remove...) + second.do(3, remove...) +
+				first.do(1, load...) + first.do(4, "FUNCTION", "LIST")
+			if want := bulk("lib") + bulk("lib") + "-ERR Library 'lib' already exists\r\n+OK\r\n+OK\r\n" + bulk("lib") + "*0\r\n"; got != want {
+				t.Errorf("got  %q\nwant %q", got, want)
+			}
 		}
-	}
+	})
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // pipedLane is a connection to a leader whose commits the test decides. Its keys are in one partition.
@@ -44,20 +44,10 @@ func newPipedLane(t *testing.T) *pipedLane {
 	return &pipedLane{c, t, p, logged}
 }
 
-// until waits for a condition.
-func (l *pipedLane) until(what string, holds func() bool) {
-	l.t.Helper()
-	for began := time.Now(); !holds(); time.Sleep(100 * time.Microsecond) {
-		if time.Since(began) > patience {
-			l.t.Fatal("waited in vain for", what)
-		}
-	}
-}
-
 // appended waits until n entries are in flight, and gives them their indexes as Raft does.
 func (l *pipedLane) appended(n int) {
 	l.t.Helper()
-	l.until("an entry", func() bool { _, writes := l.peer.waiting(); return writes >= n })
+	suite.Eventually(l.t, "an entry", func() bool { _, writes := l.peer.waiting(); return writes >= n })
 	l.peer.mu.Lock()
 	defer l.peer.mu.Unlock()
 	if len(l.peer.writes) != n {
@@ -78,7 +68,7 @@ func (l *pipedLane) eval(script string) {
 func (l *pipedLane) evalAndAwaitRun(script string) {
 	before := l.logged.Load()
 	l.eval("redis.log(redis.LOG_WARNING, 'runs') " + script)
-	l.until("the script", func() bool { return l.logged.Load() > before })
+	suite.Eventually(l.t, "the script", func() bool { return l.logged.Load() > before })
 }
 
 // idle gives the lane time for something that it must not do: a script in another partition runs meanwhile.
@@ -99,7 +89,7 @@ func (l *pipedLane) other(n int, args ...string) {
 func (l *pipedLane) finish(want string) {
 	l.t.Helper()
 	got := ""
-	l.until("the replies", func() bool {
+	suite.Eventually(l.t, "the replies", func() bool {
 		if reads, writes := l.peer.waiting(); writes > 0 {
 			l.peer.commit(1)
 		} else if reads > 0 {

@@ -16,6 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // patience is how long the tests here wait for what should come at once.
@@ -44,30 +46,25 @@ func (h *harness) stop(within time.Duration) time.Duration {
 	return time.Since(began)
 }
 
-func (h *harness) dial() *net.TCPConn {
+// dial connects by a real socket.
+func (h *harness) dial() *net.TCPConn { return h.open().(*net.TCPConn) }
+
+// open connects on the test's network.
+func (h *harness) open() net.Conn {
 	h.t.Helper()
-	conn, err := net.Dial("tcp", h.srv.Addr().String())
+	conn, err := bubble.Dial(h.t, h.srv.Addr().String())
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	conn.SetDeadline(time.Now().Add(patience))
 	h.t.Cleanup(func() { conn.Close() })
-	return conn.(*net.TCPConn)
+	return conn
 }
 
 // await waits until a condition that nothing signals holds.
 func (h *harness) await(what string, holds func() bool) {
 	h.t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(100 * time.Microsecond)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			h.t.Fatalf("waited in vain: %s", what)
-		}
-	}
+	suite.Eventually(h.t, what, holds)
 }
 
 // onDrivers runs a test with sockets of both drivers.

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -16,6 +15,9 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // sharded is a cluster whose coordinator has no replica of most partitions.
@@ -27,30 +29,14 @@ type sharded struct {
 	tags []string
 }
 
-func startSharded(t *testing.T, nodes int) *sharded {
+func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sharded {
 	t.Helper()
-	return startShardedWith(t, nodes, vegadb.DefaultConfig())
-}
-
-func startShardedWith(t *testing.T, nodes int, cfg vegadb.Config) *sharded {
-	t.Helper()
-	cfg.AdminAddr, cfg.Partitions, cfg.Replicas, cfg.Fsync = "", 6, 1, "never"
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, nodes, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cluster.Close(context.Background()) })
-	for _, node := range cluster.Nodes() { // the partitions move to the nodes that have joined
-		for nodes > 1 && !hasOnlyItsShare(node, cfg.Partitions/nodes) {
-			if ctx.Err() != nil {
-				t.Fatal("the partitions are not spread")
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+	const partitions = 6
+	cluster := vegadbtest.StartCluster(t, nodes, append(options, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })...)
+	for _, node := range cluster.Nodes() {
+		suite.Eventually(t, "the node has dropped the partitions of others", func() bool {
+			return nodes == 1 || hasOnlyItsShare(node, partitions/nodes)
+		})
 	}
 	c := &sharded{DevCluster: cluster, tags: make([]string, nodes)}
 	for i, node := range cluster.Nodes() {
@@ -59,7 +45,7 @@ func startShardedWith(t *testing.T, nodes int, cfg vegadb.Config) *sharded {
 			tag := fmt.Sprintf("{%d}", n)
 			if reply, _ := data.ask("GET " + tag); reply == "$-1" {
 				c.tags[i] = tag
-				if int(ring.Slot([]byte(tag))) < ring.Slots/cfg.Partitions {
+				if int(ring.Slot([]byte(tag))) < ring.Slots/partitions {
 					c.coordinator = i
 					break
 				}
@@ -81,9 +67,7 @@ func hasOnlyItsShare(node *vegadb.Node, share int) bool {
 }
 
 func dialPatient(t *testing.T, addr string) *redis.Client {
-	client := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
-	t.Cleanup(func() { client.Close() })
-	return client
+	return openRedis(t, &redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
 }
 
 // tag returns the tag of the node that comes so many places after the coordinator.
@@ -91,20 +75,21 @@ func (c *sharded) tag(after int) string { return c.tags[(c.coordinator+after)%le
 
 func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 3)
-	one := startSharded(t, 1).proxy
-	both := func(args ...any) any {
-		t.Helper()
-		want, wantErr := one.Do(ctx, args...).Result()
-		got, gotErr := c.proxy.Do(ctx, args...).Result()
-		if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
-			t.Fatalf("%.60q: got %.2000s, %v; one node: %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 3)
+		one := startSharded(t, 1).proxy
+		both := func(args ...any) any {
+			t.Helper()
+			want, wantErr := one.Do(ctx, args...).Result()
+			got, gotErr := c.proxy.Do(ctx, args...).Result()
+			if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
+				t.Fatalf("%.60q: got %.2000s, %v; one node: %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
+			}
+			return got
 		}
-		return got
-	}
-	names := strings.NewReplacer("@", c.tag(0), "%", c.tag(1), "&", c.tag(2))
-	const fill = `local pad = string.rep('x', 400)
+		names := strings.NewReplacer("@", c.tag(0), "%", c.tag(1), "&", c.tag(2))
+		const fill = `local pad = string.rep('x', 400)
 		for i = ARGV[1] + 1, ARGV[1] + 500 do
 			redis.call('RPUSH', KEYS[1], i .. pad)
 			redis.call('ZADD', KEYS[2], i, i .. pad)
@@ -112,19 +97,19 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			redis.call('SADD', KEYS[4], i .. pad, i)
 		end
 		return redis.call('SETRANGE', KEYS[5], 900000, 'end')`
-	var keys []string
-	for _, tag := range []string{c.tag(1), c.tag(2)} {
-		own := []string{tag + "list", tag + "zset", tag + "hash", tag + "set", tag + "text"}
-		for from := 0; from < 2500; from += 500 {
-			if both("EVAL", fill, 5, own[0], own[1], own[2], own[3], own[4], from) != int64(900003) {
-				t.Fatal("the keys were not filled")
+		var keys []string
+		for _, tag := range []string{c.tag(1), c.tag(2)} {
+			own := []string{tag + "list", tag + "zset", tag + "hash", tag + "set", tag + "text"}
+			for from := 0; from < 2500; from += 500 {
+				if both("EVAL", fill, 5, own[0], own[1], own[2], own[3], own[4], from) != int64(900003) {
+					t.Fatal("the keys were not filled")
+				}
 			}
+			keys = append(keys, own...)
 		}
-		keys = append(keys, own...)
-	}
 
-	// Each line of ARGV is a command. A script's first key is the coordinator's.
-	const run = `local replies = {}
+		// Each line of ARGV is a command. A script's first key is the coordinator's.
+		const run = `local replies = {}
 		for _, line in ipairs(ARGV) do
 			local args = {}
 			for word in string.gmatch(line, '%S+') do table.insert(args, word) end
@@ -132,159 +117,168 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			table.insert(replies, type(reply) == 'table' and reply.err or reply)
 		end
 		return replies`
-	frequent := []string{
-		"RPUSH %list N", "LPOP %list", "LLEN %list", "LRANGE %list -2 -1", "RPOPLPUSH %list @small",
-		"LMOVE @small %list LEFT LEFT", "LMOVE %list %list LEFT RIGHT", "LMOVE %list %little RIGHT LEFT",
-		"ZINCRBY %zset 1 mN", "ZPOPMIN %zset", "ZMPOP 2 @none %zset MAX", "ZRANK %zset mN", "HINCRBY &hash n N",
-		"HGET &hash n", "HDEL &hash fN", "SMOVE &set @members N", "SISMEMBER &set N", "SINTERCARD 2 &set @members",
-		"APPEND %text N", "GETRANGE %text -4 -1", "TYPE &zset", "INCR %list", "EXISTS %list &list @none",
-		"PEXPIREAT &zset 99999999999N", "PEXPIRETIME &zset", "ZRANGESTORE @top &zset -3 -1",
-	}
-	rare := []string{
-		"LMOVE %list &list LEFT LEFT", "COPY &hash %copy", "DBSIZE", "SORT %list ALPHA LIMIT 0 1 GET @none*",
-		"SCAN 0 COUNT 100000 TYPE hash MATCH *&hash", "LTRIM &list 0 3", "DEL %copy %set", "SET &text short",
-	}
-	random := rand.New(rand.NewPCG(1, 2))
-	for round := range 4 * len(rare) {
-		args := []any{"EVAL", run, 2, c.tag(0), c.tag(1)}
-		for i := range 12 {
-			line := frequent[random.IntN(len(frequent))]
-			if i == 6 && round%4 == 3 {
-				line = rare[round/4]
-			}
-			if number := fmt.Sprint(random.IntN(9)); strings.HasSuffix(line, "N") && !strings.HasSuffix(line, "MIN") {
-				line = strings.TrimSuffix(line, "N") + number
-			}
-			args = append(args, names.Replace(line))
+		frequent := []string{
+			"RPUSH %list N", "LPOP %list", "LLEN %list", "LRANGE %list -2 -1", "RPOPLPUSH %list @small",
+			"LMOVE @small %list LEFT LEFT", "LMOVE %list %list LEFT RIGHT", "LMOVE %list %little RIGHT LEFT",
+			"ZINCRBY %zset 1 mN", "ZPOPMIN %zset", "ZMPOP 2 @none %zset MAX", "ZRANK %zset mN", "HINCRBY &hash n N",
+			"HGET &hash n", "HDEL &hash fN", "SMOVE &set @members N", "SISMEMBER &set N", "SINTERCARD 2 &set @members",
+			"APPEND %text N", "GETRANGE %text -4 -1", "TYPE &zset", "INCR %list", "EXISTS %list &list @none",
+			"PEXPIREAT &zset 99999999999N", "PEXPIRETIME &zset", "ZRANGESTORE @top &zset -3 -1",
 		}
-		both(args...)
-	}
-	for _, key := range append(keys, names.Replace("@small"), names.Replace("%little")) {
-		switch kind := one.Type(ctx, key).Val(); kind {
-		case "list":
-			both("LRANGE", key, 0, -1)
-		case "zset":
-			both("ZRANGE", key, 0, -1, "WITHSCORES")
-		case "hash":
-			both("HGETALL", key)
-		case "set":
-			both("SMEMBERS", key)
-		default:
-			both("GET", key)
+		rare := []string{
+			"LMOVE %list &list LEFT LEFT", "COPY &hash %copy", "DBSIZE", "SORT %list ALPHA LIMIT 0 1 GET @none*",
+			"SCAN 0 COUNT 100000 TYPE hash MATCH *&hash", "LTRIM &list 0 3", "DEL %copy %set", "SET &text short",
 		}
-	}
+		random := rand.New(rand.NewPCG(1, 2))
+		for round := range 4 * len(rare) {
+			args := []any{"EVAL", run, 2, c.tag(0), c.tag(1)}
+			for i := range 12 {
+				line := frequent[random.IntN(len(frequent))]
+				if i == 6 && round%4 == 3 {
+					line = rare[round/4]
+				}
+				if number := fmt.Sprint(random.IntN(9)); strings.HasSuffix(line, "N") && !strings.HasSuffix(line, "MIN") {
+					line = strings.TrimSuffix(line, "N") + number
+				}
+				args = append(args, names.Replace(line))
+			}
+			both(args...)
+		}
+		for _, key := range append(keys, names.Replace("@small"), names.Replace("%little")) {
+			switch kind := one.Type(ctx, key).Val(); kind {
+			case "list":
+				both("LRANGE", key, 0, -1)
+			case "zset":
+				both("ZRANGE", key, 0, -1, "WITHSCORES")
+			case "hash":
+				both("HGETALL", key)
+			case "set":
+				both("SMEMBERS", key)
+			default:
+				both("GET", key)
+			}
+		}
+	})
 }
 
 // A tree with few members becomes a packed value in its new partition, and that has another order.
 func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 2)
-	from, to := c.tag(1)+"from", c.tag(0)+"to"
-	const shrink = `for i = 1, 300 do redis.call('SADD', KEYS[1], i) end
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2)
+		from, to := c.tag(1)+"from", c.tag(0)+"to"
+		const shrink = `for i = 1, 300 do redis.call('SADD', KEYS[1], i) end
 		for i = 61, 300 do redis.call('SREM', KEYS[1], i) end`
-	c.proxy.Eval(ctx, shrink, []string{from})
-	const move = `redis.call('RENAME', KEYS[1], KEYS[2]) return redis.call('SPOP', KEYS[2], 20)`
-	popped, err := c.proxy.Eval(ctx, move, []string{from, to}).StringSlice()
-	if err != nil || len(popped) != 20 {
-		t.Fatal(popped, err)
-	}
-	for _, member := range popped {
-		if c.proxy.SIsMember(ctx, to, member).Val() {
-			t.Errorf("%s was popped, and is still a member", member)
+		c.proxy.Eval(ctx, shrink, []string{from})
+		const move = `redis.call('RENAME', KEYS[1], KEYS[2]) return redis.call('SPOP', KEYS[2], 20)`
+		popped, err := c.proxy.Eval(ctx, move, []string{from, to}).StringSlice()
+		if err != nil || len(popped) != 20 {
+			t.Fatal(popped, err)
 		}
-	}
+		for _, member := range popped {
+			if c.proxy.SIsMember(ctx, to, member).Val() {
+				t.Errorf("%s was popped, and is still a member", member)
+			}
+		}
+	})
 }
 
 func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 3)
-	here, there, lost := c.tag(0)+"k", c.tag(1)+"k", c.tag(2)+"k"
-	if err := c.proxy.MSet(ctx, here, 1, there, 1, lost, 1).Err(); err != nil {
-		t.Fatal(err)
-	}
-	c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
-	data := dialPatient(t, c.Nodes()[c.coordinator].Addr())
-	if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
-		t.Fatal(err)
-	}
-	name := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lost))))
-	var refused sync.WaitGroup
-	for _, port := range []*redis.Client{c.proxy, data} {
-		for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
-			refused.Go(func() {
-				// On a machine that stalls, the deadline can still pass before the refusal arrives.
-				var err error
-				for range 10 {
-					err = port.Do(ctx, args...).Err()
-					if err == nil || name.MatchString(err.Error()) {
-						break
-					}
-					t.Logf("%q: %v", args, err)
-				}
-				if err == nil || !name.MatchString(err.Error()) {
-					t.Errorf("%q: %v", args, err)
-				}
-			})
-		}
-	}
-	defer refused.Wait()
-	for served := range 10 {
-		if err := c.proxy.MSet(ctx, here, served, there, served).Err(); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 3)
+		here, there, lost := c.tag(0)+"k", c.tag(1)+"k", c.tag(2)+"k"
+		if err := c.proxy.MSet(ctx, here, 1, there, 1, lost, 1).Err(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	refused.Wait()
-	if n, err := c.proxy.Exists(ctx, here+"2").Result(); n != 0 || err != nil {
-		t.Fatalf("a part of the refused request was written: %d, %v", n, err)
-	}
+		c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
+		data := dialPatient(t, c.Nodes()[c.coordinator].Addr())
+		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
+			t.Fatal(err)
+		}
+		name := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lost))))
+		var refused sync.WaitGroup
+		for _, port := range []*redis.Client{c.proxy, data} {
+			for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
+				refused.Go(func() {
+					// On a machine that stalls, the deadline can still pass before the refusal arrives.
+					var err error
+					for range 10 {
+						err = port.Do(ctx, args...).Err()
+						if err == nil || name.MatchString(err.Error()) {
+							break
+						}
+						t.Logf("%q: %v", args, err)
+					}
+					if err == nil || !name.MatchString(err.Error()) {
+						t.Errorf("%q: %v", args, err)
+					}
+				})
+			}
+		}
+		defer refused.Wait()
+		for served := range 10 {
+			if err := c.proxy.MSet(ctx, here, served, there, served).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		refused.Wait()
+		if n, err := c.proxy.Exists(ctx, here+"2").Result(); n != 0 || err != nil {
+			t.Fatalf("a part of the refused request was written: %d, %v", n, err)
+		}
+	})
 }
 
 func TestAcrossPartitions_ATransactionThatIsTooLargeWritesNothing(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 2)
-	const script = `redis.call('SET', KEYS[1], 1)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2)
+		const script = `redis.call('SET', KEYS[1], 1)
 		for i = 1, 12 do redis.call('SET', KEYS[2] .. i, string.rep('x', 1000000)) end`
-	err := c.proxy.Eval(ctx, script, []string{c.tag(0), c.tag(1)}).Err()
-	if err == nil || !strings.Contains(err.Error(), "maximum size") {
-		t.Errorf("the error is %v", err)
-	}
-	if n, err := c.proxy.DBSize(ctx).Result(); n != 0 || err != nil {
-		t.Errorf("%d keys were written: %v", n, err)
-	}
+		err := c.proxy.Eval(ctx, script, []string{c.tag(0), c.tag(1)}).Err()
+		if err == nil || !strings.Contains(err.Error(), "maximum size") {
+			t.Errorf("the error is %v", err)
+		}
+		if n, err := c.proxy.DBSize(ctx).Result(); n != 0 || err != nil {
+			t.Errorf("%d keys were written: %v", n, err)
+		}
+	})
 }
 
 func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 2) // a record has 3 MiB
-	element := strings.Repeat("x", 700_000)
-	for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
-		large, half, to := tags[0]+"large", tags[0]+"half", tags[1]+"to"
-		for _, key := range []string{large, large, half} {
-			if err := c.proxy.RPush(ctx, key, element, element, element).Err(); err != nil {
-				t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2) // a record has 3 MiB
+		element := strings.Repeat("x", 700_000)
+		for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
+			large, half, to := tags[0]+"large", tags[0]+"half", tags[1]+"to"
+			for _, key := range []string{large, large, half} {
+				if err := c.proxy.RPush(ctx, key, element, element, element).Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			const caught = `redis.call('SET', KEYS[2], 1) redis.pcall('RENAME', KEYS[1], KEYS[2]) return 1`
+			const twice = `redis.call('COPY', KEYS[1], KEYS[2]) redis.call('COPY', KEYS[1], KEYS[2] .. 2)`
+			for _, args := range [][]any{
+				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to}, {"EVAL", twice, 2, half, to},
+			} {
+				err := c.proxy.Do(ctx, args...).Err()
+				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
+					t.Errorf("%q: %v", args, err)
+				}
+				if n, err := c.proxy.Exists(ctx, to, to+"2").Result(); n != 0 || err != nil {
+					t.Fatalf("%q has written %d keys: %v", args, n, err)
+				}
+			}
+			if err := c.proxy.Rename(ctx, large, large+"2").Err(); err != nil {
+				t.Errorf("within the partition: %v", err)
 			}
 		}
-		const caught = `redis.call('SET', KEYS[2], 1) redis.pcall('RENAME', KEYS[1], KEYS[2]) return 1`
-		const twice = `redis.call('COPY', KEYS[1], KEYS[2]) redis.call('COPY', KEYS[1], KEYS[2] .. 2)`
-		for _, args := range [][]any{
-			{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to}, {"EVAL", twice, 2, half, to},
-		} {
-			err := c.proxy.Do(ctx, args...).Err()
-			if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
-				t.Errorf("%q: %v", args, err)
-			}
-			if n, err := c.proxy.Exists(ctx, to, to+"2").Result(); n != 0 || err != nil {
-				t.Fatalf("%q has written %d keys: %v", args, n, err)
-			}
-		}
-		if err := c.proxy.Rename(ctx, large, large+"2").Err(); err != nil {
-			t.Errorf("within the partition: %v", err)
-		}
-	}
+	})
 }
 
 func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
@@ -345,17 +339,17 @@ func TestAcrossPartitions_WritesToAnUndeclaredKeyStarveNoSlowScript(t *testing.T
 
 func TestAcrossPartitions_AScriptWithoutKeysGoesOnAfterAWriteAboveTheMemoryLimit(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	cfg := vegadb.DefaultConfig()
-	cfg.MemoryLimit = 8 << 20
-	c := startShardedWith(t, 2, cfg)
-	c.proxy.Set(ctx, c.tag(1)+"old", 1, 0)
-	value := strings.Repeat("x", 200_000)
-	for i := 0; c.proxy.Set(ctx, fmt.Sprint(c.tag(0), i), value, 0).Err() == nil; i++ {
-	}
-	const script = `local refusal = redis.pcall('SET', ARGV[1], 1) return {refusal.err, redis.call('DEL', ARGV[2])}`
-	reply, err := c.proxy.Eval(ctx, script, nil, c.tag(0)+"new", c.tag(1)+"old").Slice()
-	if err != nil || len(reply) != 2 || !strings.HasPrefix(fmt.Sprint(reply[0]), "OOM") || reply[1] != int64(1) {
-		t.Fatal(reply, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2, func(c *vegadb.Config) { c.MemoryLimit = 8 << 20 })
+		c.proxy.Set(ctx, c.tag(1)+"old", 1, 0)
+		value := strings.Repeat("x", 200_000)
+		for i := 0; c.proxy.Set(ctx, fmt.Sprint(c.tag(0), i), value, 0).Err() == nil; i++ {
+		}
+		const script = `local refusal = redis.pcall('SET', ARGV[1], 1) return {refusal.err, redis.call('DEL', ARGV[2])}`
+		reply, err := c.proxy.Eval(ctx, script, nil, c.tag(0)+"new", c.tag(1)+"old").Slice()
+		if err != nil || len(reply) != 2 || !strings.HasPrefix(fmt.Sprint(reply[0]), "OOM") || reply[1] != int64(1) {
+			t.Fatal(reply, err)
+		}
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -71,11 +73,7 @@ func (s *spread) awaitWaiters(n int) {
 // keepLeadersSpread stops writes across partitions from gathering the leaders on one node. A data port
 // refuses plain commands while they move.
 func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
-	admin, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer admin.Close()
+	admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"spread"}`)); err != nil {
 		t.Fatalf("%s %v", reply, err)
 	}
@@ -83,48 +81,50 @@ func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 
 func TestPartitions_DoNotShowAtAnyPort(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
-		cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
-		keepLeadersSpread(t, cluster)
-		router := startRouter(t, cluster.Addrs()...)
-		ports := map[string]string{"proxy port": cluster.Nodes()[nodes-1].ProxyAddr()}
-		for i, addr := range cluster.Addrs() {
-			leadsA := dialRESP3(t, addr).ask("EXISTS "+keyInPartition("a", 1)) == "0"
-			if leadsA || suite.Long {
-				ports[fmt.Sprint("data port ", i)] = addr
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
+			cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+			keepLeadersSpread(t, cluster)
+			router := inprocess.StartRouter(t, cluster.Addrs()).Addr()
+			ports := map[string]string{"proxy port": cluster.Nodes()[nodes-1].ProxyAddr()}
+			for i, addr := range cluster.Addrs() {
+				leadsA := dialRESP3(t, addr).ask("EXISTS "+keyInPartition("a", 1)) == "0"
+				if leadsA || suite.Long {
+					ports[fmt.Sprint("data port ", i)] = addr
+				}
 			}
-		}
-		if suite.Long {
-			ports["router"] = router
-		}
-		tests := map[string]func(*spread){
-			"commands":         testCommandsAcross,
-			"transactions":     testTransactionsAcross,
-			"WATCH":            testWatchAcross,
-			"script order":     testScriptOrderAcross,
-			"blocking":         testBlockingAcross,
-			"no element lost":  testNoElementLostAcross,
-			"tracking":         testTrackingAcross,
-			"reads are atomic": testAtomicReadsAcross,
-		}
-		for _, port := range slices.Sorted(maps.Keys(ports)) {
-			for name, test := range tests {
-				t.Run(fmt.Sprintf("%d nodes/%s/%s", nodes, port, name), func(t *testing.T) {
-					test(newSpread(t, cluster, ports[port]))
-				})
+			if suite.Long {
+				ports["router"] = router
 			}
+			tests := map[string]func(*spread){
+				"commands":         testCommandsAcross,
+				"transactions":     testTransactionsAcross,
+				"WATCH":            testWatchAcross,
+				"script order":     testScriptOrderAcross,
+				"blocking":         testBlockingAcross,
+				"no element lost":  testNoElementLostAcross,
+				"tracking":         testTrackingAcross,
+				"reads are atomic": testAtomicReadsAcross,
+			}
+			for _, port := range slices.Sorted(maps.Keys(ports)) {
+				for name, test := range tests {
+					bubble.Step(t, fmt.Sprintf("%d nodes/%s/%s", nodes, port, name), func(t *testing.T) {
+						test(newSpread(t, cluster, ports[port]))
+					})
+				}
+			}
+			bubble.Step(t, fmt.Sprint(nodes, " nodes/Go client"), func(t *testing.T) {
+				testGoClientAcross(newSpread(t, cluster, cluster.Addrs()[0]))
+			})
+			bubble.Step(t, fmt.Sprint(nodes, " nodes/Go client at a router"), func(t *testing.T) {
+				testGoClientAcross(newSpread(t, cluster, router))
+			})
 		}
-		t.Run(fmt.Sprint(nodes, " nodes/Go client"), func(t *testing.T) {
-			testGoClientAcross(newSpread(t, cluster, cluster.Addrs()[0]))
-		})
-		t.Run(fmt.Sprint(nodes, " nodes/Go client at a router"), func(t *testing.T) {
-			testGoClientAcross(newSpread(t, cluster, router))
-		})
-	}
+	})
 }
 
 func newSpread(t *testing.T, cluster *vegadb.DevCluster, addr string) *spread {
-	prefix := strings.ReplaceAll(t.Name(), " ", "") + ":"
+	prefix := fmt.Sprint(time.Now().UnixNano(), ":") // each step has keys of its own
 	return &spread{
 		T: t, cluster: cluster, addr: addr,
 		c: dialRESP3(t, addr), other: dialRESP3(t, cluster.Nodes()[0].ProxyAddr()),
@@ -182,7 +182,7 @@ func testWatchAcross(s *spread) {
 
 // Some scripts of a pipeline turn out to need the coordinator. The later ones must not overtake them.
 func testScriptOrderAcross(s *spread) {
-	// The name of the test makes the scripts new to every node.
+	// The prefix of the keys makes the scripts new to every node.
 	const push = `EVAL "%s return redis.call('RPUSH', KEYS[1], ARGV[1]) -- %s" 1 $a %d $b`
 	var lines []string
 	for i := range 40 {
@@ -190,7 +190,7 @@ func testScriptOrderAcross(s *spread) {
 		if i%10 == 3 {
 			first = "redis.call('INCR', ARGV[2])"
 		}
-		lines = append(lines, s.with(fmt.Sprintf(push, first, s.Name(), i)))
+		lines = append(lines, s.with(fmt.Sprintf(push, first, "$*", i)))
 	}
 	if reply := s.c.ask(s.with("EXISTS $a")); strings.HasPrefix(reply, "MOVED") {
 		return // a plain script belongs at its leader, whose data port has a test of its own
@@ -265,7 +265,7 @@ func testNoElementLostAcross(s *spread) {
 func testTrackingAcross(s *spread) {
 	s.expect(s.c, "CLIENT TRACKING ON", "OK", "MGET $a $b $c", "nil nil nil")
 	s.expect(s.other, "MSET $d 1 $b 1", "OK")
-	eventually(s.T, func() error {
+	suite.EventuallySucceeds(s.T, func() error {
 		s.c.ask("PING")
 		if !slices.Contains(s.c.pushes, s.with("invalidate $b")) && !slices.Contains(s.c.pushes, "invalidate nil") {
 			return fmt.Errorf("pushes: %q", s.c.pushes)
@@ -293,7 +293,7 @@ func testAtomicReadsAcross(s *spread) {
 
 func testGoClientAcross(s *spread) {
 	ctx := s.Context()
-	db, err := client.Open(ctx, client.Options{Addresses: []string{s.addr}})
+	db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(s), Addresses: []string{s.addr}})
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -346,56 +346,58 @@ func testGoClientAcross(s *spread) {
 
 func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
-	other := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-	leader := cluster.Addrs()[0]
-	if strings.HasPrefix(dialRESP3(t, leader).ask("EXISTS a"), "MOVED") {
-		leader = cluster.Addrs()[1]
-	}
-	// a is in the upper half of the slots, and b in the lower.
-	atDataPort, atProxy := dialRESP3(t, leader), dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
-	atDataPort.conn.Send("BLPOP {b}1 {a}1 0")
-	atProxy.conn.Send("BLPOP {a}2 {b}2 0")
-	eventually(t, func() error { return someNodeAwaits(t, cluster.Nodes(), 4) })
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
+		other := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		leader := cluster.Addrs()[0]
+		if strings.HasPrefix(dialRESP3(t, leader).ask("EXISTS a"), "MOVED") {
+			leader = cluster.Addrs()[1]
+		}
+		// a is in the upper half of the slots, and b in the lower.
+		atDataPort, atProxy := dialRESP3(t, leader), dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
+		atDataPort.conn.Send("BLPOP {b}1 {a}1 0")
+		atProxy.conn.Send("BLPOP {a}2 {b}2 0")
+		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, cluster.Nodes(), 4) })
 
-	admin, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer admin.Close()
-	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0,"force":true}`)); err != nil {
-		t.Fatalf("split: %s %v", reply, err)
-	}
-	awaitPartitions(t, admin, 2)
-	other.expect("RPUSH {a}1 x", "1")
-	atDataPort.next("{a}1 x")
-	other.expect("RPUSH {b}2 y", "1")
-	atProxy.next("{b}2 y")
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0,"force":true}`)); err != nil {
+			t.Fatalf("split: %s %v", reply, err)
+		}
+		awaitPartitions(t, admin, 2)
+		other.expect("RPUSH {a}1 x", "1")
+		atDataPort.next("{a}1 x")
+		other.expect("RPUSH {b}2 y", "1")
+		atProxy.next("{b}2 y")
+	})
 }
 
 func TestMulti_QueuedWriteGetsOOMAtTheProxyPortOfAFullNode(t *testing.T) {
 	t.Parallel()
-	c := dialRESP3(t, vegadbtest.StartCluster(t, 2).Nodes()[1].ProxyAddr(), "SET k v", "CONFIG SET maxmemory 1")
-	soon(t, "OOM", func() string {
-		c.expect("MULTI", "OK")
-		code, _, _ := strings.Cut(c.ask("SET k w"), " ")
-		c.expect("DISCARD", "OK")
-		return code
+	bubble.Test(t, func(t *testing.T) {
+		c := dialRESP3(t, vegadbtest.StartCluster(t, 2).Nodes()[1].ProxyAddr(), "SET k v", "CONFIG SET maxmemory 1")
+		soon(t, "OOM", func() string {
+			c.expect("MULTI", "OK")
+			code, _, _ := strings.Cut(c.ask("SET k w"), " ")
+			c.expect("DISCARD", "OK")
+			return code
+		})
 	})
 }
 
 func TestEval_GoesOnInAnotherPartitionAfterItHasCaughtOOM(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
-	c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-	for p := range spreadPartitions {
-		c.expect("SET "+keyInPartition("old", p)+" 1", "OK")
-	}
-	for _, node := range cluster.Nodes() {
-		dialRESP3(t, node.Addr(), "CONFIG SET maxmemory 1")
-	}
-	for p := range spreadPartitions {
-		c.expect(fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,
-			keyInPartition("new", (p+1)%spreadPartitions), keyInPartition("old", p)), "OOM 1")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		for p := range spreadPartitions {
+			c.expect("SET "+keyInPartition("old", p)+" 1", "OK")
+		}
+		for _, node := range cluster.Nodes() {
+			dialRESP3(t, node.Addr(), "CONFIG SET maxmemory 1")
+		}
+		for p := range spreadPartitions {
+			c.expect(fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,
+				keyInPartition("new", (p+1)%spreadPartitions), keyInPartition("old", p)), "OOM 1")
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // wantReplies sends each request, and compares the first line of its reply and the elements.
@@ -56,13 +57,15 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 
 func TestBloom_WorksAtEveryProxyPortOfACluster(t *testing.T) {
 	t.Parallel()
-	nodes := startProxyClusterAt(t, 0, 3).Nodes()
-	for i, node := range nodes {
-		wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
-			{fmt.Sprint("BF.ADD k item", i), ":1"},
-			{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), ":1"},
-			{"BF.MEXISTS k item0 other0 none", "*3 :1 :1 :0"},
-			{"BF.CARD k", fmt.Sprint(":", 2*i+2)},
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startThreeNodes(t, 3).Nodes()
+		for i, node := range nodes {
+			wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
+				{fmt.Sprint("BF.ADD k item", i), ":1"},
+				{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), ":1"},
+				{"BF.MEXISTS k item0 other0 none", "*3 :1 :1 :0"},
+				{"BF.CARD k", fmt.Sprint(":", 2*i+2)},
+			})
+		}
+	})
 }

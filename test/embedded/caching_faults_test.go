@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -94,70 +97,68 @@ func (b *breakable) cut(addr string) {
 
 func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 	t.Parallel()
-	const keys = 24
-	wires := &breakable{Network: network.OS()}
-	cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
-		cfg.Partitions = 3
-		cfg.Machine = &node.Machine{Network: wires}
-	})
-	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	var caches []*cache
-	for _, addr := range []string{cluster.Nodes()[0].ProxyAddr(), startRouter(t, cluster.Addrs()...)} {
-		for _, mode := range []string{"", " BCAST"} {
-			c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
-			caches = append(caches, &cache{pushClient: c, values: map[string]string{}})
-		}
-	}
-	admin := func(request string) {
-		eventually(t, func() error {
-			_, err := db.Admin(t.Context(), []byte(request))
-			return err
+	bubble.Test(t, func(t *testing.T) {
+		const keys = 24
+		wires := &breakable{Network: network.OS()}
+		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+			cfg.Partitions = 3
+			cfg.Machine = &node.Machine{Network: wires}
 		})
-	}
-	for _, fault := range []struct {
-		name  string
-		cause func()
-	}{
-		{"none", func() {}},
-		{"none again", func() {}},
-		{"a split", func() {
-			admin(`{"op":"split","partition":1}`)
-			awaitPartitions(t, db, 4)
-		}},
-		{"lost connections", func() {
-			for _, n := range cluster.Nodes() {
-				wires.cut(n.Addr())
-				wires.cut(n.PeerAddr())
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		var caches []*cache
+		for _, addr := range []string{cluster.Nodes()[0].ProxyAddr(), inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
+			for _, mode := range []string{"", " BCAST"} {
+				c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
+				caches = append(caches, &cache{pushClient: c, values: map[string]string{}})
 			}
-		}},
-		{"a failover", func() { cluster.Stop(context.Background(), 1) }},
-	} {
-		fault.cause()
-		want := "round after " + fault.name
-		for i := range keys {
-			eventually(t, func() error {
-				_, err := db.Put(t.Context(), fmt.Sprint("key", i), []byte(want))
+		}
+		admin := func(request string) {
+			suite.EventuallySucceeds(t, func() error {
+				_, err := db.Admin(t.Context(), []byte(request))
 				return err
 			})
 		}
-		for n, c := range caches {
-			// A round without any read at the server shows that the values are really cached.
-			eventually(t, func() error {
-				c.hits = 0
-				for i := range keys {
-					if got := c.get(fmt.Sprint("key", i)); got != want {
-						return fmt.Errorf("cache %d has %q for key%d, want %q", n, got, i, want)
+		for _, fault := range []struct {
+			name  string
+			cause func()
+		}{
+			{"none", func() {}},
+			{"none again", func() {}},
+			{"a split", func() {
+				admin(`{"op":"split","partition":1}`)
+				awaitPartitions(t, db, 4)
+			}},
+			{"lost connections", func() {
+				for _, n := range cluster.Nodes() {
+					wires.cut(n.Addr())
+					wires.cut(n.PeerAddr())
+				}
+			}},
+			{"a failover", func() { cluster.Stop(context.Background(), 1) }},
+		} {
+			fault.cause()
+			want := "round after " + fault.name
+			for i := range keys {
+				suite.EventuallySucceeds(t, func() error {
+					_, err := db.Put(t.Context(), fmt.Sprint("key", i), []byte(want))
+					return err
+				})
+			}
+			for n, c := range caches {
+				// A round without any read at the server shows that the values are really cached.
+				suite.EventuallySucceeds(t, func() error {
+					c.hits = 0
+					for i := range keys {
+						if got := c.get(fmt.Sprint("key", i)); got != want {
+							return fmt.Errorf("cache %d has %q for key%d, want %q", n, got, i, want)
+						}
 					}
-				}
-				if c.hits < keys {
-					return fmt.Errorf("after %s, cache %d keeps %d of %d keys", fault.name, n, c.hits, keys)
-				}
-				return nil
-			})
+					if c.hits < keys {
+						return fmt.Errorf("after %s, cache %d keeps %d of %d keys", fault.name, n, c.hits, keys)
+					}
+					return nil
+				})
+			}
 		}
-	}
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -153,35 +155,37 @@ var cachingCases = map[string]cachingCase{
 
 func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
 	t.Parallel()
-	single := vegadbtest.Start(t)
-	cluster := startUnreplicated(t)
-	nodes := cluster.Nodes()
-	for _, port := range []struct{ name, addr, writer string }{
-		{"single node", single.Addr(), single.Addr()},
-		{"router of a single node", startRouter(t, single.Addr()), single.Addr()},
-		{"proxy port", nodes[0].ProxyAddr(), nodes[1].ProxyAddr()},
-		{"router", startRouter(t, cluster.Addrs()...), nodes[1].ProxyAddr()},
-	} {
-		t.Run(port.name, func(t *testing.T) {
-			writer := dialRESP3(t, port.writer, "FLUSHALL")
-			for name, test := range cachingCases {
-				t.Run(name, func(t *testing.T) {
-					writer.t = t
-					test(t, port.addr, writer)
-				})
-			}
-			// This is the last case, because each partition may send a message of its own.
-			writer.t = t
-			c := dialRESP3(t, port.addr, "CLIENT TRACKING ON")
-			writer.expect("FLUSHALL", "OK")
-			c.until("invalidate nil")
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		single := vegadbtest.Start(t)
+		cluster := startUnreplicated(t)
+		nodes := cluster.Nodes()
+		for _, port := range []struct{ name, addr, writer string }{
+			{"single node", single.Addr(), single.Addr()},
+			{"router of a single node", inprocess.StartRouter(t, []string{single.Addr()}).Addr(), single.Addr()},
+			{"proxy port", nodes[0].ProxyAddr(), nodes[1].ProxyAddr()},
+			{"router", inprocess.StartRouter(t, cluster.Addrs()).Addr(), nodes[1].ProxyAddr()},
+		} {
+			bubble.Step(t, port.name, func(t *testing.T) {
+				writer := dialRESP3(t, port.writer, "FLUSHALL")
+				for name, test := range cachingCases {
+					bubble.Step(t, name, func(t *testing.T) {
+						writer.t = t
+						test(t, port.addr, writer)
+					})
+				}
+				// This is the last case, because each partition may send a message of its own.
+				writer.t = t
+				c := dialRESP3(t, port.addr, "CLIENT TRACKING ON")
+				writer.expect("FLUSHALL", "OK")
+				c.until("invalidate nil")
+			})
+		}
+	})
 }
 
 func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Partitions = 4 })
-	for _, addr := range []string{node.Addr(), startRouter(t, node.Addr())} {
+	for _, addr := range []string{node.Addr(), inprocess.StartRouter(t, []string{node.Addr()}).Addr()} {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		c.expect("GET k", "nil")
 		dialRESP3(t, node.Addr(), "SWAPDB 0 1")

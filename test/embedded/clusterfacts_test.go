@@ -4,58 +4,57 @@ import (
 	"bufio"
 	"cmp"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 )
 
 // What clients have asked of a cluster is what its nodes' figures say, in every place that
 // shows them.
 func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	t.Parallel()
-	c := startDevCluster(t, 3)
-	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	if _, err := db.Put(t.Context(), "k", []byte("v")); err != nil {
-		t.Fatal(err)
-	}
-	// A local read on a replica that is behind finds nothing, as it may.
-	for _, node := range c.Nodes() {
-		for deadline := time.Now().Add(30 * time.Second); node.Facts().Node.Keys < 1; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("a replica does not get the entry")
+	bubble.Test(t, func(t *testing.T) {
+		c := startDevCluster(t, 3)
+		db := inprocess.Open(t, client.Options{Addresses: c.Addrs()})
+		if _, err := db.Put(t.Context(), "k", []byte("v")); err != nil {
+			t.Fatal(err)
+		}
+		// A local read on a replica that is behind finds nothing, as it may.
+		for _, node := range c.Nodes() {
+			for deadline := time.Now().Add(30 * time.Second); node.Facts().Node.Keys < 1; time.Sleep(10 * time.Millisecond) {
+				if time.Now().After(deadline) {
+					t.Fatal("a replica does not get the entry")
+				}
 			}
 		}
-	}
-	const each = 20
-	for range each {
-		for _, option := range []client.Option{
-			client.WithConsistency(client.Linearizable), client.WithConsistency(client.Lease), client.WithConsistency(client.SessionReads),
-			client.WithMaxStaleness(time.Minute), client.WithConsistency(client.LocalReads),
-		} {
-			if _, err := db.Get(t.Context(), "k", option); err != nil {
-				t.Fatal(err)
+		const each = 20
+		for range each {
+			for _, option := range []client.Option{
+				client.WithConsistency(client.Linearizable), client.WithConsistency(client.Lease), client.WithConsistency(client.SessionReads),
+				client.WithMaxStaleness(time.Minute), client.WithConsistency(client.LocalReads),
+			} {
+				if _, err := db.Get(t.Context(), "k", option); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	var told string
-	for deadline := time.Now().Add(30 * time.Second); ; {
-		told = cmp.Or(figures(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
-		if told == "" || time.Now().After(deadline) {
-			break
+		var told string
+		for deadline := time.Now().Add(30 * time.Second); ; {
+			told = cmp.Or(figures(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
+			if told == "" || time.Now().After(deadline) {
+				break
+			}
+			time.Sleep(20 * time.Millisecond)
 		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	if told != "" {
-		t.Error(told)
-	}
+		if told != "" {
+			t.Error(told)
+		}
+	})
 }
 
 // missingInInfo describes the first field of INFO that is not that of a healthy cluster. During a
@@ -102,7 +101,7 @@ func figures(c *vegadb.DevCluster, each uint64) string {
 // redisInfo asks a node for INFO, as Redis's tools do.
 func redisInfo(t *testing.T, addr string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := bubble.Dial(t, addr)
 	if err != nil {
 		t.Fatal(err)
 	}

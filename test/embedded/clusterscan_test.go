@@ -8,6 +8,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // clusterScan returns the keys of a whole CLUSTERSCAN. It calls between after each page.
@@ -16,7 +19,7 @@ func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), 
 	found := map[string]bool{}
 	for page, cursor := 0, any("0"); page == 0 || cursor != "0"; page++ {
 		var reply []any
-		eventually(t, func() (err error) { // a new partition has no leader for a moment
+		suite.EventuallySucceeds(t, func() (err error) { // a new partition has no leader for a moment
 			reply, err = c.Do(t.Context(), append([]any{"CLUSTERSCAN", cursor}, options...)...).Slice()
 			return err
 		})
@@ -31,77 +34,74 @@ func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), 
 
 func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 	t.Parallel()
-	const keys = 300
-	cluster := startProxyClusterAt(t, 0, 3)
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()})
-	defer c.Close()
-	loader := patientClient(t, cluster.Nodes()[0].ProxyAddr()) // a data port can refuse writes while leaders move
-	if _, err := loader.Pipelined(t.Context(), func(p redis.Pipeliner) error {
-		for i := range keys - 2 {
-			p.Set(t.Context(), fmt.Sprint("key-", i), i, 0)
-		}
-		p.Set(t.Context(), "{a}1", 1, 0)
-		p.SAdd(t.Context(), "{a}2", 1)
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	nothing := func(int) {}
-	for _, port := range []redis.UniversalClient{c, patientClient(t, startRouter(t, cluster.Addrs()...))} {
-		for _, test := range []struct {
-			options []any
-			want    int
-		}{
-			{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
-			{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
-		} {
-			if found := clusterScan(t, port, nothing, test.options...); len(found) != test.want {
-				t.Errorf("%T %v: %d keys, want %d", port, test.options, len(found), test.want)
+	bubble.Test(t, func(t *testing.T) {
+		const keys = 300
+		cluster := startThreeNodes(t, 3)
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()})
+		loader := patientClient(t, cluster.Nodes()[0].ProxyAddr()) // a data port can refuse writes while leaders move
+		if _, err := loader.Pipelined(t.Context(), func(p redis.Pipeliner) error {
+			for i := range keys - 2 {
+				p.Set(t.Context(), fmt.Sprint("key-", i), i, 0)
 			}
+			p.Set(t.Context(), "{a}1", 1, 0)
+			p.SAdd(t.Context(), "{a}2", 1)
+			return nil
+		}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := c.Do(t.Context(), "CLUSTERSCAN", "0-{a}-x").Err(); err == nil || err.Error() != "ERR Invalid cursor" {
-		t.Error(err)
-	}
-
-	// The nodes are asked one after the other, so a leader transfer can make a partition count twice.
-	var counted, slots int64
-	for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
-		counted, slots = 0, 0
-		for _, addr := range cluster.Addrs() {
-			stats, err := patientClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
-			if err != nil {
-				t.Fatal(err)
-			}
-			last := int64(keys)
-			for _, slot := range stats {
-				n := slot.([]any)[1].(map[any]any)["key-count"].(int64)
-				if n > last {
-					t.Fatalf("%v after a slot with %d keys", slot, last)
+		nothing := func(int) {}
+		for _, port := range []redis.UniversalClient{c, patientClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())} {
+			for _, test := range []struct {
+				options []any
+				want    int
+			}{
+				{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
+				{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
+			} {
+				if found := clusterScan(t, port, nothing, test.options...); len(found) != test.want {
+					t.Errorf("%T %v: %d keys, want %d", port, test.options, len(found), test.want)
 				}
-				counted, slots, last = counted+n, slots+1, n
 			}
 		}
-	}
-	if counted != keys || slots != 16384 {
-		t.Errorf("SLOT-STATS of all nodes has %d keys in %d slots", counted, slots)
-	}
+		if err := c.Do(t.Context(), "CLUSTERSCAN", "0-{a}-x").Err(); err == nil || err.Error() != "ERR Invalid cursor" {
+			t.Error(err)
+		}
 
-	admin, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer admin.Close()
-	split := func(page int) {
-		if page != 2 {
-			return
+		// The nodes are asked one after the other, so a leader transfer can make a partition count twice.
+		var counted, slots int64
+		for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
+			counted, slots = 0, 0
+			for _, addr := range cluster.Addrs() {
+				stats, err := patientClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
+				if err != nil {
+					t.Fatal(err)
+				}
+				last := int64(keys)
+				for _, slot := range stats {
+					n := slot.([]any)[1].(map[any]any)["key-count"].(int64)
+					if n > last {
+						t.Fatalf("%v after a slot with %d keys", slot, last)
+					}
+					counted, slots, last = counted+n, slots+1, n
+				}
+			}
 		}
-		if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
-			t.Fatalf("%s %v", reply, err)
+		if counted != keys || slots != 16384 {
+			t.Errorf("SLOT-STATS of all nodes has %d keys in %d slots", counted, slots)
 		}
-		awaitPartitions(t, admin, 4)
-	}
-	if found := clusterScan(t, c, split); len(found) != keys {
-		t.Errorf("%d of %d keys", len(found), keys)
-	}
+
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		split := func(page int) {
+			if page != 2 {
+				return
+			}
+			if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
+				t.Fatalf("%s %v", reply, err)
+			}
+			awaitPartitions(t, admin, 4)
+		}
+		if found := clusterScan(t, c, split); len(found) != keys {
+			t.Errorf("%d of %d keys", len(found), keys)
+		}
+	})
 }

@@ -7,91 +7,99 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	proxy := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-	router := dialRESP3(t, startRouter(t, cluster.Addrs()[0]))
-	const get = "CONFIG GET maxmemory-policy"
-	expectEverywhere := func(policy string) {
-		t.Helper()
-		for _, addr := range cluster.Addrs() {
-			dialRESP3(t, addr).expect(get, "maxmemory-policy "+policy)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3)
+		proxy := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		router := dialRESP3(t, inprocess.StartRouter(t, []string{cluster.Addrs()[0]}).Addr())
+		const get = "CONFIG GET maxmemory-policy"
+		expectEverywhere := func(policy string) {
+			t.Helper()
+			for _, addr := range cluster.Addrs() {
+				dialRESP3(t, addr).expect(get, "maxmemory-policy "+policy)
+			}
+			router.expect(get, "maxmemory-policy "+policy)
 		}
-		router.expect(get, "maxmemory-policy "+policy)
-	}
-	// On a slow machine, a node may count as down for a moment.
-	soon(t, "OK", func() string { return proxy.ask("CONFIG SET maxmemory-policy allkeys-lru") })
-	expectEverywhere("allkeys-lru")
-	soon(t, "OK", func() string { return router.ask("CONFIG SET maxmemory-policy volatile-lru") })
-	expectEverywhere("volatile-lru")
+		// On a slow machine, a node may count as down for a moment.
+		soon(t, "OK", func() string { return proxy.ask("CONFIG SET maxmemory-policy allkeys-lru") })
+		expectEverywhere("allkeys-lru")
+		soon(t, "OK", func() string { return router.ask("CONFIG SET maxmemory-policy volatile-lru") })
+		expectEverywhere("volatile-lru")
 
-	expectError := func(got, want string) {
-		t.Helper()
-		if !strings.Contains(got, want) {
-			t.Errorf("%s, want an error with %q", got, want)
+		expectError := func(got, want string) {
+			t.Helper()
+			if !strings.Contains(got, want) {
+				t.Errorf("%s, want an error with %q", got, want)
+			}
 		}
-	}
-	expectError(proxy.ask("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
-	router.expect("MULTI", "OK")
-	router.expect("CONFIG SET maxmemory plenty", "QUEUED")
-	expectError(router.ask("EXEC"), "is not a size")
-	expectEverywhere("volatile-lru")
+		expectError(proxy.ask("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
+		router.expect("MULTI", "OK")
+		router.expect("CONFIG SET maxmemory plenty", "QUEUED")
+		expectError(router.ask("EXEC"), "is not a size")
+		expectEverywhere("volatile-lru")
 
-	dialRESP3(t, cluster.Addrs()[0]).expect("CONFIG SET maxmemory-policy noeviction", "OK")
-	dialRESP3(t, cluster.Addrs()[1]).expect(get, "maxmemory-policy volatile-lru")
+		dialRESP3(t, cluster.Addrs()[0]).expect("CONFIG SET maxmemory-policy noeviction", "OK")
+		dialRESP3(t, cluster.Addrs()[1]).expect(get, "maxmemory-policy volatile-lru")
 
-	if err := cluster.Stop(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	soon(t, "ERR only 2 of 3 nodes have confirmed the command", func() string {
-		text, _, _ := strings.Cut(proxy.ask("CONFIG SET maxmemory-policy allkeys-lfu"), ":")
-		return text
+		if err := cluster.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		soon(t, "ERR only 2 of 3 nodes have confirmed the command", func() string {
+			text, _, _ := strings.Cut(proxy.ask("CONFIG SET maxmemory-policy allkeys-lfu"), ":")
+			return text
+		})
+		proxy.expect("CONFIG SET hz 20", "OK")
 	})
-	proxy.expect("CONFIG SET hz 20", "OK")
 }
 
 func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 	t.Parallel()
-	nodes := vegadbtest.StartCluster(t, 2).Nodes()
-	a, b := dialRESP3(t, nodes[0].ProxyAddr()), dialRESP3(t, nodes[1].ProxyAddr())
-	const get = "CONFIG GET slowlog-max-len"
-	confirmed := 0
-	soon(t, "40", func() string {
-		a.conn.Send("CONFIG SET slowlog-max-len 1")
-		second := b.ask("CONFIG SET slowlog-max-len 2")
-		if first := wordsOf(a.conn.Receive()); first == "OK" && second == "OK" {
-			confirmed++
-			b.expect(get, a.ask(get))
-		}
-		return strconv.Itoa(confirmed)
+	bubble.Test(t, func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 2).Nodes()
+		a, b := dialRESP3(t, nodes[0].ProxyAddr()), dialRESP3(t, nodes[1].ProxyAddr())
+		const get = "CONFIG GET slowlog-max-len"
+		confirmed := 0
+		soon(t, "40", func() string {
+			a.conn.Send("CONFIG SET slowlog-max-len 1")
+			second := b.ask("CONFIG SET slowlog-max-len 2")
+			if first := wordsOf(a.conn.Receive()); first == "OK" && second == "OK" {
+				confirmed++
+				b.expect(get, a.ask(get))
+			}
+			return strconv.Itoa(confirmed)
+		})
 	})
 }
 
 // A node that kept the old setting would write it with CONFIG REWRITE, and accept it after a restart.
 func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 	t.Parallel()
-	nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 }).Nodes()
-	for _, addr := range []string{nodes[0].Addr(), nodes[0].ProxyAddr()} {
-		got := newRetrier(t, addr).send(1, "CONFIG", "SET", "requirepass", "native")
-		if !strings.Contains(got, "can only be set by a Redis client") {
-			t.Errorf("a native client got %s", got)
+	bubble.Test(t, func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 }).Nodes()
+		for _, addr := range []string{nodes[0].Addr(), nodes[0].ProxyAddr()} {
+			got := newRetrier(t, addr).send(1, "CONFIG", "SET", "requirepass", "native")
+			if !strings.Contains(got, "can only be set by a Redis client") {
+				t.Errorf("a native client got %s", got)
+			}
 		}
-	}
-	proxy := dialRESP3(t, nodes[0].ProxyAddr())
-	soon(t, "new", func() string {
-		proxy.ask("CONFIG SET requirepass new")
-		return nodes[1].Settings().RequirePass
+		proxy := dialRESP3(t, nodes[0].ProxyAddr())
+		soon(t, "new", func() string {
+			proxy.ask("CONFIG SET requirepass new")
+			return nodes[1].Settings().RequirePass
+		})
 	})
 }
 
 func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	router := dialRESP3(t, startRouter(t, addr))
+	router := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
 	dialRESP3(t, addr).expect("ACL SETUSER default -config|get -flushall", "OK")
 	for _, command := range []string{"CONFIG GET maxmemory-policy", "FLUSHALL"} {
 		if got := router.ask(command); !strings.HasPrefix(got, "NOPERM") {
@@ -102,7 +110,7 @@ func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
 
 func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
 	t.Parallel()
-	addr := startRouter(t, vegadbtest.Start(t).Addr())
+	addr := inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}).Addr()
 	dialRESP3(t, addr).conn.Send("BLPOP a b 0")
 	dialRESP3(t, addr).conn.Send("XREAD BLOCK 0 STREAMS b c 0 0")
 	c := dialRESP3(t, addr)
@@ -130,27 +138,29 @@ func TestEval_CausesBusyAtTheProxyPortOfAnotherNode(t *testing.T) {
 
 func TestMulti_QueuedWriteGetsOOMAtAProxyPortWithoutAReplica(t *testing.T) {
 	t.Parallel()
-	const partitions = 2
-	cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })
-	c := dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
-	keys := []string{"a", "b"} // one of each partition
-	for _, key := range keys {
-		soon(t, "OK", func() string { return c.ask("SET " + key + " v") })
-	}
-	soon(t, "OK", func() string { return c.ask("CONFIG SET maxmemory 1") })
-	for _, key := range keys {
-		soon(t, "OOM", func() string {
-			c.expect("MULTI", "OK")
-			code, _, _ := strings.Cut(c.ask("SET "+key+" w"), " ")
-			c.expect("DISCARD", "OK")
-			return code
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		const partitions = 2
+		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })
+		c := dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
+		keys := []string{"a", "b"} // one of each partition
+		for _, key := range keys {
+			soon(t, "OK", func() string { return c.ask("SET " + key + " v") })
+		}
+		soon(t, "OK", func() string { return c.ask("CONFIG SET maxmemory 1") })
+		for _, key := range keys {
+			soon(t, "OOM", func() string {
+				c.expect("MULTI", "OK")
+				code, _, _ := strings.Cut(c.ask("SET "+key+" w"), " ")
+				c.expect("DISCARD", "OK")
+				return code
+			})
+		}
+	})
 }
 
 func TestOOM_HasTheTextOfRedisAtARouter(t *testing.T) {
 	t.Parallel()
-	c := dialRESP3(t, startRouter(t, vegadbtest.Start(t).Addr()))
+	c := dialRESP3(t, inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}).Addr())
 	c.expect("CONFIG SET maxmemory 1", "OK")
 	for _, command := range []string{"RPUSH l a", "FUNCTION LOAD x", "SET k v"} {
 		soon(t, "OOM command not allowed when used memory > 'maxmemory'.", func() string { return c.ask(command) })

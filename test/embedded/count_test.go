@@ -7,44 +7,44 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestCount_HasEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 	t.Parallel()
-	const partitions, keys, transfers = 6, 48, 60
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = partitions })
-	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	for i := range keys {
-		if _, err := db.Put(t.Context(), fmt.Sprint("key", i), nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	members := cluster.Nodes()[0].Facts().Cluster.Members
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for i := range transfers {
-			to := members[i/partitions%len(members)].ID
-			request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, i%partitions)
-			if _, err := db.Admin(t.Context(), request); err != nil {
-				t.Logf("transfer %d: %v", i, err) // the cluster moves leaders, too
+	bubble.Test(t, func(t *testing.T) {
+		const partitions, keys, transfers = 6, 48, 60
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = partitions })
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		for i := range keys {
+			if _, err := db.Put(t.Context(), fmt.Sprint("key", i), nil); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}()
-	for {
-		if n, err := db.Count(t.Context()); n != keys || err != nil {
-			t.Errorf("%d keys, want %d (%v)", n, keys, err)
-			<-done
+		members := cluster.Nodes()[0].Facts().Cluster.Members
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for i := range transfers {
+				to := members[i/partitions%len(members)].ID
+				request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, i%partitions)
+				if _, err := db.Admin(t.Context(), request); err != nil {
+					t.Logf("transfer %d: %v", i, err) // the cluster moves leaders, too
+				}
+			}
+		}()
+		for {
+			if n, err := db.Count(t.Context()); n != keys || err != nil {
+				t.Errorf("%d keys, want %d (%v)", n, keys, err)
+				<-done
+			}
+			select {
+			case <-done:
+				return
+			default:
+			}
 		}
-		select {
-		case <-done:
-			return
-		default:
-		}
-	}
+	})
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -26,11 +28,7 @@ func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
+	db := inprocess.Open(t, client.Options{Addresses: c.Addrs()})
 	if _, err := db.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -38,107 +36,101 @@ func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
 
 func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startDevCluster(t, 3)
-	for i, addr := range c.Addrs() {
-		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer db.Close()
-		for j := range 50 {
-			key := fmt.Sprintf("key-%d-%d", i, j)
-			if _, err := db.Put(t.Context(), key, []byte(key)); err != nil {
-				t.Fatalf("put %s by %s: %v", key, addr, err)
-			}
-			if value, err := db.Get(t.Context(), key); err != nil || string(value) != key {
-				t.Fatalf("get %s by %s: %q, %v", key, addr, value, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startDevCluster(t, 3)
+		for i, addr := range c.Addrs() {
+			db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+			for j := range 50 {
+				key := fmt.Sprintf("key-%d-%d", i, j)
+				if _, err := db.Put(t.Context(), key, []byte(key)); err != nil {
+					t.Fatalf("put %s by %s: %v", key, addr, err)
+				}
+				if value, err := db.Get(t.Context(), key); err != nil || string(value) != key {
+					t.Fatalf("get %s by %s: %q, %v", key, addr, value, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 	t.Parallel()
-	c := startDevCluster(t, 3)
-	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	var r client.Receipt
-	for _, step := range []struct {
-		asked, got client.Acks
-		opts       []client.Option
-	}{
-		{client.AcksQuorum, client.AcksQuorum, nil},
-		{client.AcksLeader, client.AcksLeader, nil},
-		{client.AcksLeader, client.AcksQuorum, []client.Option{client.IfPresent()}},
-	} {
-		opts := append(step.opts, client.WithAcks(step.asked), client.WithReceipt(&r))
-		if _, err := db.Put(t.Context(), "k", []byte("v"), opts...); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startDevCluster(t, 3)
+		db := inprocess.Open(t, client.Options{Addresses: c.Addrs()})
+		var r client.Receipt
+		for _, step := range []struct {
+			asked, got client.Acks
+			opts       []client.Option
+		}{
+			{client.AcksQuorum, client.AcksQuorum, nil},
+			{client.AcksLeader, client.AcksLeader, nil},
+			{client.AcksLeader, client.AcksQuorum, []client.Option{client.IfPresent()}},
+		} {
+			opts := append(step.opts, client.WithAcks(step.asked), client.WithReceipt(&r))
+			if _, err := db.Put(t.Context(), "k", []byte("v"), opts...); err != nil {
+				t.Fatal(err)
+			}
+			if r.Acks != step.got || r.Version == 0 || r.Term == 0 || r.Durability != client.SyncAlways {
+				t.Errorf("asked for %v: %+v", step.asked, r)
+			}
 		}
-		if r.Acks != step.got || r.Version == 0 || r.Term == 0 || r.Durability != client.SyncAlways {
-			t.Errorf("asked for %v: %+v", step.asked, r)
-		}
-	}
+	})
 }
 
 // A planned stop hands leadership over first: no request fails.
 func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 	t.Parallel()
-	c := startDevCluster(t, 3)
-	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	var stop atomic.Bool
-	var done atomic.Int64
-	var all sync.WaitGroup
-	for w := range 8 {
-		all.Add(1)
-		go func() {
-			defer all.Done()
-			for i := 0; !stop.Load(); i++ {
-				key := fmt.Sprintf("key-%d-%d", w, i%100)
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				_, err := db.Increment(ctx, key, 1)
-				cancel()
-				if err != nil && !errors.Is(err, context.Canceled) {
-					t.Errorf("increment %s: %v", key, err)
-					return
+	bubble.Test(t, func(t *testing.T) {
+		c := startDevCluster(t, 3)
+		db := inprocess.Open(t, client.Options{Addresses: c.Addrs()})
+		var stop atomic.Bool
+		var done atomic.Int64
+		var all sync.WaitGroup
+		for w := range 8 {
+			all.Add(1)
+			go func() {
+				defer all.Done()
+				for i := 0; !stop.Load(); i++ {
+					key := fmt.Sprintf("key-%d-%d", w, i%100)
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					_, err := db.Increment(ctx, key, 1)
+					cancel()
+					if err != nil && !errors.Is(err, context.Canceled) {
+						t.Errorf("increment %s: %v", key, err)
+						return
+					}
+					done.Add(1)
 				}
-				done.Add(1)
+			}()
+		}
+		for i := range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			if err := c.Stop(ctx, i); err != nil {
+				t.Errorf("stop node %d: %v", i, err)
 			}
-		}()
-	}
-	for i := range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-		if err := c.Stop(ctx, i); err != nil {
-			t.Errorf("stop node %d: %v", i, err)
-		}
-		if _, err := c.Restart(i); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.WaitSettled(ctx); err != nil {
-			t.Fatal(err)
-		}
-		cancel()
-	}
-	stop.Store(true)
-	all.Wait()
-	var sum int64
-	for w := range 8 {
-		for i := range 100 {
-			n, err := db.Increment(t.Context(), fmt.Sprintf("key-%d-%d", w, i), 0)
-			if err != nil {
+			if _, err := c.Restart(i); err != nil {
 				t.Fatal(err)
 			}
-			sum += n
+			if err := c.WaitSettled(ctx); err != nil {
+				t.Fatal(err)
+			}
+			cancel()
 		}
-	}
-	if sum != done.Load() {
-		t.Errorf("%d increments were acknowledged, the counters say %d", done.Load(), sum)
-	}
+		stop.Store(true)
+		all.Wait()
+		var sum int64
+		for w := range 8 {
+			for i := range 100 {
+				n, err := db.Increment(t.Context(), fmt.Sprintf("key-%d-%d", w, i), 0)
+				if err != nil {
+					t.Fatal(err)
+				}
+				sum += n
+			}
+		}
+		if sum != done.Load() {
+			t.Errorf("%d increments were acknowledged, the counters say %d", done.Load(), sum)
+		}
+	})
 }

@@ -13,14 +13,14 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // patientClient returns a client without timeouts and retries.
 func patientClient(t *testing.T, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
-	t.Cleanup(func() { c.Close() })
-	return c
+	return openRedis(t, &redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
 }
 
 // forNodeAndCluster runs a test at a single node with 12 partitions, and at the proxy port of a cluster.
@@ -31,7 +31,7 @@ func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
-		test(t, startProxyClusterAt(t, 0, 1).Nodes()[1].ProxyAddr())
+		test(t, startThreeNodes(t, 1).Nodes()[1].ProxyAddr())
 	})
 }
 
@@ -55,7 +55,7 @@ func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 			}
 		})
 	}
-	eventually(t, func() error {
+	suite.EventuallySucceeds(t, func() error {
 		if done.Load() < 20 {
 			return fmt.Errorf("%d writes", done.Load())
 		}
@@ -191,7 +191,7 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 			}
 		}
 		// If the others had waited for the script, it would have been ended for that.
-		eventually(t, func() error {
+		suite.EventuallySucceeds(t, func() error {
 			select {
 			case err := <-ended:
 				t.Fatalf("the slow script has ended by itself: %v", err)
@@ -207,77 +207,83 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 
 func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
 	t.Parallel()
-	c := patientClient(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
-	keys := strings.Fields("a b c d")
-	for _, first := range keys {
-		for _, second := range keys {
-			script := redis.NewScript(fmt.Sprintf("return '%s%s'", first, second))
-			if err := script.Eval(t.Context(), c, []string{first}).Err(); err != nil {
-				t.Fatal(err)
-			}
-			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
-				p.Incr(t.Context(), second)
-				return p.EvalSha(t.Context(), script.Hash(), []string{second}).Err()
-			})
-			if err != nil {
-				t.Errorf("EVAL at %s, then EVALSHA at %s: %v", first, second, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := patientClient(t, startThreeNodes(t, 16).Nodes()[0].ProxyAddr())
+		keys := strings.Fields("a b c d")
+		for _, first := range keys {
+			for _, second := range keys {
+				script := redis.NewScript(fmt.Sprintf("return '%s%s'", first, second))
+				if err := script.Eval(t.Context(), c, []string{first}).Err(); err != nil {
+					t.Fatal(err)
+				}
+				_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+					p.Incr(t.Context(), second)
+					return p.EvalSha(t.Context(), script.Hash(), []string{second}).Err()
+				})
+				if err != nil {
+					t.Errorf("EVAL at %s, then EVALSHA at %s: %v", first, second, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestBLPop_AtAProxyPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 	t.Parallel()
-	nodes := startProxyClusterAt(t, 0, 1).Nodes()
-	control := patientClient(t, nodes[0].ProxyAddr())
-	waiting := patientClient(t, nodes[0].ProxyAddr()).Conn()
-	id := waiting.ClientID(t.Context()).Val()
-	go waiting.BLPop(t.Context(), 0, "jobs")
-	eventually(t, func() error { return someNodeAwaits(t, nodes, 1) })
-	began := time.Now()
-	if err := control.ClientUnblock(t.Context(), id).Err(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, func() error {
-		if someNodeAwaits(t, nodes, 1) == nil {
-			return fmt.Errorf("a node still has a place for the client")
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startThreeNodes(t, 1).Nodes()
+		control := patientClient(t, nodes[0].ProxyAddr())
+		waiting := patientClient(t, nodes[0].ProxyAddr()).Conn()
+		id := waiting.ClientID(t.Context()).Val()
+		go waiting.BLPop(t.Context(), 0, "jobs")
+		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, 1) })
+		began := time.Now()
+		if err := control.ClientUnblock(t.Context(), id).Err(); err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		suite.EventuallySucceeds(t, func() error {
+			if someNodeAwaits(t, nodes, 1) == nil {
+				return fmt.Errorf("a node still has a place for the client")
+			}
+			return nil
+		})
+		if took := time.Since(began); took > 20*time.Second {
+			t.Errorf("the place has ended only with its deadline, after %v", took)
+		}
 	})
-	if took := time.Since(began); took > 20*time.Second {
-		t.Errorf("the place has ended only with its deadline, after %v", took)
-	}
 }
 
 func TestBLPop_ServesTheClientsOfProxyPortsInOrderOfArrival(t *testing.T) {
 	t.Parallel()
-	nodes := startProxyClusterAt(t, 0, 1).Nodes()
-	control := patientClient(t, nodes[0].ProxyAddr())
-	for round := range 5 {
-		key := fmt.Sprint("jobs", round)
-		var got [3]chan []string
-		for i := range got {
-			got[i] = make(chan []string, 1)
-			c := patientClient(t, nodes[i*round%len(nodes)].ProxyAddr())
-			// A key of its own shows when this client has its place at the leader.
-			go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
-			eventually(t, func() error { return someNodeAwaits(t, nodes, i+2) })
-		}
-		if err := control.RPush(t.Context(), key, "0", "1", "2").Err(); err != nil {
-			t.Fatal(err)
-		}
-		for i := range got {
-			if reply := <-got[i]; len(reply) != 2 || reply[1] != fmt.Sprint(i) {
-				t.Errorf("round %d: client %d has got %q", round, i, reply)
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startThreeNodes(t, 1).Nodes()
+		control := patientClient(t, nodes[0].ProxyAddr())
+		for round := range 5 {
+			key := fmt.Sprint("jobs", round)
+			var got [3]chan []string
+			for i := range got {
+				got[i] = make(chan []string, 1)
+				c := patientClient(t, nodes[i*round%len(nodes)].ProxyAddr())
+				// A key of its own shows when this client has its place at the leader.
+				go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
+				suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, i+2) })
+			}
+			if err := control.RPush(t.Context(), key, "0", "1", "2").Err(); err != nil {
+				t.Fatal(err)
+			}
+			for i := range got {
+				if reply := <-got[i]; len(reply) != 2 || reply[1] != fmt.Sprint(i) {
+					t.Errorf("round %d: client %d has got %q", round, i, reply)
+				}
 			}
 		}
-	}
+	})
 }
 
 // someNodeAwaits returns nil if blocking commands wait for so many keys at one of the nodes.
 func someNodeAwaits(t *testing.T, nodes []*vegadb.Node, keys int) error {
 	for _, n := range nodes {
-		c := redis.NewClient(&redis.Options{Addr: n.Addr()})
+		c := openRedis(t, &redis.Options{Addr: n.Addr()})
 		info := c.Info(t.Context(), "clients").Val()
 		c.Close()
 		if strings.Contains(info, fmt.Sprintf("total_blocking_keys:%d\r\n", keys)) {

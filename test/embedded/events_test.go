@@ -5,91 +5,97 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
 	t.Parallel()
-	cluster := startUnreplicated(t)
-	nodes := cluster.Nodes()
-	ports := map[string]string{"proxy port": nodes[0].ProxyAddr(), "router": startRouter(t, cluster.Addrs()...)}
-	for _, n := range nodes {
-		c := dialRESP3(t, n.Addr())
-		c.conn.Send("SUBSCRIBE news\r\nPSUBSCRIBE n*\r\nSSUBSCRIBE news")
-		c.until("ssubscribe news 1")
-	}
-	for name, addr := range ports {
-		t.Run(name+": receivers", func(t *testing.T) {
-			c := dialRESP3(t, addr)
-			// A count leaves out a node that answers late.
-			for line, want := range map[string]string{
-				"PUBLISH news x":     "4",
-				"PUBSUB NUMSUB news": "news 2",
-				`EVAL "return redis.call('PUBLISH', 'news', 'x')" 0`:  "4",
-				`EVAL "return redis.call('SPUBLISH', 'news', 'x')" 0`: "2",
-			} {
-				soon(t, want, func() string { return c.ask(line) })
-			}
-			soon(t, "OK 4", func() string {
-				c.expect("MULTI", "OK")
-				c.expect("SET "+name[:5]+" 1", "QUEUED")
-				c.expect("PUBLISH news x", "QUEUED")
-				return c.ask("EXEC")
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startUnreplicated(t)
+		nodes := cluster.Nodes()
+		ports := map[string]string{"proxy port": nodes[0].ProxyAddr(), "router": inprocess.StartRouter(t, cluster.Addrs()).Addr()}
+		for _, n := range nodes {
+			c := dialRESP3(t, n.Addr())
+			c.conn.Send("SUBSCRIBE news\r\nPSUBSCRIBE n*\r\nSSUBSCRIBE news")
+			c.until("ssubscribe news 1")
+		}
+		for name, addr := range ports {
+			bubble.Step(t, name+": receivers", func(t *testing.T) {
+				c := dialRESP3(t, addr)
+				// A count leaves out a node that answers late.
+				for line, want := range map[string]string{
+					"PUBLISH news x":     "4",
+					"PUBSUB NUMSUB news": "news 2",
+					`EVAL "return redis.call('PUBLISH', 'news', 'x')" 0`:  "4",
+					`EVAL "return redis.call('SPUBLISH', 'news', 'x')" 0`: "2",
+				} {
+					soon(t, want, func() string { return c.ask(line) })
+				}
+				soon(t, "OK 4", func() string {
+					c.expect("MULTI", "OK")
+					c.expect("SET "+name[:5]+" 1", "QUEUED")
+					c.expect("PUBLISH news x", "QUEUED")
+					return c.ask("EXEC")
+				})
 			})
-		})
-		t.Run(name+": keyspace events", func(t *testing.T) {
-			c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
-			for _, at := range append(cluster.Addrs(), addr) {
-				dialRESP3(t, at).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events $Em")
-			}
-			c.conn.Send("PSUBSCRIBE __keyevent@0__:*")
-			c.next("psubscribe __keyevent@0__:* 1")
-			for i := range 16 {
-				key := fmt.Sprint(name[:5], i)
-				c.expect("GET "+key, "nil")
-				c.expect("SET "+key+" 1", "OK")
-				c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
-				c.next("pmessage __keyevent@0__:* __keyevent@0__:set " + key)
-			}
-			if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {
-				t.Errorf("an invalid value: %s", got)
-			}
-			c.expect("MULTI", "OK")
-			c.expect(`CONFIG SET notify-keyspace-events ""`, "QUEUED")
-			c.expect("EXEC", "OK")
-			for _, at := range cluster.Addrs() {
-				other := dialRESP3(t, at)
-				soon(t, "notify-keyspace-events ", func() string { return other.ask("CONFIG GET notify-keyspace-events") })
-			}
-		})
-		t.Run(name+": fields of hashes", func(t *testing.T) { testFieldEvents(t, addr, name[:5]) })
-		t.Run(name+": SCAN beside a large database", func(t *testing.T) { testScanBesideALargeDatabase(t, addr) })
-	}
+			bubble.Step(t, name+": keyspace events", func(t *testing.T) {
+				c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
+				for _, at := range append(cluster.Addrs(), addr) {
+					dialRESP3(t, at).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events $Em")
+				}
+				c.conn.Send("PSUBSCRIBE __keyevent@0__:*")
+				c.next("psubscribe __keyevent@0__:* 1")
+				for i := range 16 {
+					key := fmt.Sprint(name[:5], i)
+					c.expect("GET "+key, "nil")
+					c.expect("SET "+key+" 1", "OK")
+					c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
+					c.next("pmessage __keyevent@0__:* __keyevent@0__:set " + key)
+				}
+				if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {
+					t.Errorf("an invalid value: %s", got)
+				}
+				c.expect("MULTI", "OK")
+				c.expect(`CONFIG SET notify-keyspace-events ""`, "QUEUED")
+				c.expect("EXEC", "OK")
+				for _, at := range cluster.Addrs() {
+					other := dialRESP3(t, at)
+					soon(t, "notify-keyspace-events ", func() string { return other.ask("CONFIG GET notify-keyspace-events") })
+				}
+			})
+			bubble.Step(t, name+": fields of hashes", func(t *testing.T) { testFieldEvents(t, addr, name[:5]) })
+			bubble.Step(t, name+": SCAN beside a large database", func(t *testing.T) { testScanBesideALargeDatabase(t, addr) })
+		}
+	})
 }
 
 func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-	if err := cluster.Stop(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	// As in Redis, letters may be repeated, also more often than the cluster could store them.
-	if got := c.conn.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
-		t.Fatalf("%.200s", got)
-	}
-	restarted, err := cluster.Restart(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	there := dialRESP3(t, restarted.Addr())
-	soon(t, "notify-keyspace-events lE", func() string { return there.ask("CONFIG GET notify-keyspace-events") })
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3)
+		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		if err := cluster.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		// As in Redis, letters may be repeated, also more often than the cluster could store them.
+		if got := c.conn.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
+			t.Fatalf("%.200s", got)
+		}
+		restarted, err := cluster.Restart(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		there := dialRESP3(t, restarted.Addr())
+		soon(t, "notify-keyspace-events lE", func() string { return there.ask("CONFIG GET notify-keyspace-events") })
+	})
 }
 
 func TestConfigSet_KeyspaceEventsReachASingleNodeBehindARouter(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	dialRESP3(t, startRouter(t, addr)).expect("CONFIG SET notify-keyspace-events El", "OK")
+	dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr()).expect("CONFIG SET notify-keyspace-events El", "OK")
 	dialRESP3(t, addr).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events lE")
 }
 

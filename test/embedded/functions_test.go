@@ -11,6 +11,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // answer is a library whose function returns a number.
@@ -20,84 +22,79 @@ func answer(n int) string {
 
 func TestFunctions_ReachAllNodes(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions = "", 4
-	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cluster.Close(context.Background()) })
-	clients := func() (all []*redis.Client) {
-		for _, node := range cluster.Nodes() {
-			for _, addr := range []string{node.Addr(), node.ProxyAddr()} {
-				c := redis.NewClient(&redis.Options{Addr: addr})
-				t.Cleanup(func() { c.Close() })
-				all = append(all, c)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		cluster := vegadbtest.StartCluster(t, 3)
+		clients := func() (all []*redis.Client) {
+			for _, node := range cluster.Nodes() {
+				for _, addr := range []string{node.Addr(), node.ProxyAddr()} {
+					c := openRedis(t, &redis.Options{Addr: addr})
+					all = append(all, c)
+				}
 			}
+			return all
 		}
-		return all
-	}
-	ports, n := clients(), 0
-	for range 3 {
-		for _, load := range ports {
-			n++
-			if name, err := load.FunctionLoadReplace(ctx, answer(n)).Result(); name != "test" || err != nil {
-				t.Fatalf("load: %q, %v", name, err)
-			}
-			for i, call := range ports {
-				if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
-					t.Fatalf("port %d returns %d instead of %d, %v", i, got, n, err)
+		ports, n := clients(), 0
+		for range 3 {
+			for _, load := range ports {
+				n++
+				if name, err := load.FunctionLoadReplace(ctx, answer(n)).Result(); name != "test" || err != nil {
+					t.Fatalf("load: %q, %v", name, err)
+				}
+				for i, call := range ports {
+					if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
+						t.Fatalf("port %d returns %d instead of %d, %v", i, got, n, err)
+					}
 				}
 			}
 		}
-	}
-	epoch := func() int {
-		epoch, err := strconv.Atoi(ports[0].InfoMap(ctx, "cluster").Item("Cluster", "cluster_epoch"))
-		if err != nil {
-			t.Fatal(err)
+		epoch := func() int {
+			epoch, err := strconv.Atoi(ports[0].InfoMap(ctx, "cluster").Item("Cluster", "cluster_epoch"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return epoch
 		}
-		return epoch
-	}
-	const repeats = 30
-	before := epoch()
-	for i := range repeats {
-		if err := ports[i%len(ports)].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if changes := epoch() - before; changes >= repeats { // moves of leaders are changes, too
-		t.Errorf("loading the same library %d times has changed the cluster %d times", repeats, changes)
-	}
-	if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 20 { // in all partitions
-		for n, port := range []int{1, 3, 5} {
-			if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
-				t.Fatalf("%d, %v", got, err)
+		const repeats = 30
+		before := epoch()
+		for i := range repeats {
+			if err := ports[i%len(ports)].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
-	if err := cluster.Stop(ctx, 2); err != nil {
-		t.Fatal(err)
-	}
-	n++
-	if err := ports[0].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cluster.Restart(2); err != nil {
-		t.Fatal(err)
-	}
-	if err := cluster.WaitSettled(ctx); err != nil {
-		t.Fatal(err)
-	}
-	for i, call := range clients() {
-		if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
-			t.Fatalf("after a restart, port %d returns %d instead of %d, %v", i, got, n, err)
+		if changes := epoch() - before; changes >= repeats { // moves of leaders are changes, too
+			t.Errorf("loading the same library %d times has changed the cluster %d times", repeats, changes)
 		}
-	}
+		if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 20 { // in all partitions
+			for n, port := range []int{1, 3, 5} {
+				if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
+					t.Fatalf("%d, %v", got, err)
+				}
+			}
+		}
+		if err := cluster.Stop(ctx, 2); err != nil {
+			t.Fatal(err)
+		}
+		n++
+		if err := ports[0].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cluster.Restart(2); err != nil {
+			t.Fatal(err)
+		}
+		if err := cluster.WaitSettled(ctx); err != nil {
+			t.Fatal(err)
+		}
+		for i, call := range clients() {
+			if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
+				t.Fatalf("after a restart, port %d returns %d instead of %d, %v", i, got, n, err)
+			}
+		}
+	})
 }
 
 func TestFunctions_SurviveARestart(t *testing.T) {
@@ -111,7 +108,7 @@ func TestFunctions_SurviveARestart(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				c := redis.NewClient(&redis.Options{Addr: node.Addr()})
+				c := openRedis(t, &redis.Options{Addr: node.Addr()})
 				if start > 0 {
 					if got, err := c.FCall(ctx, "answer", nil).Int(); got != start || err != nil {
 						t.Errorf("start %d: %d, %v", start, got, err)

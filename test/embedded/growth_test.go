@@ -10,9 +10,11 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -27,19 +29,15 @@ type growing struct {
 func startGrowing(t *testing.T, nodes int, period time.Duration) *growing {
 	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
 		c.Partitions, c.Replicas = 0, 2
-		c.Machine = &node.Machine{Network: network.OS(), Adjust: func(o *node.Options) { o.Cluster.SplitPeriod = period }}
+		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) { o.Cluster.SplitPeriod = period }}
 	})
-	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
+	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 	return &growing{t, cluster, db}
 }
 
 func (g *growing) admin(request string) (reply []byte) {
 	g.Helper()
-	eventually(g.T, func() (err error) {
+	suite.EventuallySucceeds(g.T, func() (err error) {
 		reply, err = g.db.Admin(g.Context(), []byte(request))
 		return err
 	})
@@ -70,66 +68,70 @@ func (g *growing) settle() {
 
 func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 	t.Parallel()
-	const keys = 800
-	g := startGrowing(t, 2, 100*time.Millisecond)
-	batch := new(client.Batch)
-	for i := range keys {
-		batch.Put(fmt.Sprint("key-", i), nil)
-	}
-	if _, err := g.db.Batch(t.Context(), batch); err != nil {
-		t.Fatal(err)
-	}
-	if st := g.status(); len(st.Partitions) != 1 || !st.Splits.Auto {
-		t.Fatalf("as many nodes as replicas have %d partitions, and %+v", len(st.Partitions), st.Splits)
-	}
-	g.addNode()
-	g.settle()
-	eventually(t, func() error {
-		st, all := g.status(), int64(0)
-		for _, n := range st.Nodes {
-			if all += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
-				return fmt.Errorf("a node leads %d partitions, and has %d keys", n.Leads, n.Keys)
+	bubble.Test(t, func(t *testing.T) {
+		const keys = 800
+		g := startGrowing(t, 2, 100*time.Millisecond)
+		batch := new(client.Batch)
+		for i := range keys {
+			batch.Put(fmt.Sprint("key-", i), nil)
+		}
+		if _, err := g.db.Batch(t.Context(), batch); err != nil {
+			t.Fatal(err)
+		}
+		if st := g.status(); len(st.Partitions) != 1 || !st.Splits.Auto {
+			t.Fatalf("as many nodes as replicas have %d partitions, and %+v", len(st.Partitions), st.Splits)
+		}
+		g.addNode()
+		g.settle()
+		suite.EventuallySucceeds(t, func() error {
+			st, all := g.status(), int64(0)
+			for _, n := range st.Nodes {
+				if all += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
+					return fmt.Errorf("a node leads %d partitions, and has %d keys", n.Leads, n.Keys)
+				}
 			}
-		}
-		if len(st.Partitions) != 8 || all != 2*keys {
-			return fmt.Errorf("%d partitions with %d copies of keys", len(st.Partitions), all)
-		}
-		return nil
+			if len(st.Partitions) != 8 || all != 2*keys {
+				return fmt.Errorf("%d partitions with %d copies of keys", len(st.Partitions), all)
+			}
+			return nil
+		})
 	})
 }
 
 // The keys a and b are in different halves of the slots.
 func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 	t.Parallel()
-	g := startGrowing(t, 2, time.Hour) // no request is forgotten, and the observation never ends
-	dialRESP3(t, g.Nodes()[0].ProxyAddr(), "SET a 1")
-	g.addNode()
-	c := dialRESP3(t, g.Nodes()[2].ProxyAddr())
-	// Each kind is sent so often that it decides the verdict.
-	for _, kind := range []struct {
-		lines   []string
-		times   int
-		crosses bool
-	}{
-		{[]string{"MGET a b"}, 2, true},
-		{[]string{"SET a 1", "SET b 1", "INCR a", "INCR b"}, 1, false}, // the proxy sends them in one request
-		{[]string{"MULTI", "SET a 1", "SET b 1", "EXEC"}, 3, true},
-		{[]string{`EVAL "return redis.call('INCR', KEYS[1])" 1 a`}, 6, false},
-		{[]string{`EVAL "return redis.call('INCR', KEYS[1]) + redis.call('INCR', 'b')" 1 a`}, 6, true},
-	} {
-		eventually(t, func() error {
-			for range kind.times {
-				c.conn.Send(strings.Join(kind.lines, "\r\n"))
-				for range kind.lines {
-					c.conn.Receive()
+	bubble.Test(t, func(t *testing.T) {
+		g := startGrowing(t, 2, time.Hour) // no request is forgotten, and the observation never ends
+		dialRESP3(t, g.Nodes()[0].ProxyAddr(), "SET a 1")
+		g.addNode()
+		c := dialRESP3(t, g.Nodes()[2].ProxyAddr())
+		// Each kind is sent so often that it decides the verdict.
+		for _, kind := range []struct {
+			lines   []string
+			times   int
+			crosses bool
+		}{
+			{[]string{"MGET a b"}, 2, true},
+			{[]string{"SET a 1", "SET b 1", "INCR a", "INCR b"}, 1, false}, // the proxy sends them in one request
+			{[]string{"MULTI", "SET a 1", "SET b 1", "EXEC"}, 3, true},
+			{[]string{`EVAL "return redis.call('INCR', KEYS[1])" 1 a`}, 6, false},
+			{[]string{`EVAL "return redis.call('INCR', KEYS[1]) + redis.call('INCR', 'b')" 1 a`}, 6, true},
+		} {
+			suite.EventuallySucceeds(t, func() error {
+				for range kind.times {
+					c.conn.Send(strings.Join(kind.lines, "\r\n"))
+					for range kind.lines {
+						c.conn.Receive()
+					}
 				}
-			}
-			if st := g.status(); slices.Contains(st.Splits.Crossed, 0) != kind.crosses || len(st.Partitions) != 1 {
-				return fmt.Errorf("after %q: %+v, %d partitions", kind.lines, st.Splits, len(st.Partitions))
-			}
-			return nil
-		})
-	}
+				if st := g.status(); slices.Contains(st.Splits.Crossed, 0) != kind.crosses || len(st.Partitions) != 1 {
+					return fmt.Errorf("after %q: %+v, %d partitions", kind.lines, st.Splits, len(st.Partitions))
+				}
+				return nil
+			})
+		}
+	})
 }
 
 func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
@@ -139,8 +141,7 @@ func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
 		"phpredis": {"CLUSTER SLOTS", "MULTI", "SET a 1", "SET b 1", "EXEC"},
 		"neither":  {"CLUSTER SLOTS", "MULTI", "SET a 1", "SET {a}b 1", "EXEC"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			g := startGrowing(t, 2, 100*time.Millisecond)
 			addr, keeps := g.Addrs()[0], name != "neither"
 			before := dialRESP3(t, addr)
@@ -165,11 +166,7 @@ func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
 				c.expect("SET b 2", "OK")
 				soon(t, "2", func() string { return c.ask("DBSIZE") })
 			}
-			native, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer native.Close()
+			native := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 			if topology, err := native.Topology(t.Context()); err != nil || len(topology.Nodes) != 2 {
 				t.Errorf("a native client sees %+v, %v", topology, err)
 			}
@@ -180,35 +177,33 @@ func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
 // Where shards are hidden, the proxy takes over its own reads that fail, but not those of the native protocol.
 func TestGrowth_NativeReadBesideHiddenShardsOutlastsTheLossOfItsLeader(t *testing.T) {
 	t.Parallel()
-	g := startGrowing(t, 2, time.Hour)
-	g.admin(`{"op":"settings","key":"one-shard","value":"on"}`)
-	g.admin(`{"op":"split","partition":0,"force":true}`)
-	awaitPartitions(t, g.db, 2)
-	g.settle() // each node leads one
-	keys, stays := []string{"a", "b"}, g.Nodes()[0]
-	dialRESP3(t, stays.Addr(), "MSET a 1 b 1")
-	native, err := client.Open(t.Context(), client.Options{Addresses: g.Addrs()[:1], Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer native.Close()
-	if err := g.Stop(t.Context(), 1); err != nil {
-		t.Fatal(err)
-	}
-	results := make(chan error, len(keys))
-	for _, key := range keys {
-		go func() {
-			_, err := native.Get(t.Context(), key)
-			results <- err
-		}()
-	}
-	soon(t, "2", func() string { return fmt.Sprint(stays.Facts().Cluster.Partitions.WithoutLeader) })
-	if _, err := g.Restart(1); err != nil {
-		t.Fatal(err)
-	}
-	for range keys {
-		if err := <-results; err != nil {
-			t.Error(err)
+	bubble.Test(t, func(t *testing.T) {
+		g := startGrowing(t, 2, time.Hour)
+		g.admin(`{"op":"settings","key":"one-shard","value":"on"}`)
+		g.admin(`{"op":"split","partition":0,"force":true}`)
+		awaitPartitions(t, g.db, 2)
+		g.settle() // each node leads one
+		keys, stays := []string{"a", "b"}, g.Nodes()[0]
+		dialRESP3(t, stays.Addr(), "MSET a 1 b 1")
+		native := inprocess.Open(t, client.Options{Addresses: g.Addrs()[:1], Timeout: time.Minute})
+		if err := g.Stop(t.Context(), 1); err != nil {
+			t.Fatal(err)
 		}
-	}
+		results := make(chan error, len(keys))
+		for _, key := range keys {
+			go func() {
+				_, err := native.Get(t.Context(), key)
+				results <- err
+			}()
+		}
+		soon(t, "2", func() string { return fmt.Sprint(stays.Facts().Cluster.Partitions.WithoutLeader) })
+		if _, err := g.Restart(1); err != nil {
+			t.Fatal(err)
+		}
+		for range keys {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }

@@ -10,41 +10,44 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
 	t.Parallel()
-	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.ProxyAddr, c.Partitions = "127.0.0.1:0", 1 })
-	c := redis.NewClient(&redis.Options{Addr: first.ProxyAddr()})
-	defer c.Close()
-	popped := make(chan error, 1)
-	go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
-	blocked := func(at *redis.Client, n int) error {
-		select {
-		case err := <-popped:
-			t.Fatalf("the client has stopped waiting: %v", err)
-		default:
-		}
-		if !strings.Contains(at.Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
-			return errors.New("the request does not wait yet")
-		}
-		return nil
-	}
-	atFirst := redisClient(t, first)
-	eventually(t, func() error { return blocked(atFirst, 1) })
-	atSecond := redisClient(t, vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr())))
-	eventually(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
-	eventually(t, func() error {
-		for _, at := range []*redis.Client{atFirst, atSecond} { // there may have been an election
-			if strings.Contains(at.Info(t.Context(), "clients").Val(), "total_blocking_keys:1") {
-				return blocked(atFirst, 1)
+	bubble.Test(t, func(t *testing.T) {
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.ProxyAddr, c.Partitions = "127.0.0.1:0", 1 })
+		c := openRedis(t, &redis.Options{Addr: first.ProxyAddr()})
+		popped := make(chan error, 1)
+		go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
+		blocked := func(at *redis.Client, n int) error {
+			select {
+			case err := <-popped:
+				t.Fatalf("the client has stopped waiting: %v", err)
+			default:
 			}
+			if !strings.Contains(at.Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
+				return errors.New("the request does not wait yet")
+			}
+			return nil
 		}
-		return errors.New("no leader waits for the key yet")
+		atFirst := redisClient(t, first)
+		suite.EventuallySucceeds(t, func() error { return blocked(atFirst, 1) })
+		atSecond := redisClient(t, vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr())))
+		suite.EventuallySucceeds(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
+		suite.EventuallySucceeds(t, func() error {
+			for _, at := range []*redis.Client{atFirst, atSecond} { // there may have been an election
+				if strings.Contains(at.Info(t.Context(), "clients").Val(), "total_blocking_keys:1") {
+					return blocked(atFirst, 1)
+				}
+			}
+			return errors.New("no leader waits for the key yet")
+		})
+		suite.EventuallySucceeds(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
+		if err := <-popped; errors.Is(err, redis.Nil) {
+			t.Error("the client was not woken")
+		}
 	})
-	eventually(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
-	if err := <-popped; errors.Is(err, redis.Nil) {
-		t.Error("the client was not woken")
-	}
 }

@@ -14,7 +14,11 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -35,6 +39,7 @@ func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	cfg.Addr, cfg.AdminAddr, cfg.DataDir = "127.0.0.1:0", "", t.TempDir()
 	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
+	cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 	for _, option := range options {
 		option(&cfg)
 	}
@@ -57,37 +62,39 @@ func mustSay(t *testing.T, what, said string, words ...string) {
 
 func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 	t.Parallel()
-	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.AdminAddr = "127.0.0.1:0" })
+	bubble.Test(t, func(t *testing.T) {
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.AdminAddr = "127.0.0.1:0" })
 
-	other := t.TempDir()
-	vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
-	mustSay(t, "a node of another cluster", refused(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
-	vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1"))) // seeds that do not answer are not needed
+		other := t.TempDir()
+		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
+		mustSay(t, "a node of another cluster", refused(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
+		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1"))) // seeds that do not answer are not needed
 
-	mustSay(t, "another number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
-		fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
-	mustSay(t, "a data port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
-	mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
-	mustSay(t, "a node that keeps nothing", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
+		mustSay(t, "another number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
+			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
+		mustSay(t, "a data port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
+		mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
+		mustSay(t, "a node that keeps nothing", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 
-	// A copy of a member's data directory is the same node twice.
-	member := t.TempDir()
-	second := vegadbtest.Start(t, onDisk(member, first.PeerAddr()))
-	twin := t.TempDir()
-	copyLive(t, twin, member)
-	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", twin, "127.0.0.1:0", secretFile
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	copied, err := vegadb.Start(cfg)
-	if err == nil { // it serves nobody: the members do not talk to it
-		if copied.Facts().State.Ready && copied.Facts().Node.Keys > 0 {
-			t.Error("a copy serves data")
+		// A copy of a member's data directory is the same node twice.
+		member := t.TempDir()
+		second := vegadbtest.Start(t, onDisk(member, first.PeerAddr()))
+		twin := t.TempDir()
+		copyLive(t, twin, member)
+		cfg := vegadb.DefaultConfig()
+		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", twin, "127.0.0.1:0", secretFile
+		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		copied, err := vegadb.Start(cfg)
+		if err == nil { // it serves nobody: the members do not talk to it
+			if copied.Facts().State.Ready && copied.Facts().Node.Keys > 0 {
+				t.Error("a copy serves data")
+			}
+			copied.Close(context.Background())
 		}
-		copied.Close(context.Background())
-	}
-	if !second.Facts().State.Ready {
-		t.Error("the member that was copied does not serve any more")
-	}
+		if !second.Facts().State.Ready {
+			t.Error("the member that was copied does not serve any more")
+		}
+	})
 }
 
 // copyLive copies the directory of a node that runs: files come and go meanwhile.
@@ -124,111 +131,110 @@ func copyLive(t *testing.T, to, from string) {
 // Fault 11: a node whose log is gone may not vote under its old identity.
 func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
 	t.Parallel()
-	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
-	dir := t.TempDir()
-	vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(dir, first.PeerAddr())))
-	for _, part := range []string{"log", "snapshots"} {
-		err := filepath.WalkDir(filepath.Join(dir, part), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
+	bubble.Test(t, func(t *testing.T) {
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
+		dir := t.TempDir()
+		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(dir, first.PeerAddr())))
+		for _, part := range []string{"log", "snapshots"} {
+			err := filepath.WalkDir(filepath.Join(dir, part), func(path string, d fs.DirEntry, err error) error {
+				if err != nil || d.IsDir() {
+					return err
+				}
+				return os.Remove(path)
+			})
+			if err != nil {
+				t.Fatal(err)
 			}
-			return os.Remove(path)
-		})
-		if err != nil {
-			t.Fatal(err)
 		}
-	}
-	mustSay(t, "a wiped node", refused(t, onDisk(dir, first.PeerAddr())), "the log is missing", "--join")
+		mustSay(t, "a wiped node", refused(t, onDisk(dir, first.PeerAddr())), "the log is missing", "--join")
+	})
 }
 
 func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 	t.Parallel()
-	ca := t.TempDir()
-	cert, key, _ := writeCertificate(t, ca, "peers")
-	strange := t.TempDir()
-	strangeCert, strangeKey, _ := writeCertificate(t, strange, "strangers")
-	with := func(cert, key, ca string) func(*vegadb.Config) {
-		return func(c *vegadb.Config) {
-			c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA, c.ClusterSecretFile = cert, key, ca, ""
+	bubble.Test(t, func(t *testing.T) {
+		ca := t.TempDir()
+		cert, key, _ := writeCertificate(t, ca, "peers")
+		strange := t.TempDir()
+		strangeCert, strangeKey, _ := writeCertificate(t, strange, "strangers")
+		with := func(cert, key, ca string) func(*vegadb.Config) {
+			return func(c *vegadb.Config) {
+				c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA, c.ClusterSecretFile = cert, key, ca, ""
+			}
 		}
-	}
-	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), with(cert, key, cert))
-	second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), with(cert, key, cert))
-	if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
-		t.Error("the second node is in another cluster")
-	}
-	mustSay(t, "a certificate of somebody else", refused(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
-		"cannot join a cluster", "certificate")
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), with(cert, key, cert))
+		second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), with(cert, key, cert))
+		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
+			t.Error("the second node is in another cluster")
+		}
+		mustSay(t, "a certificate of somebody else", refused(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
+			"cannot join a cluster", "certificate")
+	})
 }
 
 // The meta state has nobody's address any more, and nobody can be told: --join says where
 // to begin.
 func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 	t.Parallel()
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	nodes := make([]*vegadb.Node, len(dirs))
-	start := func() {
-		seed := ""
-		for i, dir := range dirs {
-			nodes[i] = vegadbtest.Start(t, onDisk(dir, seed)) // at ports that nobody has heard of
-			seed = nodes[0].PeerAddr()
+	bubble.Test(t, func(t *testing.T) {
+		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+		nodes := make([]*vegadb.Node, len(dirs))
+		start := func() {
+			seed := ""
+			for i, dir := range dirs {
+				nodes[i] = vegadbtest.Start(t, onDisk(dir, seed)) // at ports that nobody has heard of
+				seed = nodes[0].PeerAddr()
+			}
 		}
-	}
-	start()
-	awaitWhole(t, nodes)
-	var stops sync.WaitGroup
-	for _, node := range nodes {
-		stops.Go(func() { vegadbtest.Stop(t, node) })
-	}
-	stops.Wait()
-	start()
-	awaitWhole(t, nodes)
+		start()
+		awaitWhole(t, nodes)
+		var stops sync.WaitGroup
+		for _, node := range nodes {
+			stops.Go(func() { vegadbtest.Stop(t, node) })
+		}
+		stops.Wait()
+		start()
+		awaitWhole(t, nodes)
+	})
 }
 
 // Two of three nodes start again, and one of them has moved. Only its own word can tell the other one where it is.
 func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing.T) {
 	t.Parallel()
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	nodes := make([]*vegadb.Node, len(dirs))
-	seed := ""
-	for i, dir := range dirs {
-		nodes[i] = vegadbtest.Start(t, onDisk(dir, seed))
-		seed = nodes[0].PeerAddr()
-	}
-	awaitWhole(t, nodes)
-	var stops sync.WaitGroup
-	for _, node := range nodes {
-		stops.Go(func() { vegadbtest.Stop(t, node) })
-	}
-	stops.Wait()
+	bubble.Test(t, func(t *testing.T) {
+		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+		nodes := make([]*vegadb.Node, len(dirs))
+		seed := ""
+		for i, dir := range dirs {
+			nodes[i] = vegadbtest.Start(t, onDisk(dir, seed))
+			seed = nodes[0].PeerAddr()
+		}
+		awaitWhole(t, nodes)
+		var stops sync.WaitGroup
+		for _, node := range nodes {
+			stops.Go(func() { vegadbtest.Stop(t, node) })
+		}
+		stops.Wait()
 
-	vegadbtest.Start(t, onDisk(dirs[2], ""))
-	time.Sleep(time.Second) // until the network has dropped the frames that it sends at its start
-	stayed := vegadbtest.Start(t, onDisk(dirs[0], ""), func(c *vegadb.Config) { c.PeerAddr = seed })
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
-	defer cancel()
-	db, err := client.Open(ctx, client.Options{Addresses: []string{stayed.Addr()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	if _, err := db.Put(ctx, "k", []byte("v")); err != nil {
-		t.Fatalf("the two nodes have no majority: %v", err)
-	}
+		vegadbtest.Start(t, onDisk(dirs[2], ""))
+		time.Sleep(time.Second) // until the network has dropped the frames that it sends at its start
+		stayed := vegadbtest.Start(t, onDisk(dirs[0], ""), func(c *vegadb.Config) { c.PeerAddr = seed })
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		db := inprocess.Open(t, client.Options{Addresses: []string{stayed.Addr()}})
+		if _, err := db.Put(ctx, "k", []byte("v")); err != nil {
+			t.Fatalf("the two nodes have no majority: %v", err)
+		}
+	})
 }
 
 // awaitWhole waits until all nodes are members at their present addresses, and have their replicas.
 func awaitWhole(t *testing.T, nodes []*vegadb.Node) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	suite.Eventually(t, "the cluster is healthy", func() bool {
 		c := nodes[2].Facts().Cluster
-		if c != nil && c.Partitions.WithoutLeader+c.Partitions.Degraded == 0 && len(c.Members) == len(nodes) && c.Raft.Followers > 0 && everyMemberAt(c, nodes) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the cluster is not whole: %+v", c)
-		}
-	}
+		return c != nil && c.Partitions.WithoutLeader+c.Partitions.Degraded == 0 && len(c.Members) == len(nodes) && c.Raft.Followers > 0 && everyMemberAt(c, nodes)
+	})
 }
 
 // everyMemberAt reports whether the members are known to be up where the nodes are.

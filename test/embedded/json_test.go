@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // largeJSON has a long array, a long object and a long string.
@@ -97,17 +98,19 @@ func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 
 func TestJSON_WorksAtEveryProxyPortOfACluster(t *testing.T) {
 	t.Parallel()
-	nodes := startProxyClusterAt(t, 0, 3).Nodes()
-	wantReplies(t, dialPlain(t, nodes[0].ProxyAddr()), [][2]string{{"JSON.SET k $ " + largeJSON(), "+OK"}})
-	for i, node := range nodes {
-		wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
-			{jsonScript(1), fmt.Sprint(":", 3001+i)},
-			{"JSON.ARRAPPEND k l 2", fmt.Sprint(":", 2999-i)},
-			{`JSON.RESP k "$.o['m7','m8']"`, fmt.Sprint("*1 :", 8+i)},
-			{fmt.Sprintf("JSON.MSET a $ [] b $ [] c $ [] k $.n %d", i), "+OK"},
-			{"JSON.MSET k $.n 9 a $ 1 absent $.a 1", "-ERR new objects must be created at the root"},
-			{"JSON.RESP k n", fmt.Sprint(":", i)},
-			{"JSON.ARRLEN a", ":0"},
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startThreeNodes(t, 3).Nodes()
+		wantReplies(t, dialPlain(t, nodes[0].ProxyAddr()), [][2]string{{"JSON.SET k $ " + largeJSON(), "+OK"}})
+		for i, node := range nodes {
+			wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
+				{jsonScript(1), fmt.Sprint(":", 3001+i)},
+				{"JSON.ARRAPPEND k l 2", fmt.Sprint(":", 2999-i)},
+				{`JSON.RESP k "$.o['m7','m8']"`, fmt.Sprint("*1 :", 8+i)},
+				{fmt.Sprintf("JSON.MSET a $ [] b $ [] c $ [] k $.n %d", i), "+OK"},
+				{"JSON.MSET k $.n 9 a $ 1 absent $.a 1", "-ERR new objects must be created at the root"},
+				{"JSON.RESP k n", fmt.Sprint(":", i)},
+				{"JSON.ARRLEN a", ":0"},
+			})
+		}
+	})
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -25,11 +27,7 @@ type retrier struct {
 }
 
 func newRetrier(t *testing.T, addr string) *retrier {
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
+	db := inprocess.Open(t, client.Options{Addresses: []string{addr}, Timeout: time.Minute})
 	r := &retrier{t: t, db: db}
 	binary.BigEndian.PutUint64(r.session[:], uint64(time.Now().UnixMilli()))
 	copy(r.session[8:], addr[len(addr)-8:])
@@ -72,100 +70,102 @@ func keylessIncrements(prefix string) (requests [][]string) {
 
 func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
-	first := cluster.Nodes()[0]
-	plain := redis.NewClient(&redis.Options{Addr: first.ProxyAddr(), MaxRetries: -1, ReadTimeout: time.Minute})
-	defer plain.Close()
-	ports := map[string]*retrier{"data": newRetrier(t, first.Addr()), "proxy": newRetrier(t, first.ProxyAddr())}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
+		first := cluster.Nodes()[0]
+		plain := openRedis(t, &redis.Options{Addr: first.ProxyAddr(), MaxRetries: -1, ReadTimeout: time.Minute})
+		ports := map[string]*retrier{"data": newRetrier(t, first.Addr()), "proxy": newRetrier(t, first.ProxyAddr())}
 
-	t.Run("EVALSHA at a proxy port finds its key", func(t *testing.T) {
-		sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
-		for key := range 12 {
-			if n, err := plain.EvalSha(t.Context(), sha, nil, key).Int(); n != 0 || err != nil {
-				t.Errorf("key %d: %d, %v", key, n, err)
-			}
-		}
-	})
-	t.Run("an error of the script is no redirect", func(t *testing.T) {
-		const script = "redis.call('INCR', 'own') return redis.error_reply('MOVED 1 nowhere:1')"
-		err := plain.Eval(t.Context(), script, nil).Err()
-		runs := plain.GetDel(t.Context(), "own").Val()
-		if fmt.Sprint(err) != "MOVED 1 nowhere:1" || runs != "1" {
-			t.Errorf("%v after %q runs", err, runs)
-		}
-	})
-	t.Run("a script that uses no key publishes once", func(t *testing.T) {
-		news := plain.Subscribe(t.Context(), "news")
-		defer news.Close()
-		if _, err := news.Receive(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		const publish = "return redis.call('PUBLISH', 'news', ARGV[1])"
-		ports["data"].send(1000, "EVAL", publish, "0", "first")
-		ports["data"].send(1000, "EVAL", publish, "0", "first")
-		ports["data"].send(1001, "EVAL", publish, "0", "second")
-		for _, want := range []string{"first", "second"} {
-			if m, err := news.ReceiveMessage(t.Context()); err != nil || m.Payload != want {
-				t.Fatalf("%v, %v; want %s", m, err, want)
-			}
-		}
-	})
-	t.Run("a retry gets the first reply", func(t *testing.T) {
-		sendAll := func(when string) {
-			keys := 0
-			for port, r := range ports {
-				for i, args := range keylessIncrements(port) {
-					if got := r.send(1+i, args...); strings.TrimPrefix(got, "*1\r\n") != ":1" {
-						t.Errorf("%s, %s port, %q: %q", when, port, args, got)
-					}
-					keys++
+		bubble.Step(t, "EVALSHA at a proxy port finds its key", func(t *testing.T) {
+			sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
+			for key := range 12 {
+				if n, err := plain.EvalSha(t.Context(), sha, nil, key).Int(); n != 0 || err != nil {
+					t.Errorf("key %d: %d, %v", key, n, err)
 				}
 			}
-			if n, err := plain.DBSize(t.Context()).Result(); n != int64(keys) {
-				t.Errorf("%s: %d keys, want %d (%v)", when, n, keys, err)
+		})
+		bubble.Step(t, "an error of the script is no redirect", func(t *testing.T) {
+			const script = "redis.call('INCR', 'own') return redis.error_reply('MOVED 1 nowhere:1')"
+			err := plain.Eval(t.Context(), script, nil).Err()
+			runs := plain.GetDel(t.Context(), "own").Val()
+			if fmt.Sprint(err) != "MOVED 1 nowhere:1" || runs != "1" {
+				t.Errorf("%v after %q runs", err, runs)
 			}
-		}
-		sendAll("first attempt")
-		for _, r := range ports {
-			r.flags = wire.CommandRetry
-		}
-		if err := cluster.Stop(t.Context(), 2); err != nil {
-			t.Fatal(err)
-		}
-		sendAll("after a node has stopped")
+		})
+		bubble.Step(t, "a script that uses no key publishes once", func(t *testing.T) {
+			news := plain.Subscribe(t.Context(), "news")
+			defer news.Close()
+			if _, err := news.Receive(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			const publish = "return redis.call('PUBLISH', 'news', ARGV[1])"
+			ports["data"].send(1000, "EVAL", publish, "0", "first")
+			ports["data"].send(1000, "EVAL", publish, "0", "first")
+			ports["data"].send(1001, "EVAL", publish, "0", "second")
+			for _, want := range []string{"first", "second"} {
+				if m, err := news.ReceiveMessage(t.Context()); err != nil || m.Payload != want {
+					t.Fatalf("%v, %v; want %s", m, err, want)
+				}
+			}
+		})
+		bubble.Step(t, "a retry gets the first reply", func(t *testing.T) {
+			sendAll := func(when string) {
+				keys := 0
+				for port, r := range ports {
+					for i, args := range keylessIncrements(port) {
+						if got := r.send(1+i, args...); strings.TrimPrefix(got, "*1\r\n") != ":1" {
+							t.Errorf("%s, %s port, %q: %q", when, port, args, got)
+						}
+						keys++
+					}
+				}
+				if n, err := plain.DBSize(t.Context()).Result(); n != int64(keys) {
+					t.Errorf("%s: %d keys, want %d (%v)", when, n, keys, err)
+				}
+			}
+			sendAll("first attempt")
+			for _, r := range ports {
+				r.flags = wire.CommandRetry
+			}
+			if err := cluster.Stop(t.Context(), 2); err != nil {
+				t.Fatal(err)
+			}
+			sendAll("after a node has stopped")
+		})
 	})
 }
 
 // Each attempt of these scripts finds another first key, and so another partition.
 func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
-	plain := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr(), ReadTimeout: time.Minute})
-	defer plain.Close()
-	r := newRetrier(t, cluster.Nodes()[0].ProxyAddr())
-	sequence := 0
-	send := func(flags uint8, script string) string {
-		r.flags = flags
-		return r.send(sequence, "EVAL", script, "0", fmt.Sprint(sequence))
-	}
-	for _, varying := range []string{"redis.call('TIME')[2]", "os.clock()"} {
-		script := "return redis.call('INCR', " + varying + " .. ':' .. ARGV[1])"
-		sequence++
-		if got := send(0, script); got != ":1" {
-			t.Fatalf("%s: %q", varying, got)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
+		plain := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr(), ReadTimeout: time.Minute})
+		r := newRetrier(t, cluster.Nodes()[0].ProxyAddr())
+		sequence := 0
+		send := func(flags uint8, script string) string {
+			r.flags = flags
+			return r.send(sequence, "EVAL", script, "0", fmt.Sprint(sequence))
 		}
-		for range 8 {
-			if got := send(wire.CommandRetry, script); got != ":1" && !strings.Contains(got, "earlier attempt") {
-				t.Errorf("%s, retry: %q", varying, got)
+		for _, varying := range []string{"redis.call('TIME')[2]", "os.clock()"} {
+			script := "return redis.call('INCR', " + varying + " .. ':' .. ARGV[1])"
+			sequence++
+			if got := send(0, script); got != ":1" {
+				t.Fatalf("%s: %q", varying, got)
+			}
+			for range 8 {
+				if got := send(wire.CommandRetry, script); got != ":1" && !strings.Contains(got, "earlier attempt") {
+					t.Errorf("%s, retry: %q", varying, got)
+				}
 			}
 		}
-	}
-	// The time is harmless after the first key, so this retry is executed: its first attempt has not arrived.
-	sequence++
-	if got := send(wire.CommandRetry, "redis.call('GET', 'k') redis.call('TIME') return redis.call('INCR', 'k')"); got != ":1" {
-		t.Errorf("TIME after the first key: %q", got)
-	}
-	if n, err := plain.DBSize(t.Context()).Result(); n != int64(sequence) {
-		t.Errorf("%d scripts have written %d keys (%v)", sequence, n, err)
-	}
+		// The time is harmless after the first key, so this retry is executed: its first attempt has not arrived.
+		sequence++
+		if got := send(wire.CommandRetry, "redis.call('GET', 'k') redis.call('TIME') return redis.call('INCR', 'k')"); got != ":1" {
+			t.Errorf("TIME after the first key: %q", got)
+		}
+		if n, err := plain.DBSize(t.Context()).Result(); n != int64(sequence) {
+			t.Errorf("%d scripts have written %d keys (%v)", sequence, n, err)
+		}
+	})
 }

@@ -117,8 +117,7 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 func load(t *testing.T, server *serverProcess, promises []promise, during time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c := redis.NewClient(&redis.Options{Addr: server.addr, MaxRetries: -1, PoolSize: len(promises)})
-	defer c.Close()
+	c := openRedis(t, &redis.Options{Addr: server.addr, MaxRetries: -1, PoolSize: len(promises)})
 	var wg sync.WaitGroup
 	var first sync.Once
 	for i := range promises {
@@ -156,8 +155,7 @@ func writeOnce(ctx context.Context, c *redis.Client, i int, p *promise) error {
 
 func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: addr})
-	defer c.Close()
+	c := openRedis(t, &redis.Options{Addr: addr})
 	get := func(key string) int64 {
 		v, err := c.Get(t.Context(), key).Result()
 		if err == redis.Nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -37,73 +38,76 @@ func contents(t *testing.T, dir string) map[string]string {
 
 func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 	t.Parallel()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions = "", 16
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
-	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	lost, err := vegadb.StartDevCluster(ctx, 2, vegadb.DevConfig{Node: cfg, Dir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	former := lost.Nodes()[0].Facts().Node.ClusterID
-	db, err := client.Open(ctx, client.Options{Addresses: lost.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	keys := strings.Fields("a b c d e f g h")
-	versions := map[string]uint64{}
-	for _, key := range keys {
-		version, err := db.Put(ctx, key, []byte("value of "+key))
+	bubble.Test(t, func(t *testing.T) {
+		cfg := vegadb.DefaultConfig()
+		cfg.AdminAddr, cfg.Partitions = "", 16
+		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
+		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
+		dir := t.TempDir()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		lost, err := vegadb.StartDevCluster(ctx, 2, vegadb.DevConfig{Node: cfg, Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
-		versions[key] = version
-	}
-	db.Close()
-	if err := lost.Close(ctx); err != nil {
-		t.Fatal(err)
-	}
-
-	from, to := filepath.Join(dir, "node1"), filepath.Join(dir, "recovered")
-	before := contents(t, from)
-	report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
-	if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
-		t.Fatalf("%+v, %v", report, err)
-	}
-	if _, err := os.Stat(to); err == nil {
-		t.Error("a report writes something")
-	}
-	if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err != nil {
-		t.Fatal(err)
-	}
-	if !maps.Equal(before, contents(t, from)) {
-		t.Error("the copy has changed")
-	}
-	if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err == nil {
-		t.Error("a directory with data is overwritten")
-	}
-
-	for range 2 { // also after a restart
-		n := vegadbtest.Start(t, onDisk(to, ""))
-		if n.Facts().Node.ClusterID == former {
-			t.Error("it is still the old cluster")
-		}
-		db, err := client.Open(ctx, client.Options{Addresses: []string{n.Addr()}})
+		former := lost.Nodes()[0].Facts().Node.ClusterID
+		db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: lost.Addrs()})
 		if err != nil {
 			t.Fatal(err)
 		}
+		keys := strings.Fields("a b c d e f g h")
+		versions := map[string]uint64{}
 		for _, key := range keys {
-			if value, err := db.Get(ctx, key); err != nil || string(value) != "value of "+key {
-				t.Errorf("%s is %q, %v", key, value, err)
+			version, err := db.Put(ctx, key, []byte("value of "+key))
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
-		if version, err := db.Put(ctx, keys[0], []byte("value of "+keys[0])); err != nil || version <= versions[keys[0]] {
-			t.Errorf("a new write has version %d after %d, %v", version, versions[keys[0]], err)
+			versions[key] = version
 		}
 		db.Close()
-		vegadbtest.Stop(t, n)
-	}
+		if err := lost.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+
+		from, to := filepath.Join(dir, "node1"), filepath.Join(dir, "recovered")
+		before := contents(t, from)
+		report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
+		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
+			t.Fatalf("%+v, %v", report, err)
+		}
+		if _, err := os.Stat(to); err == nil {
+			t.Error("a report writes something")
+		}
+		if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err != nil {
+			t.Fatal(err)
+		}
+		if !maps.Equal(before, contents(t, from)) {
+			t.Error("the copy has changed")
+		}
+		if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err == nil {
+			t.Error("a directory with data is overwritten")
+		}
+
+		for range 2 { // also after a restart
+			n := vegadbtest.Start(t, onDisk(to, ""))
+			if n.Facts().Node.ClusterID == former {
+				t.Error("it is still the old cluster")
+			}
+			db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: []string{n.Addr()}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, key := range keys {
+				if value, err := db.Get(ctx, key); err != nil || string(value) != "value of "+key {
+					t.Errorf("%s is %q, %v", key, value, err)
+				}
+			}
+			if version, err := db.Put(ctx, keys[0], []byte("value of "+keys[0])); err != nil || version <= versions[keys[0]] {
+				t.Errorf("a new write has version %d after %d, %v", version, versions[keys[0]], err)
+			}
+			db.Close()
+			vegadbtest.Stop(t, n)
+		}
+	})
 }

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -110,46 +112,48 @@ func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
 
 func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
-	var leader, follower *vegadb.Node
-	eventually(t, func() error {
-		leader, follower = nil, nil
-		for _, n := range cluster.Nodes() {
-			if realredis.Dial(t, n.Addr()).Do("EXISTS", "s") == ":0\r\n" {
-				leader = n
-			} else {
-				follower = n
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
+		var leader, follower *vegadb.Node
+		suite.EventuallySucceeds(t, func() error {
+			leader, follower = nil, nil
+			for _, n := range cluster.Nodes() {
+				if realredis.Dial(t, n.Addr()).Do("EXISTS", "s") == ":0\r\n" {
+					leader = n
+				} else {
+					follower = n
+				}
 			}
-		}
-		if leader == nil {
-			return fmt.Errorf("no leader")
-		}
-		return nil
-	})
-	data, proxy := realredis.Dial(t, leader.Addr()), realredis.Dial(t, follower.ProxyAddr())
-	fillMemory(t, proxy)
-
-	limitMemory(t, follower.Addr())
-	soon(t, "-OOM", func() string { return shortReply(data.Do("SET", "n", "1")) })
-	t.Run("a follower is full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
-	t.Run("a follower is full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
-
-	for _, addr := range cluster.Addrs() {
-		limitMemory(t, addr)
-	}
-	t.Run("all are full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
-	t.Run("all are full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
-
-	t.Run("scripts stop at 4/3 of the limit", func(t *testing.T) {
-		const grow = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', 'l', ARGV[1])"
-		element := strings.Repeat("x", 16<<10)
-		for added := 0; shortReply(proxy.Do("EVAL", grow, "1", "l", element)) != "-OOM"; added += len(element) {
-			if added > fillerBytes {
-				t.Fatalf("scripts have added %d bytes above the limit", added)
+			if leader == nil {
+				return fmt.Errorf("no leader")
 			}
+			return nil
+		})
+		data, proxy := realredis.Dial(t, leader.Addr()), realredis.Dial(t, follower.ProxyAddr())
+		fillMemory(t, proxy)
+
+		limitMemory(t, follower.Addr())
+		soon(t, "-OOM", func() string { return shortReply(data.Do("SET", "n", "1")) })
+		bubble.Step(t, "a follower is full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
+		bubble.Step(t, "a follower is full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+
+		for _, addr := range cluster.Addrs() {
+			limitMemory(t, addr)
 		}
-		if got := proxy.Do("EVAL", "return redis.call('DEL', 'l')", "1", "l"); got != ":1\r\n" {
-			t.Errorf("a script that only deletes: %q", got)
-		}
+		bubble.Step(t, "all are full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
+		bubble.Step(t, "all are full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+
+		bubble.Step(t, "scripts stop at 4/3 of the limit", func(t *testing.T) {
+			const grow = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', 'l', ARGV[1])"
+			element := strings.Repeat("x", 16<<10)
+			for added := 0; shortReply(proxy.Do("EVAL", grow, "1", "l", element)) != "-OOM"; added += len(element) {
+				if added > fillerBytes {
+					t.Fatalf("scripts have added %d bytes above the limit", added)
+				}
+			}
+			if got := proxy.Do("EVAL", "return redis.call('DEL', 'l')", "1", "l"); got != ":1\r\n" {
+				t.Errorf("a script that only deletes: %q", got)
+			}
+		})
 	})
 }

@@ -6,31 +6,34 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 	t.Parallel()
-	cluster := startProxyCluster(t)
-	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
-	target, err := vegadb.Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer target.Close(context.Background())
-	at := strings.Replace(target.Addr(), ":", " ", 1)
-	c := dialPlain(t, cluster.Nodes()[0].ProxyAddr())
-	for _, step := range [][2]string{
-		{"SET {t}a 1", "+OK"}, {"SET {t}b 2", "+OK"}, {"SET other 3", "+OK"}, {"MIGRATE " + at + " \"\" 1 5000 KEYS {t}a {t}b", "+OK"}, {"DBSIZE", ":1"},
-		{"MIGRATE " + at + " other 1 5000", "+OK"}, {"MIGRATE " + at + " other 1 5000", "+NOKEY"},
-	} {
-		if reply, _ := c.ask(step[0]); reply != step[1] {
-			t.Errorf("%s: %s, want %s", step[0], reply, step[1])
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 16)
+		cfg := vegadb.DefaultConfig()
+		cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
+		target, err := vegadb.Start(cfg)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	there := dialPlain(t, target.Addr())
-	there.ask("SELECT 1")
-	if _, values := there.ask("MGET {t}a {t}b other"); strings.Join(values, " ") != "1 2 3" {
-		t.Errorf("the target has %q", values)
-	}
+		defer target.Close(context.Background())
+		at := strings.Replace(target.Addr(), ":", " ", 1)
+		c := dialPlain(t, cluster.Nodes()[0].ProxyAddr())
+		for _, step := range [][2]string{
+			{"SET {t}a 1", "+OK"}, {"SET {t}b 2", "+OK"}, {"SET other 3", "+OK"}, {"MIGRATE " + at + " \"\" 1 5000 KEYS {t}a {t}b", "+OK"}, {"DBSIZE", ":1"},
+			{"MIGRATE " + at + " other 1 5000", "+OK"}, {"MIGRATE " + at + " other 1 5000", "+NOKEY"},
+		} {
+			if reply, _ := c.ask(step[0]); reply != step[1] {
+				t.Errorf("%s: %s, want %s", step[0], reply, step[1])
+			}
+		}
+		there := dialPlain(t, target.Addr())
+		there.ask("SELECT 1")
+		if _, values := there.ask("MGET {t}a {t}b other"); strings.Join(values, " ") != "1 2 3" {
+			t.Errorf("the target has %q", values)
+		}
+	})
 }

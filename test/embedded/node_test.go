@@ -15,9 +15,7 @@ func durable(dir, fsync string) func(*vegadb.Config) {
 }
 
 func redisClient(t *testing.T, n *vegadb.Node) *redis.Client {
-	db := redis.NewClient(&redis.Options{Addr: n.Addr()})
-	t.Cleanup(func() { db.Close() })
-	return db
+	return openRedis(t, &redis.Options{Addr: n.Addr()})
 }
 
 // TestNode_PartitionsShownAreThoseOfTheDirectory: 0 in the configuration leaves the

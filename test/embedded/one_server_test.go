@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,46 +12,40 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // A single node with many partitions, and each proxy port of a cluster with one partition, behave like one Redis server.
 func TestProxyPort_IsLikeOneRedisServer(t *testing.T) {
 	t.Parallel()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions = "", 1
-	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cluster.Close(context.Background()) })
-	single := vegadbtest.Start(t).Addr()
-	servers := map[string][]*redis.Client{}
-	for _, n := range cluster.Nodes() {
-		for name, addr := range map[string]string{"cluster": n.ProxyAddr(), "node": single} {
-			c := redis.NewClient(&redis.Options{Addr: addr, DB: 3, MaxRetries: -1, ReadTimeout: time.Minute})
-			defer c.Close()
-			waitForWatch(t.Context(), t, c)
-			servers[name] = append(servers[name], c)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		single := vegadbtest.Start(t).Addr()
+		servers := map[string][]*redis.Client{}
+		for _, n := range cluster.Nodes() {
+			for name, addr := range map[string]string{"cluster": n.ProxyAddr(), "node": single} {
+				c := openRedis(t, &redis.Options{Addr: addr, DB: 3, MaxRetries: -1, ReadTimeout: time.Minute})
+				waitForWatch(t.Context(), t, c)
+				servers[name] = append(servers[name], c)
+			}
 		}
-	}
-	for name, ports := range servers {
-		t.Run(name+"/transactions", func(t *testing.T) { testAnyCommandInATransaction(t, ports) })
-		t.Run(name+"/scan in a script", func(t *testing.T) { testScanInAScript(t, ports[0]) })
-		t.Run(name+"/no phantoms", func(t *testing.T) { testNoPhantoms(t, ports) })
-		t.Run(name+"/subscribers", func(t *testing.T) { testSubscribersOfAllNodes(t, ports) })
-		t.Run(name+"/kill", func(t *testing.T) { testKillAtAnyPort(t, ports) })
-	}
-	t.Run("data ports/jobs without writes", func(t *testing.T) {
-		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()})
-		defer c.Close()
-		tx := c.TxPipeline()
-		tx.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"})
-		_, err := tx.Exec(t.Context())
-		if err = errors.Join(err, c.Eval(t.Context(), "return redis.call('PUBLISH', 'news', 1)", []string{"k"}).Err()); err != nil && !leaderChanged(err) {
-			t.Error(err)
+		for name, ports := range servers {
+			bubble.Step(t, name+"/transactions", func(t *testing.T) { testAnyCommandInATransaction(t, ports) })
+			bubble.Step(t, name+"/scan in a script", func(t *testing.T) { testScanInAScript(t, ports[0]) })
+			bubble.Step(t, name+"/no phantoms", func(t *testing.T) { testNoPhantoms(t, ports) })
+			bubble.Step(t, name+"/subscribers", func(t *testing.T) { testSubscribersOfAllNodes(t, ports) })
 		}
+		bubble.Step(t, "data ports/jobs without writes", func(t *testing.T) {
+			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()})
+			tx := c.TxPipeline()
+			tx.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"})
+			_, err := tx.Exec(t.Context())
+			if err = errors.Join(err, c.Eval(t.Context(), "return redis.call('PUBLISH', 'news', 1)", []string{"k"}).Err()); err != nil && !leaderChanged(err) {
+				t.Error(err)
+			}
+		})
 	})
 }
 
@@ -129,13 +122,12 @@ func testNoPhantoms(t *testing.T, ports []*redis.Client) {
 // soon repeats a question to all nodes, because a slow node is left out of the answer.
 func soon(t *testing.T, want string, ask func() string) {
 	t.Helper()
-	for began := time.Now(); ; {
-		if got := ask(); got == want {
-			return
-		} else if time.Since(began) > time.Minute {
-			t.Fatalf("%s, want %s", got, want)
+	suite.EventuallySucceeds(t, func() error {
+		if got := ask(); got != want {
+			return fmt.Errorf("%s, want %s", got, want)
 		}
-	}
+		return nil
+	})
 }
 
 func testSubscribersOfAllNodes(t *testing.T, ports []*redis.Client) {
@@ -146,6 +138,17 @@ func testSubscribersOfAllNodes(t *testing.T, ports []*redis.Client) {
 	soon(t, "map[empty:0 room:2] [room]", func() string {
 		return fmt.Sprint(ports[0].PubSubNumSub(ctx, "room", "empty").Val(), ports[0].PubSubChannels(ctx, "*").Val())
 	})
+}
+
+// A script that never ends would stop a simulated clock, so these nodes use the real one.
+func TestScriptKill_WorksAtAnyPort(t *testing.T) {
+	t.Parallel()
+	var ports []*redis.Client
+	for _, n := range startThreeNodes(t, 1).Nodes() {
+		ports = append(ports, patientClient(t, n.ProxyAddr()))
+	}
+	testKillAtAnyPort(t, ports)
+	testKillAtAnyPort(t, []*redis.Client{patientClient(t, vegadbtest.Start(t).Addr())})
 }
 
 func testKillAtAnyPort(t *testing.T, ports []*redis.Client) {

@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // plainClient speaks RESP and knows nothing of clusters.
@@ -26,7 +29,7 @@ type plainClient struct {
 
 func dialPlain(t testing.TB, addr string) *plainClient {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
+	c, err := bubble.Dial(t, addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,86 +71,69 @@ func (c *plainClient) ask(command string) (reply string, elements []string) {
 	return reply, elements
 }
 
-func startProxyCluster(t *testing.T) *vegadb.DevCluster { return startProxyClusterAt(t, 0, 16) }
-
-// startProxyClusterAt starts three nodes with ports from port on; 0: any free ones.
-func startProxyClusterAt(t *testing.T, port, partitions int) *vegadb.DevCluster {
+// startThreeNodes starts a cluster with this number of partitions.
+func startThreeNodes(t *testing.T, partitions int) *vegadb.DevCluster {
 	t.Helper()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", partitions, 8<<20, 1<<20
-	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir(), Port: port})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := cluster.Close(ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	return cluster
+	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = partitions })
 }
 
 func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
 	t.Parallel()
-	cluster := startProxyCluster(t)
-	var clients []*plainClient
-	for _, node := range cluster.Nodes() {
-		clients = append(clients, dialPlain(t, node.ProxyAddr()))
-	}
-	const keys = 60
-	for i := range keys {
-		if reply, _ := clients[i%3].ask(fmt.Sprintf("SET key%d %d", i, i)); reply != "+OK" {
-			t.Fatalf("SET key%d at node %d: %s", i, i%3+1, reply)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 16)
+		var clients []*plainClient
+		for _, node := range cluster.Nodes() {
+			clients = append(clients, dialPlain(t, node.ProxyAddr()))
 		}
-	}
-	for n, c := range clients {
+		const keys = 60
 		for i := range keys {
-			if reply, _ := c.ask(fmt.Sprintf("GET key%d", i)); reply != fmt.Sprint(i) {
-				t.Fatalf("GET key%d at node %d: %s", i, n+1, reply)
+			if reply, _ := clients[i%3].ask(fmt.Sprintf("SET key%d %d", i, i)); reply != "+OK" {
+				t.Fatalf("SET key%d at node %d: %s", i, i%3+1, reply)
 			}
 		}
-		if reply, _ := c.ask("DBSIZE"); reply != fmt.Sprintf(":%d", keys) {
-			t.Errorf("DBSIZE at node %d: %s", n+1, reply)
+		for n, c := range clients {
+			for i := range keys {
+				if reply, _ := c.ask(fmt.Sprintf("GET key%d", i)); reply != fmt.Sprint(i) {
+					t.Fatalf("GET key%d at node %d: %s", i, n+1, reply)
+				}
+			}
+			if reply, _ := c.ask("DBSIZE"); reply != fmt.Sprintf(":%d", keys) {
+				t.Errorf("DBSIZE at node %d: %s", n+1, reply)
+			}
+			if _, all := c.ask("KEYS *"); len(all) != keys {
+				t.Errorf("KEYS at node %d: %d keys", n+1, len(all))
+			}
+			if reply, _ := c.ask("CLUSTER SLOTS"); !strings.Contains(reply, "cluster support disabled") {
+				t.Errorf("CLUSTER SLOTS at node %d: %s", n+1, reply)
+			}
+			if _, values := c.ask("MGET key1 key2 key3 none"); !slices.Equal(values, []string{"1", "2", "3", "$-1"}) {
+				t.Errorf("MGET at node %d: %q", n+1, values)
+			}
 		}
-		if _, all := c.ask("KEYS *"); len(all) != keys {
-			t.Errorf("KEYS at node %d: %d keys", n+1, len(all))
-		}
-		if reply, _ := c.ask("CLUSTER SLOTS"); !strings.Contains(reply, "cluster support disabled") {
-			t.Errorf("CLUSTER SLOTS at node %d: %s", n+1, reply)
-		}
-		if _, values := c.ask("MGET key1 key2 key3 none"); !slices.Equal(values, []string{"1", "2", "3", "$-1"}) {
-			t.Errorf("MGET at node %d: %q", n+1, values)
-		}
-	}
 
-	// A request that comes while its partition has no leader waits for the next one.
-	if err := cluster.Stop(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	for i := range keys {
-		if reply, _ := clients[0].ask(fmt.Sprintf("GET key%d", i)); reply != fmt.Sprint(i) {
-			t.Fatalf("GET key%d without node 3: %s", i, reply)
+		// A request that comes while its partition has no leader waits for the next one.
+		if err := cluster.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if reply, _ := clients[1].ask("FLUSHALL"); reply != "+OK" {
-		t.Errorf("FLUSHALL: %s", reply)
-	}
-	if reply, _ := clients[0].ask("DBSIZE"); reply != ":0" {
-		t.Errorf("DBSIZE after FLUSHALL: %s", reply)
-	}
-	checkProxy(t, cluster.Nodes()[0])
+		for i := range keys {
+			if reply, _ := clients[0].ask(fmt.Sprintf("GET key%d", i)); reply != fmt.Sprint(i) {
+				t.Fatalf("GET key%d without node 3: %s", i, reply)
+			}
+		}
+		if reply, _ := clients[1].ask("FLUSHALL"); reply != "+OK" {
+			t.Errorf("FLUSHALL: %s", reply)
+		}
+		if reply, _ := clients[0].ask("DBSIZE"); reply != ":0" {
+			t.Errorf("DBSIZE after FLUSHALL: %s", reply)
+		}
+		checkProxy(t, cluster.Nodes()[0])
+	})
 }
 
 // checkProxy checks SCAN with TYPE, and an operation on a single node, at the proxy port of a node in an empty cluster.
 func checkProxy(t *testing.T, node *vegadb.Node) {
 	t.Helper()
-	plain := redis.NewClient(&redis.Options{Addr: node.ProxyAddr()})
-	defer plain.Close()
+	plain := openRedis(t, &redis.Options{Addr: node.ProxyAddr()})
 	plain.Set(t.Context(), "k", "v", 0)
 	plain.HSet(t.Context(), "h", "f", "v")
 	for kind, want := range map[string]string{"string": "k", "hash": "h", "list": ""} {
@@ -159,11 +145,7 @@ func checkProxy(t *testing.T, node *vegadb.Node) {
 			t.Errorf("SCAN with TYPE %s finds %q, want %q", kind, found, want)
 		}
 	}
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.ProxyAddr()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
+	db := inprocess.Open(t, client.Options{Addresses: []string{node.ProxyAddr()}})
 	_, port, _ := net.SplitHostPort(node.Addr())
 	if err := db.Snapshot(t.Context()); err == nil || !strings.Contains(err.Error(), "data port "+port) {
 		t.Errorf("an operation on a single node: %v", err)

@@ -9,65 +9,63 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // A message reaches the subscribers of all nodes, whichever node and port it was published at.
 func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	dial := func(addr string) *redis.Client {
-		c := redis.NewClient(&redis.Options{Addr: addr})
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	var ports []string
-	for _, node := range cluster.Nodes() {
-		ports = append(ports, node.Addr(), node.ProxyAddr())
-	}
-	var subscribers []<-chan *redis.Message
-	for i, port := range ports {
-		subscribe, channel := dial(port).Subscribe, "news"
-		if i%2 == 1 {
-			subscribe, channel = dial(port).PSubscribe, "n?ws"
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		cluster := vegadbtest.StartCluster(t, 3)
+		dial := func(addr string) *redis.Client {
+			return openRedis(t, &redis.Options{Addr: addr})
 		}
-		sub := subscribe(ctx, channel)
-		if _, err := sub.Receive(ctx); err != nil {
-			t.Fatalf("%s: %v", port, err)
+		var ports []string
+		for _, node := range cluster.Nodes() {
+			ports = append(ports, node.Addr(), node.ProxyAddr())
 		}
-		subscribers = append(subscribers, sub.Channel())
-	}
-	publishers := map[string]func(message string) (int64, error){}
-	for _, port := range ports {
-		c := dial(port)
-		publishers[port] = func(message string) (int64, error) { return c.Publish(ctx, "news", message).Result() }
-	}
-	native, err := client.Open(ctx, client.Options{Addresses: cluster.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer native.Close()
-	publishers["Go client"] = func(message string) (int64, error) { return native.Publish(ctx, "news", []byte(message)) }
-	for port, publish := range publishers {
-		for i := range 10 {
-			message := fmt.Sprintf("%s %d", port, i)
-			if n, err := publish(message); err != nil || n != int64(len(subscribers)) {
-				t.Fatalf("%s: %d subscribers, %v", message, n, err)
+		var subscribers []<-chan *redis.Message
+		for i, port := range ports {
+			subscribe, channel := dial(port).Subscribe, "news"
+			if i%2 == 1 {
+				subscribe, channel = dial(port).PSubscribe, "n?ws"
 			}
+			sub := subscribe(ctx, channel)
+			if _, err := sub.Receive(ctx); err != nil {
+				t.Fatalf("%s: %v", port, err)
+			}
+			subscribers = append(subscribers, sub.Channel())
 		}
-		for i, messages := range subscribers {
-			for n := range 10 {
-				select {
-				case got := <-messages:
-					if want := fmt.Sprintf("%s %d", port, n); got.Payload != want || got.Channel != "news" {
-						t.Fatalf("subscriber %d: got %q in %s, want %q", i, got.Payload, got.Channel, want)
+		publishers := map[string]func(message string) (int64, error){}
+		for _, port := range ports {
+			c := dial(port)
+			publishers[port] = func(message string) (int64, error) { return c.Publish(ctx, "news", message).Result() }
+		}
+		native := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		publishers["Go client"] = func(message string) (int64, error) { return native.Publish(ctx, "news", []byte(message)) }
+		for port, publish := range publishers {
+			for i := range 10 {
+				message := fmt.Sprintf("%s %d", port, i)
+				if n, err := publish(message); err != nil || n != int64(len(subscribers)) {
+					t.Fatalf("%s: %d subscribers, %v", message, n, err)
+				}
+			}
+			for i, messages := range subscribers {
+				for n := range 10 {
+					select {
+					case got := <-messages:
+						if want := fmt.Sprintf("%s %d", port, n); got.Payload != want || got.Channel != "news" {
+							t.Fatalf("subscriber %d: got %q in %s, want %q", i, got.Payload, got.Channel, want)
+						}
+					case <-ctx.Done():
+						t.Fatalf("subscriber %d has got only %d messages of %s", i, n, port)
 					}
-				case <-ctx.Done():
-					t.Fatalf("subscriber %d has got only %d messages of %s", i, n, port)
 				}
 			}
 		}
-	}
+	})
 }

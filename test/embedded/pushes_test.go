@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,10 +9,10 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/router"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -80,26 +79,6 @@ func (c *pushClient) next(want ...string) {
 	}
 }
 
-// startRouter returns the address of a router in front of nodes, once it has reached them.
-func startRouter(t *testing.T, addrs ...string) string {
-	t.Helper()
-	settings := config.DefaultRouter()
-	settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
-	settings.Cluster = strings.Join(addrs, ",")
-	r, err := router.Start(router.Options{Settings: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { r.Close(context.Background()) })
-	eventually(t, func() error {
-		if state := r.State(); !state.Ready {
-			return fmt.Errorf("the router: %+v", state)
-		}
-		return nil
-	})
-	return r.Addr()
-}
-
 // startUnreplicated starts two nodes that each lead two partitions, and have no replica of the others.
 func startUnreplicated(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
@@ -107,12 +86,8 @@ func startUnreplicated(t *testing.T) *vegadb.DevCluster {
 	if _, err := cluster.Add(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	eventually(t, func() error {
+	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+	suite.EventuallySucceeds(t, func() error {
 		var status wire.ClusterStatus
 		reply, err := db.Admin(t.Context(), []byte(`{"op":"status"}`))
 		if err == nil {

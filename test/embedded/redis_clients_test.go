@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -34,7 +32,7 @@ func TestGoRedis_WorksUnmodified(t *testing.T) {
 	t.Parallel()
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
 		for _, protocol := range []int{2, 3} {
-			c := redis.NewClient(&redis.Options{Addr: node.Addr(), Protocol: protocol, ClientName: "test"})
+			c := openRedis(t, &redis.Options{Addr: node.Addr(), Protocol: protocol, ClientName: "test"})
 			exerciseGoRedis(t, c)
 			if err := c.Close(); err != nil {
 				t.Error(err)
@@ -49,8 +47,7 @@ func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
 		c.InMemory, c.DataDir, c.PeerAddr, c.AllowNoAuth = false, t.TempDir(), "127.0.0.1:0", true
 	})
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{node.Addr()}})
-	defer c.Close()
+	c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{node.Addr()}})
 	exerciseGoRedis(t, c)
 }
 
@@ -112,45 +109,6 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
-func TestRueidis_WorksUnmodified(t *testing.T) {
-	t.Parallel()
-	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
-		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{node.Addr()}, DisableCache: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		var wg sync.WaitGroup
-		for i := range 50 {
-			wg.Go(func() {
-				key := fmt.Sprintf("key-%d", i)
-				for j := range 20 {
-					value := fmt.Sprint(j)
-					if err := c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error(); err != nil {
-						t.Error(err)
-						return
-					}
-					if got, err := c.Do(ctx, c.B().Get().Key(key).Build()).ToString(); err != nil || got != value {
-						t.Errorf("%s = %q, %v; want %q", key, got, err, value)
-						return
-					}
-				}
-			})
-		}
-		wg.Wait()
-		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("one-slot", "1").KeyValue("another", "2").Build()).Error(); err != nil {
-			t.Error(err) // rueidis allows this only if it does not take the node for a cluster
-		}
-		for _, r := range c.DoMulti(ctx, c.B().Get().Key("key-1").Build(), c.B().Exists().Key("key-1").Build(), c.B().Dbsize().Build()) {
-			if err := r.Error(); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-}
-
 func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "never"} {
@@ -159,7 +117,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Fsync = false, dir, policy }
 			for round := range 3 {
 				node := vegadbtest.Start(t, durable)
-				c := redis.NewClient(&redis.Options{Addr: node.Addr()})
+				c := openRedis(t, &redis.Options{Addr: node.Addr()})
 				for i := range round * 500 {
 					want := fmt.Sprint(i)
 					if got, err := c.Get(t.Context(), "key-"+want).Result(); err != nil || got != want {
@@ -190,7 +148,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 func TestHTTP_OnTheDataPortIsCutOff(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)
-	conn, err := net.Dial("tcp", node.Addr())
+	conn, err := bubble.Dial(t, node.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -113,63 +116,60 @@ func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *at
 // All partitions split while clients of every kind write and read. None of them may lose a write, count one twice, or see an old value.
 func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	open := func() *client.Client {
-		c, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3)
+		open := func() *client.Client {
+			return inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
 		}
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	admin, moved := open(), redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs(), MaxRedirects: 20})
-	proxy := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[1].ProxyAddr()})
-	t.Cleanup(func() { moved.Close(); proxy.Close() })
-	counters := map[string]counter{
-		"native": nativeCounter(open()), "session": nativeCounter(open(), client.WithConsistency(client.SessionReads)),
-		"cluster": redisCounter(moved), "proxy": redisCounter(proxy),
-		"pairs": pairCounter(proxy), "transactions": transactionCounter(moved), "scripts": scriptCounter(moved), "proxy-scripts": scriptCounter(proxy),
-	}
-	stop := make(chan struct{})
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	var done atomic.Int64
-	sums := map[string][]int64{}
-	for name, c := range counters {
-		all.Go(func() {
-			result := c.count(t, name, stop, &done)
-			mu.Lock()
-			sums[name] = result
-			mu.Unlock()
-		})
-	}
+		admin, moved := open(), openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs(), MaxRedirects: 20})
+		proxy := openRedis(t, &redis.Options{Addr: cluster.Nodes()[1].ProxyAddr()})
+		t.Cleanup(func() { moved.Close(); proxy.Close() })
+		counters := map[string]counter{
+			"native": nativeCounter(open()), "session": nativeCounter(open(), client.WithConsistency(client.SessionReads)),
+			"cluster": redisCounter(moved), "proxy": redisCounter(proxy),
+			"pairs": pairCounter(proxy), "transactions": transactionCounter(moved), "scripts": scriptCounter(moved), "proxy-scripts": scriptCounter(proxy),
+		}
+		stop := make(chan struct{})
+		var all sync.WaitGroup
+		var mu sync.Mutex
+		var done atomic.Int64
+		sums := map[string][]int64{}
+		for name, c := range counters {
+			all.Go(func() {
+				result := c.count(t, name, stop, &done)
+				mu.Lock()
+				sums[name] = result
+				mu.Unlock()
+			})
+		}
 
-	for p := range 4 {
-		work(t, &done)
-		if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
-			t.Fatalf("split partition %d: %s %v", p, reply, err)
+		for p := range 4 {
+			work(t, &done)
+			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
+				t.Fatalf("split partition %d: %s %v", p, reply, err)
+			}
+			awaitPartitions(t, admin, 5+p)
 		}
-		awaitPartitions(t, admin, 5+p)
-	}
-	work(t, &done)
-	close(stop)
-	all.Wait()
-	for name, sums := range sums {
-		for i, sum := range sums {
-			key := fmt.Sprint(name, i)
-			for reader, c := range map[string]counter{"native": counters["native"], "cluster": counters["cluster"], "proxy": counters["proxy"]} {
-				if got, err := c.read(t.Context(), key); sum > 0 && (err != nil || got != strconv.FormatInt(sum, 10)) {
-					t.Errorf("%s reads %q in %s, want %d: %v", reader, got, key, sum, err)
+		work(t, &done)
+		close(stop)
+		all.Wait()
+		for name, sums := range sums {
+			for i, sum := range sums {
+				key := fmt.Sprint(name, i)
+				for reader, c := range map[string]counter{"native": counters["native"], "cluster": counters["cluster"], "proxy": counters["proxy"]} {
+					if got, err := c.read(t.Context(), key); sum > 0 && (err != nil || got != strconv.FormatInt(sum, 10)) {
+						t.Errorf("%s reads %q in %s, want %d: %v", reader, got, key, sum, err)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // work waits until the clients have made some rounds.
 func work(t *testing.T, done *atomic.Int64) {
 	t.Helper()
-	eventually(t, func() error {
+	suite.EventuallySucceeds(t, func() error {
 		if n := done.Load(); n < 500 {
 			return fmt.Errorf("%d rounds", n)
 		}
@@ -181,7 +181,7 @@ func work(t *testing.T, done *atomic.Int64) {
 // awaitPartitions waits until the cluster has that many partitions with leaders and all replicas.
 func awaitPartitions(t *testing.T, c *client.Client, want int) {
 	t.Helper()
-	eventually(t, func() error {
+	suite.EventuallySucceeds(t, func() error {
 		reply, err := c.Admin(t.Context(), []byte(`{"op":"status"}`))
 		var status struct {
 			Partitions []struct {
@@ -202,19 +202,4 @@ func awaitPartitions(t *testing.T, c *client.Client, want int) {
 		}
 		return nil
 	})
-}
-
-// eventually repeats check until it succeeds, for a minute at most.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); ; {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 )
 
 func TestSwapDB_SurvivesRestarts(t *testing.T) {
@@ -44,45 +46,45 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 
 func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 	t.Parallel()
-	cluster := startProxyClusterAt(t, 0, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	nodes := cluster.Nodes()
-	one, other := dialPlain(t, nodes[0].ProxyAddr()), dialPlain(t, nodes[1].ProxyAddr())
-	db, err := client.Open(ctx, client.Options{Addresses: []string{nodes[2].Addr()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	var replies []string
-	for _, step := range []struct {
-		c       *plainClient
-		request string
-	}{
-		{one, "SET k zero"}, {one, "SELECT 1"}, {one, "SET k one"}, {other, "WATCH k"}, {one, "SWAPDB 0 1"},
-		{other, "GET k"}, {one, "GET k"}, {other, "MULTI"}, {other, "PING"}, {other, "EXEC"},
-		{dialPlain(t, nodes[0].Addr()), "SWAPDB 0 1"},
-	} {
-		reply, _ := step.c.ask(step.request)
-		replies = append(replies, reply)
-	}
-	want := []string{"+OK", "+OK", "+OK", "+OK", "+OK", "one", "zero", "+OK", "+QUEUED", "*-1", "-ERR SWAPDB is not allowed in cluster mode"}
-	if !slices.Equal(replies, want) {
-		t.Errorf("%q\nwant %q", replies, want)
-	}
-	if value, err := db.Get(ctx, "k"); err != nil || string(value) != "one" {
-		t.Errorf("the Go client gets %q, %v", value, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		nodes := cluster.Nodes()
+		one, other := dialPlain(t, nodes[0].ProxyAddr()), dialPlain(t, nodes[1].ProxyAddr())
+		db := inprocess.Open(t, client.Options{Addresses: []string{nodes[2].Addr()}})
+		var replies []string
+		for _, step := range []struct {
+			c       *plainClient
+			request string
+		}{
+			{one, "SET k zero"}, {one, "SELECT 1"}, {one, "SET k one"}, {other, "WATCH k"}, {one, "SWAPDB 0 1"},
+			{other, "GET k"}, {one, "GET k"}, {other, "MULTI"}, {other, "PING"}, {other, "EXEC"},
+			{dialPlain(t, nodes[0].Addr()), "SWAPDB 0 1"},
+		} {
+			reply, _ := step.c.ask(step.request)
+			replies = append(replies, reply)
+		}
+		want := []string{"+OK", "+OK", "+OK", "+OK", "+OK", "one", "zero", "+OK", "+QUEUED", "*-1", "-ERR SWAPDB is not allowed in cluster mode"}
+		if !slices.Equal(replies, want) {
+			t.Errorf("%q\nwant %q", replies, want)
+		}
+		if value, err := db.Get(ctx, "k"); err != nil || string(value) != "one" {
+			t.Errorf("the Go client gets %q, %v", value, err)
+		}
+	})
 }
 
 func TestSwapDB_ExchangesTheDatabasesOfAllPartitionsOfACluster(t *testing.T) {
 	t.Parallel()
-	c := dialPlain(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
-	for _, step := range [][2]string{
-		{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
-	} {
-		if reply, _ := c.ask(step[0]); reply != step[1] {
-			t.Fatalf("%s: %s", step[0], reply)
+	bubble.Test(t, func(t *testing.T) {
+		c := dialPlain(t, startThreeNodes(t, 16).Nodes()[0].ProxyAddr())
+		for _, step := range [][2]string{
+			{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
+		} {
+			if reply, _ := c.ask(step[0]); reply != step[1] {
+				t.Fatalf("%s: %s", step[0], reply)
+			}
 		}
-	}
+	})
 }

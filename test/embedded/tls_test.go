@@ -23,6 +23,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -142,7 +144,7 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 			})
 			dial := func() net.Conn {
 				t.Helper()
-				conn, err := net.Dial("tcp", node.Addr())
+				conn, err := bubble.Dial(t, node.Addr())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -162,7 +164,7 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 					}
 				}
 			}()
-			eventually(t, func() error {
+			suite.EventuallySucceeds(t, func() error {
 				for _, n := range node.Facts().Server.Closed {
 					if n > 0 {
 						return nil

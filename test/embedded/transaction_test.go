@@ -12,56 +12,61 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
 func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	for port, c := range map[string]redis.UniversalClient{
-		"data":  redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()}),
-		"proxy": redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()}),
-	} {
-		t.Run(port, func(t *testing.T) {
-			defer c.Close()
-			waitForWatch(ctx, t, c)
-			countWithWatch(ctx, t, c, "{"+port+"}n", "{"+port+"}log")
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		cluster := vegadbtest.StartCluster(t, 3)
+		for port, c := range map[string]redis.UniversalClient{
+			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()}),
+			"proxy": openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()}),
+		} {
+			bubble.Step(t, port, func(t *testing.T) {
+				defer c.Close()
+				waitForWatch(ctx, t, c)
+				countWithWatch(ctx, t, c, "{"+port+"}n", "{"+port+"}log")
+			})
+		}
+	})
 }
 
 // A script that declares no keys runs where the first key is that it uses.
 func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cluster := vegadbtest.StartCluster(t, 3)
-	c := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()})
-	defer c.Close()
-	waitForWatch(ctx, t, c)
-	script := redis.NewScript("return redis.call('SET', ARGV[1], ARGV[2])")
-	for i := range 40 {
-		key := fmt.Sprint("k", i)
-		if err := c.Set(ctx, key, "before", 0).Err(); err != nil { // the proxy learns who leads the partition
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		cluster := vegadbtest.StartCluster(t, 3)
+		c := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()})
+		waitForWatch(ctx, t, c)
+		script := redis.NewScript("return redis.call('SET', ARGV[1], ARGV[2])")
+		for i := range 40 {
+			key := fmt.Sprint("k", i)
+			if err := c.Set(ctx, key, "before", 0).Err(); err != nil { // the proxy learns who leads the partition
+				t.Fatal(err)
+			}
+			if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
+				t.Errorf("%s: %v", key, err)
+			} else if n, err := c.Get(ctx, key).Int(); n != i || err != nil {
+				t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
+			}
 		}
-		if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
-			t.Errorf("%s: %v", key, err)
-		} else if n, err := c.Get(ctx, key).Int(); n != i || err != nil {
-			t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
+		c.Set(ctx, "{shop}:1", 1, 0)
+		const list = "return redis.call('KEYS', ARGV[1])"
+		if keys, err := c.Eval(ctx, list, nil, "{shop}:*").StringSlice(); len(keys) != 1 || err != nil {
+			t.Errorf("the keys with a tag: %v, %v", keys, err)
 		}
-	}
-	c.Set(ctx, "{shop}:1", 1, 0)
-	const list = "return redis.call('KEYS', ARGV[1])"
-	if keys, err := c.Eval(ctx, list, nil, "{shop}:*").StringSlice(); len(keys) != 1 || err != nil {
-		t.Errorf("the keys with a tag: %v, %v", keys, err)
-	}
-	if keys, err := c.Eval(ctx, list, nil, "*").StringSlice(); len(keys) != 41 || err != nil {
-		t.Errorf("the keys of all partitions: %v, %v", keys, err)
-	}
+		if keys, err := c.Eval(ctx, list, nil, "*").StringSlice(); len(keys) != 41 || err != nil {
+			t.Errorf("the keys of all partitions: %v, %v", keys, err)
+		}
+	})
 }
 
 func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, counter, log string) {
@@ -134,30 +139,33 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 
 func TestExec_TransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
 	t.Parallel()
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
-	defer c.Close()
-	eventually(t, func() error {
-		_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
-			return p.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"}).Err()
+	bubble.Test(t, func(t *testing.T) {
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
+		suite.EventuallySucceeds(t, func() error {
+			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+				return p.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"}).Err()
+			})
+			return err
 		})
-		return err
 	})
 }
 
 func TestExec_SortFindsKeysOfOtherPartitionsByPatterns(t *testing.T) {
 	t.Parallel()
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 })
-	c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-	c.expect("RPUSH {a}ids 1 2", "2")
-	c.expect("MSET w_1 9 w_2 8", "OK")
-	for _, test := range []struct{ first, sort, want string }{
-		{"INCR {a}n", "SORT {a}ids BY w_* STORE {a}to", "1 2"},
-		{"GET {a}n", "SORT_RO {a}ids GET w_*", "1 9 8"},
-		{"LINDEX {a}to 0", "SORT {a}ids BY {a}w_*", "2 1 2"},
-	} {
-		c.expect("MULTI", "OK")
-		c.expect(test.first, "QUEUED")
-		c.expect(test.sort, "QUEUED")
-		c.expect("EXEC", test.want)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 })
+		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		c.expect("RPUSH {a}ids 1 2", "2")
+		c.expect("MSET w_1 9 w_2 8", "OK")
+		for _, test := range []struct{ first, sort, want string }{
+			{"INCR {a}n", "SORT {a}ids BY w_* STORE {a}to", "1 2"},
+			{"GET {a}n", "SORT_RO {a}ids GET w_*", "1 9 8"},
+			{"LINDEX {a}to 0", "SORT {a}ids BY {a}w_*", "2 1 2"},
+		} {
+			c.expect("MULTI", "OK")
+			c.expect(test.first, "QUEUED")
+			c.expect(test.sort, "QUEUED")
+			c.expect("EXEC", test.want)
+		}
+	})
 }

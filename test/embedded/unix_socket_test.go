@@ -37,8 +37,7 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	}
 	mustSay(t, "a second node", refused(t, withSocket), "--unix-socket", "in use")
 
-	c := redis.NewClient(&redis.Options{Network: "unix", Addr: path})
-	defer c.Close()
+	c := openRedis(t, &redis.Options{Network: "unix", Addr: path})
 	exerciseGoRedis(t, c)
 	if line, err := c.Do(t.Context(), "CLIENT", "INFO").Text(); err != nil || !strings.Contains(line, " flags=U ") {
 		t.Errorf("%q, %v", line, err)

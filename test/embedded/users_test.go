@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
@@ -52,7 +53,7 @@ func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
 		})
 	}
 	setters.Wait()
-	eventually(t, func() error { // the last change may have been made at another node, and still be on its way here
+	suite.EventuallySucceeds(t, func() error { // the last change may have been made at another node, and still be on its way here
 		if _, all := clients[0].ask("ACL USERS"); len(all) != 3*users+1 {
 			return fmt.Errorf("%d users: %q", len(all), all)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
@@ -34,13 +35,13 @@ func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 	filler := []byte(strings.Repeat("x", 1000))
 	for i := range uint64(frames) {
 		header := binary.LittleEndian.AppendUint64(nil, i)
-		until(t, "room in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
+		suite.Eventually(t, "room in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
 	}
-	until(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || wrong != "" })
+	suite.Eventually(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || wrong != "" })
 	if wrong != "" {
 		t.Fatal(wrong)
 	}
-	until(t, "the statistics", func() bool { return a.peerStats(z.id).SentFrames == frames })
+	suite.Eventually(t, "the statistics", func() bool { return a.peerStats(z.id).SentFrames == frames })
 	s, r := a.peerStats(z.id), z.peerStats(a.id)
 	if !s.Connected || s.QueueBytes != 0 || r.ReceivedFrames != frames || !r.Incoming {
 		t.Errorf("sender %+v, receiver %+v", s, r)
@@ -98,12 +99,12 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { <-release })
 	frame := make([]byte, 10<<10)
-	until(t, "a full queue", func() bool { return !a.Send(z.id, frame) && a.Connected(z.id) })
+	suite.Eventually(t, "a full queue", func() bool { return !a.Send(z.id, frame) && a.Connected(z.id) })
 	if s := a.peerStats(z.id); s.Dropped == 0 || s.QueueBytes > 1<<20 {
 		t.Errorf("%+v", s)
 	}
 	close(release)
-	until(t, "room again", func() bool { return a.Send(z.id, frame) })
+	suite.Eventually(t, "room again", func() bool { return a.Send(z.id, frame) })
 }
 
 func TestFrames_NothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
@@ -124,7 +125,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "before")
 	z.Close()
-	until(t, "the loss to be noticed", func() bool { return !a.Connected(z.id) })
+	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.Connected(z.id) })
 	again := startNode(t, b, 2, withBoot(2)) // another port
 	sendUntilHeard(t, a, again, "after")
 	sendUntilHeard(t, again, a, "back")
@@ -137,7 +138,7 @@ func TestFrames_PeerThatIsHeardFromIsDialledAtOnce(t *testing.T) {
 	a := startNode(t, b, 1, slow)
 	b.set(nodeID(2), unusedAddr(t))
 	a.Send(nodeID(2), []byte("lost"))
-	until(t, "a failed dial", func() bool { return a.peerStats(nodeID(2)).LastError != "" })
+	suite.Eventually(t, "a failed dial", func() bool { return a.peerStats(nodeID(2)).LastError != "" })
 	z := startNode(t, b, 2)
 	sendUntilHeard(t, z, a, "I am here")
 	sendUntilHeard(t, a, z, "then I need not wait an hour")
@@ -215,7 +216,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	})
 	b.set(nodeID(3), mute.Addr().String())
 	z.Send(nodeID(3), []byte("anybody there?"))
-	until(t, "the silence to be noticed", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
+	suite.Eventually(t, "the silence to be noticed", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
 	z.Close()
 	mute.Close()
 	conns.Wait()
@@ -227,7 +228,7 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	a, z := startNode(t, b, 1, quick), startNode(t, b, 2, quick)
 	sendUntilHeard(t, a, z, "once")
 	before := z.peerStats(a.id).ReceivedBytes
-	until(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
+	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
 	if z.count("1 down") != 0 || !a.Connected(z.id) {
 		t.Errorf("events:\n%s", z.all())
 	}
@@ -242,7 +243,7 @@ func TestFrames_DisconnectEndsBothStreams(t *testing.T) {
 	a.Disconnect(z.id)
 	a.waitFor(t, "2 down", 1)
 	z.waitFor(t, "1 down", 1)
-	until(t, "no more frames to be taken", func() bool { return !a.Send(z.id, []byte("x")) })
+	suite.Eventually(t, "no more frames to be taken", func() bool { return !a.Send(z.id, []byte("x")) })
 	b.set(z.id, z.Addr())
 	sendUntilHeard(t, a, z, "back")
 }

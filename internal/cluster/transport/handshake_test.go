@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
@@ -49,7 +50,7 @@ func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 			if _, err := c.Read(make([]byte, 1)); err != io.EOF {
 				t.Errorf("the connection stays: %v", err)
 			}
-			until(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code)) })
+			suite.Eventually(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code)) })
 		})
 	}
 	if z.all() != "" {
@@ -74,7 +75,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	if err := <-refused; err.Code != WrongNode || err.Addr != other.Addr() {
 		t.Errorf("refused with %v", err)
 	}
-	until(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "lives at this address") })
+	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "lives at this address") })
 	z := startNode(t, b, 2) // and the book is right again
 	sendUntilHeard(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
@@ -214,7 +215,7 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	}
 	newer.Write(appendFrame(nil, []byte("still here")))
 	z.waitFor(t, "ee: still here", 1)
-	if until(t, "a loud line in the log", func() bool { return strings.Contains(z.logs.String(), "level=ERROR") }); !strings.Contains(z.logs.String(), "duplicate node id") {
+	if suite.Eventually(t, "a loud line in the log", func() bool { return strings.Contains(z.logs.String(), "level=ERROR") }); !strings.Contains(z.logs.String(), "duplicate node id") {
 		t.Errorf("not in the log:\n%s", z.logs)
 	}
 }
@@ -270,7 +271,7 @@ func TestHandshake_RealNodesWithOneIDAreTold(t *testing.T) {
 	sendUntilHeard(t, original, z, "original")
 	copied := startNode(t, b, 1, withBoot(2))
 	sendUntilHeard(t, copied, z, "copy")
-	until(t, "the original to be told", func() bool {
+	suite.Eventually(t, "the original to be told", func() bool {
 		original.Send(z.id, []byte("x"))
 		return strings.Contains(original.peerStats(z.id).LastError, "copy of the data directory")
 	})
@@ -290,7 +291,7 @@ func TestHandshake_SlowHandshakesKeepNobodyOut(t *testing.T) {
 		c.Write([]byte(magic)) // and no more
 		slow = append(slow, c)
 	}
-	until(t, "the bound to hold", func() bool { return z.Stats().Handshakes == 4 })
+	suite.Eventually(t, "the bound to hold", func() bool { return z.Stats().Handshakes == 4 })
 	a := startNode(t, b, 1)
 	sendUntilHeard(t, a, z, "hello")
 	for _, c := range slow[:16] { // the oldest had to go
@@ -354,7 +355,7 @@ func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 		if n, err := io.Copy(io.Discard, c); n != 0 || err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("%q: %d bytes came back, %v", said, n, err)
 		}
-		until(t, want, func() bool { return strings.Contains(z.logs.String(), want) })
+		suite.Eventually(t, want, func() bool { return strings.Contains(z.logs.String(), want) })
 	}
 }
 
@@ -384,7 +385,7 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 				test.want = "unexpected EOF"
 			}
 			z.waitFor(t, "ee down", 1)
-			until(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), test.want) })
+			suite.Eventually(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), test.want) })
 		})
 	}
 }
@@ -395,7 +396,7 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 	c := dialRaw(t, z.Addr())
 	shake(t, c, validHello(z, purposeFrames))
 	drip := appendFrame(nil, make([]byte, 1<<20))
-	until(t, "the end", func() bool {
+	suite.Eventually(t, "the end", func() bool {
 		c.Write(drip[:1])
 		drip = drip[1:]
 		return z.count("ee down") == 1
@@ -434,7 +435,7 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 		t.Errorf("refused with %v", err)
 	}
 	newer.Send(older.id, []byte("hello"))
-	until(t, "a refusal of the newer node's hello", func() bool {
+	suite.Eventually(t, "a refusal of the newer node's hello", func() bool {
 		return strings.Contains(newer.peerStats(older.id).LastError, "upgrade this node first")
 	})
 	if older.all() != "" || newer.all() != "" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // patience is for what must happen in the end; nothing waits so long unless it fails.
@@ -120,23 +121,7 @@ func (r *recorder) all() string {
 // waitFor waits until an event has come n times.
 func (r *recorder) waitFor(t *testing.T, event string, n int) {
 	t.Helper()
-	until(t, fmt.Sprintf("%d × %q", n, event), func() bool { return r.count(event) >= n })
-}
-
-// until waits for a condition that other goroutines bring about.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	end := time.NewTimer(patience)
-	defer end.Stop()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-end.C:
-			t.Fatalf("waited %v for %s", patience, what)
-		}
-	}
+	suite.Eventually(t, fmt.Sprintf("%d × %q", n, event), func() bool { return r.count(event) >= n })
 }
 
 // logs keeps what a transport has logged.
@@ -208,7 +193,7 @@ func (n *testNode) peerStats(id ring.NodeID) PeerStats {
 func sendUntilHeard(t *testing.T, from, to *testNode, text string) {
 	t.Helper()
 	event := fmt.Sprintf("%x: %s", from.id[0], text)
-	until(t, event, func() bool {
+	suite.Eventually(t, event, func() bool {
 		if to.count(event) > 0 {
 			return true
 		}

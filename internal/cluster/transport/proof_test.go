@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func withSecret(fill byte) func(*Options) {
@@ -71,7 +72,7 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 				}
 			}
 			a.Send(z.id, []byte("a frame"))
-			until(t, "the refusal of frames", func() bool { return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file") })
+			suite.Eventually(t, "the refusal of frames", func() bool { return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file") })
 			if z.all() != "" {
 				t.Errorf("the handler has heard of it:\n%s", z.all())
 			}
@@ -92,7 +93,7 @@ func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	again := dialRaw(t, z.Addr())
 	again.Write(tap.sent())
 	again.(*net.TCPConn).CloseWrite()
-	until(t, "the repetition to be refused", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
+	suite.Eventually(t, "the repetition to be refused", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
 }
 
 // Whoever sits between two nodes can cut them off, but not put a request of his own into a call.

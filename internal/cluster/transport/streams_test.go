@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
@@ -36,7 +37,7 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	until(t, "the connections to be gone", func() bool { return z.Stats().Connections == 0 })
+	suite.Eventually(t, "the connections to be gone", func() bool { return z.Stats().Connections == 0 })
 }
 
 func TestCall_StrangerMayCallAndNothingElse(t *testing.T) {
@@ -208,7 +209,7 @@ func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
 	<-stalled // and with it the snapshot's connection, full to the brim
 	for i := range int64(100) {
 		a.Send(z.id, []byte("heartbeat"))
-		until(t, "a frame", func() bool { return frames.Load() > i })
+		suite.Eventually(t, "a frame", func() bool { return frames.Load() > i })
 	}
 	close(release)
 	if err := <-result; err != nil || read.Load() != size {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func soonUnused(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5*time.Millisecond }
@@ -19,7 +20,7 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	for round := 1; round <= 3; round++ {
 		a.Send(z.id, fmt.Append(nil, round))
 		z.waitFor(t, fmt.Sprint("1: ", round), 1)
-		until(t, "both connections to close", func() bool { return !a.Connected(z.id) && z.Stats().Connections == 0 })
+		suite.Eventually(t, "both connections to close", func() bool { return !a.Connected(z.id) && z.Stats().Connections == 0 })
 	}
 	if s := a.peerStats(z.id); lost.Load() > 0 || s.Dropped > 0 || s.LastError != "" {
 		t.Errorf("%d losses were reported: %+v", lost.Load(), s)
@@ -31,12 +32,12 @@ func TestUnused_DeadPeerIsDialledOnlyForAFrame(t *testing.T) {
 	a, z := startNode(t, b, 1, withLimits(soonUnused)), startNode(t, b, 2)
 	z.Close()
 	a.Send(z.id, []byte("lost"))
-	until(t, "the attempts to end", func() bool {
+	suite.Eventually(t, "the attempts to end", func() bool {
 		s := a.peerStats(z.id)
 		return s.Dropped == 1 && time.Since(s.LastErrorAt) > 5*a.limits.PauseMax
 	})
 	z = startNode(t, b, 2, withBoot(2))
-	until(t, "a frame to arrive", func() bool {
+	suite.Eventually(t, "a frame to arrive", func() bool {
 		a.Send(z.id, []byte("again"))
 		return z.count("1: again") > 0
 	})

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
-	until(t, "a connection for urgent frames", func() bool { return a.peer(z.id).urgent.isOpen() })
+	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.peer(z.id).urgent.isOpen() })
 	hold, stuck := make(chan struct{}), make(chan struct{}, 1)
 	z.frames(func(_ ring.NodeID, frame []byte) {
 		if len(frame) < 1<<20 {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -88,39 +87,6 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 	if _, err := c.Incr(ctx, "k").Result(); err == nil || err.Error() != "ERR value is not an integer or out of range" {
 		t.Fatalf("INCR of a word: %v", err)
-	}
-}
-
-func testRueidis(t *testing.T, r *testRouter) {
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{r.Addr()}, DisableCache: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	var wg sync.WaitGroup
-	for i := range 50 {
-		wg.Go(func() {
-			key := fmt.Sprintf("key-%d", i)
-			for j := range 20 {
-				value := fmt.Sprint(j)
-				if err := c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error(); err != nil {
-					t.Error(err)
-					return
-				}
-				if got, err := c.Do(ctx, c.B().Get().Key(key).Build()).ToString(); err != nil || got != value {
-					t.Errorf("%s = %q, %v; want %q", key, got, err, value)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	for _, r := range c.DoMulti(ctx, c.B().Get().Key("key-1").Build(), c.B().Exists().Key("key-1").Build(), c.B().Dbsize().Build()) {
-		if err := r.Error(); err != nil {
-			t.Error(err)
-		}
 	}
 }
 

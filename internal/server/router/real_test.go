@@ -60,7 +60,6 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 			t.Parallel()
 			addresses := c.start(t)
 			routers := []*testRouter{startRealRouter(t, addresses), startRealRouter(t, addresses)}
-			t.Run("rueidis has a cache at a node", func(t *testing.T) { testCache(t, addresses[0]) })
 			for _, tc := range []struct {
 				name string
 				test func(t *testing.T, r *testRouter)
@@ -68,7 +67,6 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"every reply is that of a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "2") }},
 				{"every reply is that of a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "3") }},
 				{"go-redis works", testGoRedis},
-				{"rueidis works", testRueidis},
 				{"the Go client gets what it gets from a node", testGoClient},
 				{"a connection reads what it has seen", testSessionReads},
 				{"many clients at once, two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
@@ -84,7 +82,6 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},
-				{"rueidis works with its cache", testRueidisWithItsCache},
 				{"a cursor is good at every router", func(t *testing.T, _ *testRouter) { testCursors(t, routers) }},
 			} {
 				t.Run(tc.name, func(t *testing.T) {

@@ -17,6 +17,8 @@ type Server struct {
 	Username, Password string
 	TLS                *tls.Config   // nil: plain TCP
 	Timeout            time.Duration // for connecting, and for one call of Do; 0: 5 s
+	// Dialer replaces net.Dialer.DialContext, for tests.
+	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 const defaultTimeout = 5 * time.Second
@@ -40,12 +42,15 @@ type Conn struct {
 
 // Dial connects and logs in. The connection ends with ctx.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
-	dialer := net.Dialer{Timeout: s.timeout()}
+	dial := s.Dialer
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: s.timeout()}).DialContext
+	}
 	network := "tcp"
 	if strings.HasPrefix(s.Address, "/") {
 		network = "unix"
 	}
-	nc, err := dialer.DialContext(ctx, network, s.Address)
+	nc, err := dial(ctx, network, s.Address)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}

@@ -55,7 +55,7 @@ var withinPartitions = []entry{
 	{mutant.StaleBackup, "a backup of a partition is of any snapshot that there is", "node `servesAsBackup`",
 		"node", "TestOpenBackups_ImageForABackupIsNotOlderThanItsBeginning", false},
 	{mutant.UnsyncedBackup, "a backup is called complete before it is durable", "backup `taker.receiveOnce`",
-		"tools/backup", "TestBackup_PowerCutLeavesACompleteBackupOrNone", false},
+		"../test/tools", "TestBackup_PowerCutLeavesACompleteBackupOrNone", false},
 	{mutant.HalvedBatch, "the writes of a batch are shown before all of them are done", "command `Applier.several`",
 		"command", "TestBatch_IsInvisibleUntilAllOfItIsDone", false},
 	{mutant.SkippingScan, "a page of a scan ends behind entries that it does not show", "store `shard.scanSegment`",

@@ -1,8 +1,9 @@
-package backup_test
+package tools
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"io"
 	"strconv"
@@ -65,7 +66,9 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Entries, f.SHA256 = 2, hex.EncodeToString(sum.Sum(nil))
-	if err := m.Write(fs, "/b", backup.ManifestName); err != nil {
+	m.Entries, m.Bytes = f.Entries, f.Bytes
+	write := func(out io.Writer) error { return json.NewEncoder(out).Encode(m) }
+	if err := backup.Local(fs, "/b").Put("BACKUP.json", write); err != nil {
 		t.Fatal(err)
 	}
 

@@ -1,4 +1,4 @@
-package archive_test
+package tools
 
 import (
 	"bytes"
@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -28,13 +29,6 @@ import (
 const place = "s3://bucket/archive"
 
 var errDown = errors.New("the store is down")
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // world is a store in memory, and a client of the nodes that upload to it.
 type world struct {
@@ -46,7 +40,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	t.Parallel()
 	w := &world{T: t, dir: backup.Local(vfs.NewMem(), "/archive")}
 	w.heal()
 	return w
@@ -99,56 +92,23 @@ func (w *world) start(dataDir string, more ...func(*vegadb.Config)) *vegadb.Node
 	return node
 }
 
-func (w *world) connect(addrs ...string) {
-	db := must(client.Open(w.Context(), client.Options{Addresses: addrs, Timeout: time.Minute}))
-	w.Cleanup(func() { _ = db.Close() })
-	w.db = db
-}
-
-// eventually repeats a check until it passes.
-func (w *world) eventually(check func() error) {
-	w.Helper()
-	deadline := time.Now().Add(3 * time.Minute)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			w.Fatal(err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
+func (w *world) connect(addrs ...string) { w.db = connect(w, addrs...) }
 
 func (w *world) trySet(key, value string) error {
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
-	for {
-		_, err := w.db.Admin(w.Context(), request.Append(nil))
-		if err == nil || !strings.Contains(err.Error(), "not answered in time") { // the machine may be busy
-			return err
-		}
-	}
+	_, err := w.db.Admin(w.Context(), request.Append(nil))
+	return err
 }
 
 func (w *world) set(key, value string) {
 	w.Helper()
-	w.eventually(func() error { return w.trySet(key, value) })
-}
-
-// splitInto splits partition 0. child is the number of the new partition.
-func (w *world) splitInto(child int) {
-	w.Helper()
-	w.eventually(func() error {
-		topology, err := w.db.Topology(w.Context())
-		if err != nil || len(topology.Partitions) > child {
-			return err
-		}
-		_, err = w.db.Admin(w.Context(), []byte(`{"op":"split","partition":0,"force":true}`))
-		return fmt.Errorf("no split: %v", err)
-	})
+	suite.EventuallySucceeds(w, func() error { return w.trySet(key, value) })
 }
 
 // awaitStatus waits for a status of the archive.
 func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 	w.Helper()
-	w.eventually(func() error {
+	suite.EventuallySucceeds(w, func() error {
 		var s wire.ClusterStatus
 		reply, err := w.db.Admin(w.Context(), []byte(`{"op":"status"}`))
 		if err == nil {

@@ -1,4 +1,4 @@
-package backup_test
+package tools
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -18,12 +19,7 @@ import (
 func serve(t testing.TB, partitions int, options ...func(*vegadb.Config)) *client.Client {
 	t.Helper()
 	node := vegadbtest.Start(t, append(options, func(c *vegadb.Config) { c.Partitions = partitions })...)
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}, Timeout: 30 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	return db
+	return inprocess.Open(t, client.Options{Addresses: []string{node.Addr()}, Timeout: 30 * time.Second})
 }
 
 // fill stores n entries; every seventh expires in an hour.

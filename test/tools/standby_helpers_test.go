@@ -1,4 +1,4 @@
-package standby_test
+package tools
 
 import (
 	"context"
@@ -15,22 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
-	"github.com/prakashpandey/vegadb/internal/verify/testports"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 const patience = 2 * time.Minute
-
-func connect(t *testing.T, addrs ...string) *client.Client {
-	t.Helper()
-	db, err := client.Open(t.Context(), client.Options{Addresses: addrs, Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	return db
-}
 
 // start starts a cluster, which may have one node.
 func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
@@ -48,7 +38,7 @@ type node struct {
 }
 
 func startNode(t *testing.T, partitions int) *node {
-	n, dir, address := &node{}, t.TempDir(), fmt.Sprint("127.0.0.1:", testports.Take(t, 4))
+	n, dir, address := &node{}, t.TempDir(), "127.0.0.1:0"
 	n.restart = func(options ...func(*vegadb.Config)) {
 		if n.Node != nil {
 			vegadbtest.Stop(t, n.Node)
@@ -59,6 +49,7 @@ func startNode(t *testing.T, partitions int) *node {
 	}
 	n.dir = dir
 	n.restart()
+	address = n.Addr()
 	n.db = connect(t, address)
 	return n
 }
@@ -80,21 +71,12 @@ func words(all ...any) []any { return all }
 // dial returns a connection in Redis's protocol.
 func dial(t *testing.T, address string) *redis.Conn {
 	t.Helper()
-	c, err := (&redis.Server{Address: address, Timeout: patience}).Dial(t.Context())
+	c, err := (&redis.Server{Dialer: bubble.Dialer(t), Address: address, Timeout: patience}).Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	return c
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := clustertest.Poll(ctx, try); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // following is a Follower on a goroutine.
@@ -106,7 +88,7 @@ type following struct {
 	err    error
 }
 
-func follow(t *testing.T, f *standby.Follower) *following {
+func startFollower(t *testing.T, f *standby.Follower) *following {
 	ctx, cancel := context.WithCancel(t.Context())
 	f.Tell = t.Logf
 	r := &following{Follower: f, t: t, cancel: cancel, ended: make(chan struct{})}
@@ -138,10 +120,10 @@ func (f *following) result() error {
 func (f *following) await() {
 	f.t.Helper()
 	goal := time.Now().Add(25 * time.Millisecond) // a node's clock is not exact
-	eventually(f.t, func() error {
+	suite.EventuallySucceeds(f.t, func() error {
 		select {
 		case <-f.ended:
-			return clustertest.Stop(fmt.Errorf("the follower has ended: %w", f.err))
+			f.t.Fatalf("the follower has ended: %v", f.err)
 		default:
 		}
 		if s := f.Status(); s.Complete.Before(goal) {
@@ -155,7 +137,7 @@ func (f *following) await() {
 func (f *following) awaitEqual() {
 	f.t.Helper()
 	f.await()
-	eventually(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })
+	suite.EventuallySucceeds(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })
 }
 
 type value struct {

@@ -1,4 +1,4 @@
-package backup_test
+package tools
 
 import (
 	"bufio"
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,20 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)"
-
-func connect(t testing.TB, addrs ...string) *client.Client {
-	t.Helper()
-	db, err := client.Open(t.Context(), client.Options{Addresses: addrs})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	return db
-}
 
 // call executes a command and returns its reply in RESP.
 func call(t testing.TB, db *client.Client, args ...string) string {
@@ -82,7 +72,7 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 // synchronize sends commands and SYNC, and returns the file, or the first error.
 func synchronize(t *testing.T, addr string, commands ...string) (file []byte, refusal string) {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := bubble.Dial(t, addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,21 +97,23 @@ func synchronize(t *testing.T, addr string, commands ...string) (file []byte, re
 const fileOnly = "REPLCONF capa eof rdb-only 1"
 
 func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
-	cluster := vegadbtest.StartCluster(t, 2)
-	db := connect(t, cluster.Addrs()...)
-	fillTypes(t, db)
-	for _, addr := range []string{cluster.Addrs()[0], cluster.Nodes()[1].ProxyAddr()} {
-		file, refusal := synchronize(t, addr, fileOnly)
-		path := filepath.Join(t.TempDir(), "dump.rdb")
-		if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
-			t.Fatal(err, refusal)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 2)
+		db := connect(t, cluster.Addrs()...)
+		fillTypes(t, db)
+		for _, addr := range []string{cluster.Addrs()[0], cluster.Nodes()[1].ProxyAddr()} {
+			file, refusal := synchronize(t, addr, fileOnly)
+			path := filepath.Join(t.TempDir(), "dump.rdb")
+			if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
+				t.Fatal(err, refusal)
+			}
+			expectCopy(t, db, path)
 		}
-		expectCopy(t, db, path)
-	}
-	file, _ := synchronize(t, cluster.Addrs()[0], fileOnly, "REPLCONF rdb-filter-only functions")
-	if !bytes.Contains(file, []byte("name=lib")) || len(file) > 200 {
-		t.Errorf("only the functions: %.200q", file)
-	}
+		file, _ := synchronize(t, cluster.Addrs()[0], fileOnly, "REPLCONF rdb-filter-only functions")
+		if !bytes.Contains(file, []byte("name=lib")) || len(file) > 200 {
+			t.Errorf("only the functions: %.200q", file)
+		}
+	})
 }
 
 func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {

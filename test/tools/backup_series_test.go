@@ -1,4 +1,4 @@
-package backup_test
+package tools
 
 import (
 	"bytes"
@@ -138,7 +138,7 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 	}
 	wantSeries(t, fs, "2030-01-01T040000Z", "2030-01-02T040000Z")
 
-	if err := dir.Sub("2030-01-01T040000Z").Rename(backup.ManifestName, backup.PartialName); err != nil {
+	if err := dir.Sub("2030-01-01T040000Z").Rename("BACKUP.json", "BACKUP.partial.json"); err != nil {
 		t.Fatal(err)
 	}
 	takeOn(9) // a week later, it is abandoned

@@ -1,4 +1,4 @@
-package backup_test
+package tools
 
 import (
 	"context"
@@ -141,7 +141,7 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, backup.ErrIncomplete) {
 		t.Errorf("again: %v", err)
 	}
-	command(t, db, "SET", "late", "1") // after the backup's moment
+	execute(t, db, "SET", "late", "1") // after the backup's moment
 	if asked := resume(t, db, fs); asked != "[3 4 5]" {
 		t.Errorf("it has asked for the partitions %s", asked)
 	}
@@ -156,7 +156,7 @@ func TestBackup_ResumedWithoutAnImageOfItsMomentTakesANewMoment(t *testing.T) {
 	flip(t, fs, "/b/partition-00001.snap", 200) // the node has closed this file
 	for key := range want {
 		want[key] = "new"
-		command(t, db, "SET", key, "new")
+		execute(t, db, "SET", key, "new")
 	}
 	if asked := resume(t, db, fs); asked != "[0 1 2 3 4 5]" {
 		t.Errorf("it has asked for the partitions %s", asked)
@@ -474,7 +474,7 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join("/b", backup.ManifestName)
+	path := filepath.Join("/b", "BACKUP.json")
 	good, err := readFile(fs, path)
 	if err != nil {
 		t.Fatal(err)
@@ -483,7 +483,7 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 		from, to string
 		want     error
 	}{
-		"another format":      {backup.FormatName, "tar", backup.ErrDamaged},
+		"another format":      {"vegadb-backup", "tar", backup.ErrDamaged},
 		"a newer version":     {`"version": 1`, `"version": 3`, backup.ErrNewer},
 		"no version":          {`"version": 1`, `"version": 0`, backup.ErrDamaged},
 		"no partitions":       {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},

@@ -1,4 +1,4 @@
-package backup_test
+package tools
 
 import (
 	"context"
@@ -12,10 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func command(t *testing.T, db *client.Client, args ...string) {
+func execute(t *testing.T, db *client.Client, args ...string) {
 	t.Helper()
 	var raw [][]byte
 	for _, arg := range args {
@@ -32,7 +34,7 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 	const keys = 12
 	round := func(n int) {
 		for k := range keys {
-			command(t, db, "SET", fmt.Sprint("key", k), fmt.Sprintf("%09d", n))
+			execute(t, db, "SET", fmt.Sprint("key", k), fmt.Sprintf("%09d", n))
 		}
 	}
 	round(0)
@@ -93,11 +95,9 @@ func TestBackup_OfOlderNodesHasAMomentForEachPartition(t *testing.T) {
 
 func TestBackup_OfAClusterIsOneMoment(t *testing.T) {
 	t.Parallel()
-	nodes := vegadbtest.StartCluster(t, 3)
-	db, err := client.Open(t.Context(), client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	checkOneMoment(t, db)
+	bubble.Test(t, func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 3)
+		db := inprocess.Open(t, client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
+		checkOneMoment(t, db)
+	})
 }

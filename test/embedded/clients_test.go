@@ -1,0 +1,31 @@
+package embedded
+
+import (
+	"cmp"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+)
+
+// poolSize is so large that no call waits for a connection: see package bubble.
+const poolSize = 256
+
+// openRedis returns a client of go-redis on the test's network, and closes it when the test ends.
+func openRedis(t testing.TB, o *redis.Options) *redis.Client {
+	o.Dialer = bubble.Dialer(t)
+	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
+	c := redis.NewClient(o)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// openRedisCluster is openRedis for a client that follows MOVED.
+func openRedisCluster(t testing.TB, o *redis.ClusterOptions) *redis.ClusterClient {
+	o.Dialer = bubble.Dialer(t)
+	o.PoolSize = poolSize
+	c := redis.NewClusterClient(o)
+	t.Cleanup(func() { c.Close() })
+	return c
+}

@@ -1,0 +1,184 @@
+package embedded
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// moveLeaders gives each partition the leader that choose returns. Nodes are indexes of the topology.
+func moveLeaders(t *testing.T, cluster *vegadb.DevCluster, choose func(leader int) int) {
+	t.Helper()
+	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+	before := clusterStatus(t, db)
+	for _, p := range before.Partitions {
+		leader := slices.IndexFunc(before.Nodes, func(n wire.NodeStatus) bool { return n.ID == p.Leader })
+		request := wire.AdminRequest{Op: wire.AdminTransfer, Node: before.Nodes[choose(leader)].ID, Partition: &p.Number}
+		suite.EventuallySucceeds(t, func() error {
+			if clusterStatus(t, db).Partitions[p.Number].Leader == request.Node {
+				return nil
+			}
+			_, err := db.Admin(t.Context(), request.Append(nil))
+			return fmt.Errorf("partition %d has its old leader (%v)", p.Number, err)
+		})
+	}
+}
+
+func clusterStatus(t *testing.T, db *client.Client) (st wire.ClusterStatus) {
+	t.Helper()
+	reply, err := db.Admin(t.Context(), []byte(`{"op":"status"}`))
+	if err := errors.Join(err, json.Unmarshal(reply, &st)); err != nil {
+		t.Fatal(err)
+	}
+	return st
+}
+
+// callsAt counts a node's calls of GET and SET.
+func callsAt(n *vegadb.Node) (served, refused uint64) {
+	for _, c := range n.Facts().Commands {
+		if c.Name == "get" || c.Name == "set" {
+			served += c.Latency.Count() - c.Errors
+			refused += c.Errors
+		}
+	}
+	return served, refused
+}
+
+// testFindsTheLeaders checks a cluster client before and after all leaders have moved.
+func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key, value string) error, get func(key string) (string, error)) {
+	round := func(name string) (redirected uint64) {
+		for i := range 60 {
+			key, value := fmt.Sprint("key-", i), fmt.Sprint(name, "-", i)
+			if err := set(key, value); err != nil {
+				t.Fatalf("%s: SET: %v", name, err)
+			}
+			if got, err := get(key); err != nil || got != value {
+				t.Fatalf("%s: GET %s: %q, %v", name, key, got, err)
+			}
+		}
+		for _, n := range cluster.Nodes() {
+			_, refused := callsAt(n)
+			redirected += refused
+		}
+		return redirected
+	}
+	if n := round("at first"); n > 0 {
+		t.Errorf("%d commands met the wrong node, with a topology that has not changed", n)
+	}
+	moveLeaders(t, cluster, func(leader int) int { return (leader + 1) % 3 })
+	if round("when leaders have moved") == 0 {
+		t.Error("no command met the wrong node when leaders had moved")
+	}
+	round("some time later") // clients ask for the new topology when they see fit
+}
+
+func TestClusterClients_FindTheLeaders(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []int{2, 3} {
+		bubble.Run(t, fmt.Sprint("RESP", protocol), func(t *testing.T) {
+			cluster := startThreeNodes(t, 6)
+			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()[1:2], Protocol: protocol})
+			testFindsTheLeaders(t, cluster,
+				func(key, value string) error { return c.Set(t.Context(), key, value, 0).Err() },
+				func(key string) (string, error) { return c.Get(t.Context(), key).Result() })
+		})
+	}
+}
+
+// What clients make of CLUSTER's replies is what the topology says.
+func TestClusterClients_ReadClusterReplies(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, nodes := t.Context(), startThreeNodes(t, 3).Nodes()
+		var ids []string
+		for _, n := range nodes {
+			ids = append(ids, n.Facts().Node.NodeID+"00000000")
+		}
+		c := openRedis(t, &redis.Options{Addr: nodes[0].Addr()})
+		shards, err := c.ClusterShards(ctx).Result()
+		isFirst := func(s redis.ClusterShard) bool {
+			return len(s.Slots) == 1 && len(s.Nodes) == 1 && s.Nodes[0].Role == "master" && s.Nodes[0].ID == ids[0]
+		}
+		if err != nil || len(shards) != 3 || !slices.ContainsFunc(shards, isFirst) {
+			t.Errorf("CLUSTER SHARDS: %+v, %v", shards, err)
+		}
+		if links, err := c.ClusterLinks(ctx).Result(); err != nil || len(links) != 2 || !slices.Contains(ids[1:], links[0].Node) {
+			t.Errorf("CLUSTER LINKS: %+v, %v", links, err)
+		}
+		if id, err := c.ClusterMyShardID(ctx).Result(); err != nil || id != ids[0] {
+			t.Errorf("CLUSTER MYSHARDID: %q, %v", id, err)
+		}
+		if n, err := c.ClusterKeySlot(ctx, "foo").Result(); err != nil || n != 12182 {
+			t.Errorf("CLUSTER KEYSLOT: %d, %v", n, err)
+		}
+	})
+}
+
+// A cluster client's scan walks the nodes that it takes for masters.
+func TestClusterClients_ScanEveryKey(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, address := t.Context(), startThreeNodes(t, 8).Addrs()[0]
+		const keys = 200
+		for name, options := range map[string]redis.ClusterOptions{"": {}, "ReadOnly": {ReadOnly: true}, "RouteRandomly": {RouteRandomly: true}} {
+			options.Addrs = []string{address}
+			c := openRedisCluster(t, &options)
+			for i := range keys {
+				if err := c.Set(ctx, fmt.Sprint("key-", i), i, 0).Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range 20 { // each walk begins at a random node
+				found := map[string]bool{}
+				it := c.Scan(ctx, 0, "*", 50).Iterator()
+				for key := range it.Vals(ctx) {
+					found[key] = true
+				}
+				if it.Err() != nil || len(found) != keys {
+					t.Fatalf("go-redis %s found %d of %d keys, %v", name, len(found), keys, it.Err())
+				}
+			}
+		}
+	})
+}
+
+// Clients that read from replicas say READONLY. A node that leads nothing is a replica.
+func TestClusterClients_MayReadFromReplicas(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cluster := t.Context(), startThreeNodes(t, 1)
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()[:1], ReadOnly: true, RouteRandomly: true})
+		if err := c.Set(ctx, "k", "v", time.Minute).Err(); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range cluster.Nodes() {
+			suite.Eventually(t, "the replica has the key", func() bool { return n.Facts().Node.Keys == 1 })
+		}
+		for range 50 {
+			if v, err := c.Get(ctx, "k").Result(); err != nil || v != "v" {
+				t.Fatalf("%q, %v", v, err)
+			}
+		}
+		serving := 0
+		for _, n := range cluster.Nodes() {
+			if served, _ := callsAt(n); served > 0 {
+				serving++
+			}
+		}
+		if serving < 2 {
+			t.Errorf("%d nodes served reads", serving)
+		}
+	})
+}

@@ -1,0 +1,126 @@
+//go:build long
+
+// These tests are long because rueidis is: its generated commands take long to compile. go-redis and
+// plain connections test the same features of the server in the quick form.
+
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestRueidis_WorksUnmodified(t *testing.T) {
+	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr()) })
+	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 16).Addrs()} {
+		router := inprocess.StartRouter(t, nodes).Addr()
+		exerciseRueidis(t, router)
+		testCache(t, router)
+		testCache(t, nodes[0])
+	}
+}
+
+func exerciseRueidis(t *testing.T, addr string) {
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i := range 50 {
+		wg.Go(func() {
+			key := fmt.Sprintf("key-%d", i)
+			for j := range 20 {
+				value := fmt.Sprint(j)
+				if err := c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error(); err != nil {
+					t.Error(err)
+					return
+				}
+				if got, err := c.Do(ctx, c.B().Get().Key(key).Build()).ToString(); err != nil || got != value {
+					t.Errorf("%s = %q, %v; want %q", key, got, err, value)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("one-slot", "1").KeyValue("another", "2").Build()).Error(); err != nil {
+		t.Error(err) // rueidis allows this only if it does not take the node for a cluster
+	}
+	for _, r := range c.DoMulti(ctx, c.B().Get().Key("key-1").Build(), c.B().Exists().Key("key-1").Build(), c.B().Dbsize().Build()) {
+		if err := r.Error(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// testCache checks that the values in the cache of rueidis follow those of the server.
+func testCache(t *testing.T, addr string) {
+	cached, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cached.Close()
+	writer, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	for i := range 50 {
+		want := fmt.Sprint("value ", i)
+		if err := writer.Do(t.Context(), writer.B().Set().Key("cached").Value(want).Build()).Error(); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for deadline := time.Now().Add(10 * time.Second); got != want; {
+			if time.Now().After(deadline) {
+				t.Fatalf("the cache has %q, the server has %q", got, want)
+			}
+			if got, err = cached.DoCache(t.Context(), cached.B().Get().Key("cached").Cache(), time.Minute).ToString(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestRueidis_FindsTheLeadersAndScansEveryKey(t *testing.T) {
+	ctx, cluster := t.Context(), startThreeNodes(t, 8)
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: cluster.Addrs()[2:], DisableCache: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	testFindsTheLeaders(t, cluster,
+		func(key, value string) error { return c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error() },
+		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
+	const keys = 60
+	found := map[string]bool{}
+	for _, node := range c.Nodes() {
+		for next := uint64(0); ; {
+			page, err := node.Do(ctx, node.B().Scan().Cursor(next).Count(50).Build()).AsScanEntry()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, key := range page.Elements {
+				found[key] = true
+			}
+			if next = page.Cursor; next == 0 {
+				break
+			}
+		}
+	}
+	if len(found) != keys {
+		t.Errorf("rueidis found %d of %d keys", len(found), keys)
+	}
+}

@@ -1,0 +1,412 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/internal/verify/traffic"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', function() return 'world' end)"
+
+func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		dataDir := t.TempDir()
+		node := w.start(dataDir)
+		w.set("archive", place)
+		w.write("early")
+		must(0, w.db.Flush(t.Context()))
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+
+		node = w.start(dataDir)
+		w.awaitUploads()
+		w.do("FUNCTION", "LOAD", archivedLibrary)
+		w.do("HSET", "h", "field", "value")
+		w.do("EVAL", "for i = 1, 6 do redis.call('APPEND', KEYS[1], string.rep('x', 100000)) end", "1", "large")
+		w.write("last")
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+
+		past := undo.FromArchive(w.open())
+		events := must(past.Events(t.Context()))
+		if len(events) != 1 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
+			t.Fatalf("events: %+v", events)
+		}
+		w.expect(events[0].Before(), "early")
+		if err := w.problems(); err != nil {
+			t.Error(err)
+		}
+
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import, c.Partitions = place+"/", 3 })
+		got := w.do("GET", "a") + w.do("HGET", "h", "field") + w.do("STRLEN", "large") + w.do("FCALL", "hello", "0")
+		if want := "$4\r\nlast\r\n$5\r\nvalue\r\n:600000\r\n$5\r\nworld\r\n"; got != want {
+			t.Errorf("after the import: %q", got)
+		}
+		w.expectError(w.trySet("archive", place), "is the archive of another cluster")
+
+		// The imported keys are in no record, so the new archive needs bases.
+		directory := t.TempDir()
+		w.dir = backup.Local(vfs.OS(), directory)
+		w.set("archive", directory)
+		w.awaitUploads()
+		w.expect(undo.Latest(), "last")
+	})
+}
+
+func TestArchive_OfAnIdleNodeGetsNoUploads(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.set("archive", place)
+		w.write("1")
+		w.awaitUploads()
+		var uploads atomic.Int64
+		w.inject(func(path string) error {
+			if strings.Contains(path, ".") { // the first run of the retention may still list folders
+				uploads.Add(1)
+			}
+			return nil
+		})
+		w.awaitUploads()
+		w.awaitUploads()
+		if n := uploads.Load(); n > 0 {
+			t.Errorf("%d uploads", n)
+		}
+	})
+}
+
+func TestSetting_RefusesAPlaceThatCannotWork(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.expectError(w.trySet("archive", "relative/path"), "absolute path")
+		w.refuse("")
+		w.expectError(w.trySet("archive", place), errDown.Error())
+		w.heal()
+		must(w.dir.Make())
+		file{w.dir, "notes.txt"}.replace(nil)
+		w.expectError(w.trySet("archive", place), "is not empty")
+
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.ObjectStore = nil })
+		w.expectError(w.trySet("archive", place), "cannot use object storage")
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.History = 0 })
+		w.expectError(w.trySet("archive", place), "keeps no history")
+	})
+}
+
+func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		cluster := vegadbtest.StartCluster(t, 3, w.useStore)
+		w.connect(cluster.Addrs()...)
+		w.set("archive", place)
+		w.awaitUploads()
+		seed := rand.Uint64()
+		t.Log("seed", seed)
+		work := traffic.Start(t, w.db, traffic.Options{Seed: seed, Pause: 40 * time.Millisecond})
+		work.Await(20)
+
+		w.refuse("")
+		w.awaitError(errDown.Error())
+		suite.EventuallySucceeds(w, func() error {
+			topology, err := w.db.Topology(t.Context())
+			if err != nil || len(topology.Partitions) > 2 {
+				return err
+			}
+			_, err = w.db.Admin(t.Context(), []byte(`{"op":"split","partition":1,"force":true}`))
+			return fmt.Errorf("no split: %v", err)
+		})
+		suite.EventuallySucceeds(w, func() error { return cluster.WaitSettled(t.Context()) })
+		must(0, cluster.Stop(t.Context(), 0))
+		work.Await(20)
+		w.heal()
+		work.Stop()
+		w.awaitUploads()
+
+		// On a busy machine, a replica may have skipped the split by a snapshot. That leaves a gap, which is reported.
+		r := w.open()
+		since, _ := history.Reach(len(r.Ends), r.Spans)
+		if gaps := r.Gaps(); len(gaps) > 0 || since > work.Began.UnixMilli() {
+			t.Log("gaps:", gaps, "since:", since)
+			if strings.Contains(fmt.Sprint(gaps), "partition 0") {
+				t.Error("the partition without a split has a gap")
+			}
+		} else {
+			work.CheckPoints(undo.FromArchive(r), 8)
+		}
+		state := must(checker.Restored(t.Context(), undo.FromArchive(r), undo.Latest()))
+		if err := work.Check(state, work.Ended, time.Now()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A base of partition 1 has its part of a transaction. The other part is lost with the nodes.
+func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			w := newWorld(t)
+			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore).Addrs()...)
+			w.set("archive", place)
+			w.awaitUploads()
+			suite.EventuallySucceeds(w, func() error { return w.tryWrite("whole") })
+			suite.EventuallySucceeds(w, func() error {
+				if got, err := w.valuesAt(undo.Latest()); got != "[whole] [whole]" {
+					return fmt.Errorf("%s, %v", got, err)
+				}
+				return nil
+			})
+			w.refuse("p00000")
+			suite.EventuallySucceeds(w, func() error { return w.tryWrite("torn") })
+			written := time.Now().Add(traffic.ClockError).UnixMilli()
+			w.set("archive-keep", "1s")
+			suite.EventuallySucceeds(w, func() error {
+				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a base needs new records
+				isNew := func(b history.Base) bool { return b.Partition == 1 && b.Time > written }
+				if !slices.ContainsFunc(w.open().Bases, isNew) {
+					return errors.New("partition 1 has no new base")
+				}
+				return nil
+			})
+			w.expect(undo.Latest(), "whole")
+		})
+	}
+}
+
+func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		dataDir := t.TempDir()
+		node := w.start(dataDir)
+		w.set("archive", place)
+		before := w.write("before")
+		w.write("last archived")
+		w.awaitUploads()
+		w.refuse("")
+		within := w.write("never archived")
+		w.write("only in a base")
+		must(0, node.Snapshot(t.Context()))
+		vegadbtest.Stop(t, node)
+		must(0, os.RemoveAll(dataDir+"/history"))
+
+		// The records go on while the base cannot be uploaded. They are not restored without it.
+		release := make(chan struct{})
+		unblock := sync.OnceFunc(func() { close(release) })
+		defer unblock()
+		w.inject(func(path string) error {
+			if strings.HasSuffix(path, ".snap") {
+				<-release
+			}
+			return nil
+		})
+		w.start(dataDir)
+		for range 2 {
+			count := len(w.files(0, ".records"))
+			w.write("after")
+			suite.EventuallySucceeds(w, func() error {
+				if len(w.files(0, ".records")) == count {
+					return errors.New("the records wait for the base")
+				}
+				return nil
+			})
+		}
+		_, err := w.valuesAt(undo.Latest())
+		w.expectError(err, "has a gap")
+		w.expectError(w.problems(), "on can be restored")
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return !s.Whole && s.LagMs > 0 })
+
+		unblock()
+		w.awaitUploads()
+		w.expect(undo.Latest(), "after")
+		w.expect(undo.At(before), "before")
+		_, err = w.valuesAt(undo.At(within))
+		w.expectError(err, "has a gap")
+		w.expectError(w.problems(), "partition 1 has a gap")
+	})
+}
+
+func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		w.awaitUploads()
+		for _, value := range []string{"1", "2"} {
+			w.write(value)
+			w.awaitUploads()
+		}
+		vegadbtest.Stop(t, node)
+		objects := w.files(1, ".records")
+		f := objects[len(objects)-2]
+		content := f.read()
+		for name, damaged := range map[string][]byte{
+			"cut": content[:len(content)-1], "empty": nil, "of another partition": w.files(0, ".records")[1].read(),
+			"changed": slices.Concat(content[:5], []byte{content[5] ^ 1}, content[6:]),
+		} {
+			t.Log(name)
+			f.replace(damaged)
+			_, err := w.valuesAt(undo.Latest())
+			w.expectError(err, f.dir.Path(f.name)+" is damaged")
+			w.expectError(w.problems(), f.dir.Path(f.name)+" is damaged")
+		}
+		must(0, f.dir.Remove(f.name))
+		_, err := w.valuesAt(undo.Latest())
+		w.expectError(err, "partition 1 has a gap")
+		w.expectError(w.problems(), "partition 1 has a gap")
+
+		for _, f := range w.files(1, ".records") {
+			must(0, f.dir.Remove(f.name))
+		}
+		_, err = w.valuesAt(undo.Latest())
+		w.expectError(err, "partition 1 has a gap")
+		w.expectError(w.problems(), "partition 1 has no base")
+	})
+}
+
+func TestReader_NamesAChildWithoutObjects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+		w.set("archive", place)
+		w.write("before")
+		w.awaitUploads()
+		child := len(w.open().Ends)
+		w.refuse(fmt.Sprintf("p%05d", child))
+		split(w, w.db, 0)
+		suite.EventuallySucceeds(w, func() error {
+			if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
+				return fmt.Errorf("the problems are: %v", err)
+			}
+			return nil
+		})
+		plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
+		if must(plan.LeftOut(t.Context())).IsZero() {
+			t.Error("a restore does not say that it may lack writes")
+		}
+	})
+}
+
+func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+		w.write("before")
+		const child = 2
+		split(w, w.db, 0)
+		w.inject(func(path string) error {
+			if strings.Contains(path, "p00002") && strings.HasSuffix(path, ".snap") {
+				return errDown
+			}
+			return nil
+		})
+		w.set("archive", place)
+		suite.EventuallySucceeds(w, func() error {
+			if len(w.files(0, ".base")) == 0 {
+				return errors.New("the parent has no base")
+			}
+			return nil
+		})
+		w.awaitError("upload a base of partition 2")
+		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
+			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
+				if s.Whole {
+					t.Fatal("the status calls an archive whole that cannot be restored")
+				}
+				return true
+			})
+		}
+		w.heal()
+		w.awaitUploads()
+		w.expect(undo.Latest(), "before")
+	})
+}
+
+func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		old := w.write("old")
+		w.write("new")
+		w.awaitUploads()
+		w.expect(undo.At(old), "old")
+		w.set("archive-keep", "1s")
+		suite.EventuallySucceeds(w, func() error {
+			if left := slices.Concat(w.files(0, ".records"), w.files(1, ".records")); len(left) > 0 {
+				return fmt.Errorf("%d objects are left", len(left))
+			}
+			return nil
+		})
+		w.set("archive-keep", "1h")
+		w.expect(undo.Latest(), "new")
+		_, err := w.valuesAt(undo.At(old))
+		w.expectError(err, "has a gap")
+
+		vegadbtest.Stop(t, node)
+		if err := w.problems(); err != nil {
+			t.Error(err)
+		}
+		base := w.files(0, ".snap")[0]
+		content := base.read()
+		content[len(content)/2] ^= 1
+		base.replace(content)
+		w.expectError(w.problems(), base.dir.Path(base.name)+" is damaged")
+		_, err = w.valuesAt(undo.Latest())
+		w.expectError(err, base.name)
+	})
+}
+
+func TestArchive_RefusesTheWritesOfAnOldCopyOfTheNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		dataDir, copied := t.TempDir(), t.TempDir()
+		node := w.start(dataDir)
+		w.set("archive", place)
+		w.write("shared")
+		vegadbtest.Stop(t, node)
+		must(0, os.CopyFS(copied, os.DirFS(dataDir)))
+		node = w.start(dataDir)
+		w.write("original")
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+
+		w.refuse("") // until the log of the copy is longer than the archive
+		w.start(copied)
+		for range 3 {
+			w.write("copy")
+		}
+		w.heal()
+		w.awaitError("that its log has lost")
+		w.expect(undo.Latest(), "original")
+	})
+}

@@ -1,0 +1,59 @@
+package tools
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 3)
+		db := inprocess.Open(t, client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
+		want := fill(t, db, 500)
+		split(t, db, 0)
+		fs := vfs.NewMem()
+		if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/after"), backup.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		equal(t, contents(t, open(t, fs, "/after")), want)
+
+		// The split comes after the moment, so the old partition's file has all its keys.
+		splitting := func(partition int) hooked {
+			var splitting longlock.Mutex // the readers of other partitions wait for the split
+			var once sync.Once
+			return hooked{db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
+				if body.Offset > 0 {
+					splitting.Lock()
+					defer splitting.Unlock()
+					once.Do(func() { split(t, db, partition) })
+				}
+				return false, nil
+			}}
+		}
+		if _, err := backup.Take(t.Context(), splitting(1), backup.Local(fs, "/during"), backup.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		equal(t, contents(t, open(t, fs, "/during")), want)
+
+		// With older nodes, a file may be of a time after the split.
+		if _, err := backup.Take(t.Context(), olderNodes{splitting(2)}, backup.Local(fs, "/old"), backup.Options{}); !errors.Is(err, backup.ErrSplit) {
+			t.Errorf("a backup without the new partition: %v", err)
+		}
+		if _, err := backup.Stream(t.Context(), olderNodes{splitting(3)}, io.Discard, backup.Options{}); !errors.Is(err, backup.ErrSplit) {
+			t.Errorf("an archive without the new partition: %v", err)
+		}
+	})
+}

@@ -1,0 +1,6 @@
+// Package tools tests the packages of internal/tools against whole nodes and clusters in the test's
+// process. Each file begins with the name of its package.
+//
+// The tests are here, and not beside their code, to save compile time. A node imports several of these
+// packages, so Go would compile and link a node anew for the tests of each.
+package tools

@@ -1,0 +1,160 @@
+package tools
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/lead"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// TestLead_VegaDBFollowsAnother writes to one node while another copies it, and compares both.
+func TestLead_VegaDBFollowsAnother(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		first, second := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}, redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		open := func(s redis.Server) *client.Client {
+			return inprocess.Open(t, client.Options{Addresses: []string{s.Address}})
+		}
+		l, err := bubble.Listen(t, "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var work sync.WaitGroup
+		defer work.Wait()
+		defer cancel()
+		work.Go(func() {
+			_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Functions: first.DumpFunctions, Password: "secret", Tell: t.Logf})
+		})
+
+		c, err := first.Dial(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		write := func(round int) {
+			for i := range 120 {
+				for _, args := range [][]string{
+					{"SELECT", fmt.Sprint(i % 3)},
+					{"SET", fmt.Sprint("s", i), fmt.Sprint(round), "EX", "1000"},
+					{"RPUSH", fmt.Sprint("l", i%50), fmt.Sprint(round)},
+					{"HINCRBY", fmt.Sprint("h", i%7), fmt.Sprint(i), "1"},
+					{"DEL", fmt.Sprint("s", i*7%120)},
+				} {
+					if _, err := c.Do(args...); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+		}
+		write(0)
+		f := follow.New(follow.Options{
+			Source: redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String(), Password: "secret"}, Target: second, Client: open(second), Tell: t.Logf,
+			Load: loader.LoadOptions{Store: loader.StoreIn(open(second), false)},
+		})
+		work.Go(func() {
+			if err := f.Run(ctx); ctx.Err() == nil {
+				t.Errorf("following has ended: %v", err)
+			}
+		})
+		for round := 1; f.Status().Phase != follow.Following; round++ {
+			write(round)
+		}
+		write(-1)
+		if r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
+			t.Errorf("%+v, %v", r.Differences, err)
+		}
+		for _, db := range []string{"2", "0"} {
+			for _, args := range [][]string{{"SELECT", db}, {"FLUSHDB"}, {"MSET", "a", "1", "b", "2", "c", "3"}} {
+				if _, err := c.Do(args...); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for began := time.Now(); ; {
+				r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {})
+				if err == nil && len(r.Differences) == 0 && r.Keys > 40 {
+					break
+				}
+				if time.Since(began) > 30*time.Second {
+					t.Fatalf("after FLUSHDB of %s: %d keys: %+v, %v", db, r.Keys, r.Differences, err)
+				}
+			}
+		}
+	})
+}
+
+func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		db, err := client.Open(t.Context(), client.Options{Dial: bubble.Dialer(t), Addresses: []string{node.Address}})
+		must(err)
+		defer db.Close()
+		l, err := bubble.Listen(t, "127.0.0.1:0")
+		must(err)
+		ctx, cancel := context.WithCancel(t.Context())
+		var work sync.WaitGroup
+		defer work.Wait()
+		defer cancel()
+		told := make(chan string, 8)
+		tell := func(format string, args ...any) { told <- fmt.Sprintf(format, args...) }
+		work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: tell}) })
+
+		conn, err := bubble.Dial(t, l.Addr().String())
+		must(err)
+		defer conn.Close()
+		in := bufio.NewReader(conn)
+		readUpTo := func(end string) string {
+			t.Helper()
+			must(conn.SetDeadline(time.Now().Add(time.Minute)))
+			var got []byte
+			for !bytes.HasSuffix(got, []byte(end)) {
+				b, err := in.ReadByte()
+				must(err)
+				got = append(got, b)
+			}
+			return string(got[:len(got)-len(end)])
+		}
+		_, err = fmt.Fprint(conn, "PSYNC ? -1\r\n")
+		must(err)
+		readUpTo("$EOF:")
+		readUpTo(readUpTo("\r\n"))
+
+		_, err = db.Put(ctx, "key", []byte("written meanwhile"))
+		must(err)
+		must(conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)))
+		if _, err := in.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("%d bytes behind the mark, %v", in.Buffered(), err)
+		}
+		_, err = fmt.Fprint(conn, "REPLCONF ACK 0\r\n")
+		must(err)
+		readUpTo("written meanwhile")
+
+		must(conn.(*net.TCPConn).CloseWrite())
+		for _, want := range []string{"now it follows", "has disconnected"} {
+			if got := <-told; !strings.HasSuffix(got, want) {
+				t.Errorf("told %q, want %q", got, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,338 @@
+package tools
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// writesOf returns the writes in a file of conformance cases. Their keys get a prefix that changes with each
+// flush, so that one comparison at the end sees the results of all cases.
+func writesOf(t *testing.T, path string) (writes [][][]byte) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	round := 0
+	for line := range strings.Lines(string(text)) {
+		parser := resp.Parser{Limits: resp.DefaultLimits()}
+		args, _, err := parser.Next([]byte(strings.TrimSuffix(line, "\n")+"\r\n"), nil)
+		if err != nil || len(args) == 0 {
+			round++
+			continue
+		}
+		spec, err := types.Table().Resolve(args)
+		if err != nil || spec.Kind != command.KindWrite {
+			continue
+		}
+		keys := spec.KeysOf(args)
+		for i := range keys.Len() {
+			args[keys.Place(i)] = fmt.Appendf(nil, "%s:%d:%s", filepath.Base(path), round/4, keys.At(i))
+		}
+		writes = append(writes, args)
+	}
+	return writes
+}
+
+// The conformance cases have every command of every type. The source has one partition, so its history has
+// commands whose keys are in several partitions of the standby.
+func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 1)
+		_, target := start(t, suite.Size(1, 4), 5)
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.await()
+		paths, _ := filepath.Glob("../../internal/types/*/testdata/conformance/*.txt")
+		common, _ := filepath.Glob("../../internal/types/testdata/conformance/*.txt")
+		for _, path := range append(paths, common...) {
+			for _, args := range writesOf(t, path) {
+				_, _ = source.DoKey(t.Context(), nil, args, false, 2) // many are meant to fail
+			}
+		}
+		f.awaitEqual()
+		if n := f.Status().Transactions; n < 800 {
+			t.Errorf("only %d writes", n)
+		}
+		f.stop()
+
+		// A first copy has all that, too, and collections of several groups.
+		for i := range 60 {
+			text := fmt.Sprint(i, strings.Repeat(rand.Text(), 400))
+			run(t, source, words("RPUSH", "list", text), words("SADD", "set", text), words("ZADD", "zset", i, text),
+				words("HSET", "hash", i, text), words("XADD", "stream", "*", "f", text))
+		}
+		run(t, source, words("EXPIRE", "list", 1000), words("HEXPIRE", "hash", 1000, "FIELDS", 2, 0, 50),
+			words("XGROUP", "CREATE", "stream", "g", 0), words("XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "stream", ">"))
+		f = startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
+		f.awaitEqual()
+		run(t, source, words("RENAME", "list", "other list"), words("SUNIONSTORE", "other set", "set"))
+		f.awaitEqual()
+	})
+}
+
+func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range [][2]int{{1, 3}, {3, 1}} {
+			from, source := start(t, nodes[0], 2)
+			_, target := start(t, nodes[1], 3)
+			f := startFollower(t, &standby.Follower{Source: source, Target: target})
+			f.await()
+			c := dial(t, from.Nodes()[0].ProxyAddr())
+			for _, lines := range []string{
+				"MSET {a}1 1 b 2 c 3,SELECT 2,MSET b 4 d 5,MOVE d 3,RENAME b {a}2,SWAPDB 0 2,APPEND b x,COPY c e DB 7",
+				"SET f 6,FLUSHDB,SET g 7",
+				"FLUSHALL,SET h 8",
+			} {
+				for line := range strings.SplitSeq(lines, ",") {
+					_, _ = c.Do(strings.Fields(line)...) // the comparison counts, whatever a change of leader refuses
+				}
+				f.awaitEqual()
+			}
+		}
+	})
+}
+
+// Each push is in the list as often as it was applied.
+func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		from, to := startNode(t, 3), startNode(t, 2)
+		source, target := from.db, to.db
+		push := func() {
+			for i := range 50 {
+				run(t, source, words("RPUSH", fmt.Sprint("list", i%5), i))
+			}
+		}
+		push()
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		push()
+		f.await()
+		second := startFollower(t, &standby.Follower{Source: source, Target: target})
+		for _, n := range []*node{from, to} {
+			push()
+			n.restart()
+			push()
+		}
+		f.stop()
+		second.awaitEqual()
+		second.stop()
+		push()
+		f = startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.awaitEqual()
+		if s := f.Status(); s.Keys != 0 {
+			t.Errorf("it has copied again: %+v", s)
+		}
+		if _, err := target.Do(t.Context(), "SET", "k", "v"); !errors.Is(err, client.ErrReadOnly) {
+			t.Errorf("a write after the restart: %v", err)
+		}
+	})
+}
+
+func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			_, source := start(t, 1, 1)
+			_, target := start(t, nodes, 4)
+			for ttl, late := 800, true; late; ttl *= 2 {
+				f := startFollower(t, &standby.Follower{Source: source, Target: target})
+				run(t, source, words("HSET", "h", "f", 1), words("HPEXPIRE", "h", ttl, "FIELDS", 1, "f"),
+					words("SET", "a", 1, "PX", ttl), words("SET", "b", 2, "PX", ttl), words("SET", "gone", 3, "PX", ttl))
+				f.await()
+				f.stop()
+				run(t, source, words("SWAPDB", 4, 5)) // an entry in each partition, before the next writes
+				run(t, source, words("PERSIST", "a"), words("COPY", "b", "c", "REPLACE"), words("PERSIST", "c"),
+					words("HPERSIST", "h", "FIELDS", 1, "f"))
+				late = run(t, source, words("EXISTS", "h", "a", "c")) != int64(3)
+			}
+			suite.EventuallySucceeds(t, func() error {
+				if n, err := target.Do(t.Context(), "EVAL", "return redis.call('EXISTS', unpack(KEYS))", 3, "a", "b", "gone"); n != int64(0) {
+					return fmt.Errorf("the standby shows %v expired keys: %v", n, err)
+				}
+				return nil
+			})
+			startFollower(t, &standby.Follower{Source: source, Target: target}).awaitEqual()
+		}
+	})
+}
+
+func TestFollower_WaitsAtTheMemoryLimitAndEvictsNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 1)
+		to, target := start(t, 1, 2, func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 1<<20, "allkeys-lru" })
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.await()
+		for i := range 40 {
+			run(t, source, words("SET", i, strings.Repeat("x", 100<<10)))
+		}
+		suite.EventuallySucceeds(t, func() error {
+			if to.Nodes()[0].Facts().Memory.RefusedWrites == 0 {
+				return errors.New("the standby refuses no write")
+			}
+			return nil
+		})
+		if _, err := dial(t, to.Addrs()[0]).Do("CONFIG", "SET", "maxmemory", "0"); err != nil {
+			t.Fatal(err)
+		}
+		f.awaitEqual()
+	})
+}
+
+func TestFollower_KeepsUpWithACacheOfTheSameSize(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cache := func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 2<<20, "allkeys-lru" }
+		_, source := start(t, 1, 1, cache)
+		_, target := start(t, 1, 2, cache)
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.await()
+		for i := range 200 {
+			run(t, source, words("SET", i, strings.Repeat("x", 30<<10)))
+		}
+		f.awaitEqual()
+	})
+}
+
+// The ops are a few bytes, but their copies together exceed the memory of one transaction.
+func TestFollower_DividesAGroupThatTheStandbyRefuses(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 1)
+		_, target := start(t, 1, 4, func(c *vegadb.Config) { c.MemoryLimit = 4 << 20 })
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		run(t, source, words("SET", "original", strings.Repeat("x", 400<<10)))
+		f.await()
+		f.stop()
+		for i := range 40 {
+			run(t, source, words("COPY", "original", i), words("DEL", i))
+		}
+		startFollower(t, &standby.Follower{Source: source, Target: target}).awaitEqual()
+	})
+}
+
+func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 1)
+		_, target := start(t, 1, 1)
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.await()
+		before := time.Now()
+		f.await()
+		run(t, source, words("SET", "later", 1))
+		f.await()
+		past, err := undo.Open(t.Context(), target)
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan, err := past.Plan(t.Context(), undo.At(before))
+		if err == nil {
+			_, err = plan.Write(t.Context(), backup.Local(vfs.OS(), t.TempDir()), undo.Selection{}, backup.Options{})
+		}
+		// On a very slow machine, the write is more than 15 s after the target.
+		if !strings.Contains(fmt.Sprint(err), "history of a standby") && time.Since(before) < 10*time.Second {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, runs := range []bool{false, true} {
+			source, old := startNode(t, 1), t.TempDir()
+			_, target := start(t, 1, 1)
+			f := startFollower(t, &standby.Follower{Source: source.db, Target: target})
+			f.await()
+			source.restart(func(*vegadb.Config) { // the node is stopped now
+				if err := os.CopyFS(old, os.DirFS(source.dir)); err != nil {
+					t.Fatal(err)
+				}
+			})
+			run(t, source.db, words("SET", "lost", 1))
+			f.await()
+			if !runs {
+				f.stop()
+			}
+			// The copy gets a longer log before the follower sees it.
+			other := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, old, 1 })
+			db := connect(t, other.Addr())
+			for i := range 10 {
+				run(t, db, words("SET", i, 1))
+			}
+			vegadbtest.Stop(t, other)
+			source.restart(func(*vegadb.Config) {
+				if err := errors.Join(os.RemoveAll(source.dir), os.CopyFS(source.dir, os.DirFS(old))); err != nil {
+					t.Fatal(err)
+				}
+			})
+			if !runs {
+				f = startFollower(t, &standby.Follower{Source: source.db, Target: target})
+			}
+			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "has lost") {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
+}
+
+func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		from := startNode(t, 1)
+		source := from.db
+		_, target := start(t, 1, 1)
+		_, other := start(t, 1, 1)
+		run(t, source, words("SET", "k", "source"))
+		run(t, target, words("SET", "k", "target"))
+		refuses := func(from, to *client.Client, replace bool, want string) {
+			t.Helper()
+			err := startFollower(t, &standby.Follower{Source: from, Target: to, Replace: replace}).result()
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		refuses(source, target, false, standby.ErrNotEmpty.Error())
+		refuses(target, target, true, "the same cluster")
+		run(t, target, words("APPEND", "k", "!"))
+
+		f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
+		f.awaitEqual()
+		f.stop()
+		refuses(target, source, true, "a standby itself")
+		refuses(other, target, false, "the position is from cluster")
+
+		from.restart(func(c *vegadb.Config) { c.History = 0 })
+		run(t, source, words("SET", "k", "not recorded"))
+		if err := from.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		from.restart()
+		run(t, source, words("SET", "later", 1))
+		refuses(source, target, false, standby.ErrNeedsCopy.Error())
+		if got := run(t, target, words("MGET", "k", "later")); fmt.Sprint(got) != "[source <nil>]" {
+			t.Errorf("the standby has %v", got)
+		}
+	})
+}

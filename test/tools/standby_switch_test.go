@@ -1,0 +1,281 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const standbyLibrary = `#!lua name=lib
+redis.register_function('put', function(keys) return redis.call('SET', keys[1], 1) end)
+redis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)`
+
+func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			_, source := start(t, 1, 1)
+			to, target := start(t, nodes, 4)
+			run(t, source, words("MSET", "a", 1, "b", 2), words("RPUSH", "l", 1))
+			f := startFollower(t, &standby.Follower{Source: source, Target: target})
+			f.await()
+			run(t, source, words("FUNCTION", "LOAD", standbyLibrary))
+			suite.EventuallySucceeds(t, func() error {
+				_, err := target.Do(t.Context(), "FCALL", "get", 1, "a")
+				return err
+			})
+			// Each is repeated, because a change of leader has errors of its own.
+			expect := func(address, want string, commands ...[]string) {
+				t.Helper()
+				c := dial(t, address)
+				suite.EventuallySucceeds(t, func() error {
+					got := ""
+					for _, args := range commands {
+						v, err := c.Do(args...)
+						got = fmt.Sprint(string(v.Bulk), err)
+					}
+					if !strings.HasPrefix(got, want) {
+						return fmt.Errorf("%d nodes, %q: got %q, want %q", nodes, commands, got, want)
+					}
+					return nil
+				})
+			}
+			const both = "return redis.call('GET', 'a') .. redis.call('GET', 'b')"
+			for _, n := range to.Nodes() {
+				for _, line := range []string{
+					"SET a 5", "MSET a 5 b 5", "RENAME a b", "BLPOP l 1", "BLPOP empty 0", "FLUSHALL", "SWAPDB 0 1", "FCALL put 1 a",
+					"FUNCTION FLUSH", "EVAL redis.call('DEL','a','b') 0",
+				} {
+					expect(n.ProxyAddr(), "READONLY", strings.Fields(line))
+				}
+				expect(n.ProxyAddr(), "READONLY", []string{"MULTI"}, []string{"INCR", "a"}, []string{"EXEC"})
+				expect(n.ProxyAddr(), "12", []string{"EVAL", both, "0"})
+				expect(n.ProxyAddr(), "12", []string{"EVAL", both, "2", "a", "b"})
+				expect(n.ProxyAddr(), "1", []string{"FCALL", "get", "1", "a"})
+				expect(n.Addr(), "READONLY", []string{"FLUSHDB"})
+			}
+			if _, err := target.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrReadOnly) {
+				t.Errorf("a native write: %v", err)
+			}
+			if got := run(t, target, words("EVAL", both, 2, "a", "b")); got != "12" {
+				t.Errorf("a native script has read %v", got)
+			}
+			f.awaitEqual()
+		}
+	})
+}
+
+func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			c, db := start(t, nodes, 2)
+			waiting, asking := dial(t, c.Nodes()[0].ProxyAddr()), dial(t, c.Nodes()[0].ProxyAddr())
+			reply := make(chan error, 1)
+			go func() {
+				_, err := waiting.Do("BLPOP", "empty", "0")
+				reply <- err
+			}()
+			suite.EventuallySucceeds(t, func() error {
+				if v, err := asking.Do("INFO", "clients"); !strings.Contains(string(v.Bulk), "blocked_clients:1") {
+					return fmt.Errorf("nobody waits: %v", err)
+				}
+				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
+				return err
+			})
+			if err := <-reply; !strings.HasPrefix(fmt.Sprint(err), "READONLY") {
+				t.Errorf("%d nodes: %v", nodes, err)
+			}
+		}
+	})
+}
+
+func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			c, db := start(t, nodes, 2)
+			conn := dial(t, c.Nodes()[0].ProxyAddr())
+			const put = "\x01\x00\x01k\x01v"
+			refuses := func(ops, want string) {
+				t.Helper()
+				suite.EventuallySucceeds(t, func() error {
+					if _, err := conn.Do("VEGA", "REPLAY", "state", "", ops); err == nil || !strings.Contains(err.Error(), want) {
+						return fmt.Errorf("%d nodes, %q: got %v, want %q", nodes, ops, err, want)
+					}
+					return nil
+				})
+			}
+			refuses(put, "only a standby")
+			suite.EventuallySucceeds(t, func() error {
+				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
+				return err
+			})
+			refuses(put[:5], "cannot replay")
+			refuses("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
+			refuses("\x0b\x00\x01\x04PING", "cannot replay")
+			if nodes == 1 {
+				for _, line := range []string{"ACL SETUSER w on >password ~* +@all -acl", "AUTH w password"} {
+					if _, err := conn.Do(strings.Fields(line)...); err != nil {
+						t.Fatal(err)
+					}
+				}
+				refuses(put, "NOPERM")
+				if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
+					t.Errorf("FUNCTION RESTORE REPLAY: %v", err)
+				}
+			}
+			if n := run(t, db, words("EXISTS", "k")); n != int64(0) {
+				t.Errorf("%d nodes: the key was written", nodes)
+			}
+		}
+	})
+}
+
+func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			_, source := start(t, nodes, 4)
+			_, target := start(t, 1, 1)
+			f := startFollower(t, &standby.Follower{Source: source, Target: target})
+			f.await()
+			f.stop()
+			run(t, source, words("SET", "k", 1))
+			if _, err := standby.Switch(t.Context(), source, target, 50*time.Millisecond); err == nil {
+				t.Fatal("a switch without a follower")
+			}
+			run(t, source, words("SET", "k", 2), words("FUNCTION", "LOAD", standbyLibrary))
+
+			f = startFollower(t, &standby.Follower{Source: source, Target: target})
+			var acknowledged atomic.Int64
+			var writers sync.WaitGroup
+			for _, write := range [][]any{
+				words("INCR", "a"),
+				words("EVAL", "for i = 1, 1e5 do end redis.call('INCR', 'b')", 0),
+				words("EVAL", "redis.call('SET', 'x', 1) redis.call('SET', 'y', 1) redis.call('INCR', 'c')", 0),
+			} {
+				writers.Go(func() {
+					for t.Context().Err() == nil {
+						if _, err := source.Do(t.Context(), write[0].(string), write[1:]...); err == nil {
+							acknowledged.Add(1)
+						} else if errors.Is(err, client.ErrReadOnly) && promoted(f) {
+							return
+						}
+						time.Sleep(time.Millisecond) // leaves the processor to the other tests
+					}
+				})
+			}
+			t.Cleanup(writers.Wait)
+			f.await()
+			suite.EventuallySucceeds(t, func() error {
+				paused, err := standby.Switch(t.Context(), source, target, time.Minute)
+				t.Logf("%d nodes: paused for %v: %v", nodes, paused, err)
+				return err
+			})
+			if err := f.result(); err != nil {
+				t.Error(err)
+			}
+			writers.Wait()
+			sum := run(t, target, words("EVAL", "local n = 0 for _, k in ipairs(KEYS) do n = n + redis.call('INCRBY', k, 0) end return n", 3, "a", "b", "c"))
+			if sum.(int64) < acknowledged.Load() {
+				t.Errorf("%d nodes: %v of %d writes", nodes, sum, acknowledged.Load())
+			}
+			run(t, target, words("FCALL", "put", 1, "new"))
+			if n := run(t, target, words("EXISTS", standby.Key)); n != int64(0) {
+				t.Error("the state is still there")
+			}
+			startFollower(t, &standby.Follower{Source: target, Target: source, Replace: true}).awaitEqual() // and back
+		}
+	})
+}
+
+func TestSwitch_TheOldFollowerEndsWellIfItsSourceIsReplacedAtOnce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 4)
+		_, target := start(t, 1, 1)
+		run(t, source, words("SET", "k", 1))
+		for range 2 { // there and back
+			f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
+			f.await()
+			suite.EventuallySucceeds(t, func() error {
+				_, err := standby.Switch(t.Context(), source, target, time.Minute)
+				return err
+			})
+			back := startFollower(t, &standby.Follower{Source: target, Target: source, Replace: true})
+			if err := f.result(); err != nil {
+				t.Error(err)
+			}
+			back.awaitEqual()
+			back.stop()
+			source, target = target, source
+		}
+	})
+}
+
+func promoted(f *following) bool {
+	select {
+	case <-f.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		from := startNode(t, 2)
+		source := from.db
+		to, target := start(t, 1, 1)
+		if _, err := standby.Promote(t.Context(), target, false); !errors.Is(err, standby.ErrNoStandby) {
+			t.Errorf("no standby: %v", err)
+		}
+		f := startFollower(t, &standby.Follower{Source: source, Target: target})
+		f.await()
+		run(t, source, words("SET", "early", 1))
+		early := time.Now()
+		f.await()
+		suite.EventuallySucceeds(t, func() error { // the report of an idle follower reaches the node
+			since := time.Since(early) - 50*time.Millisecond
+			if lag := *to.Nodes()[0].Facts().Node.StandbyLag; lag > since.Seconds() {
+				return fmt.Errorf("the lag is %v s", lag)
+			}
+			return nil
+		})
+		f.stop()
+		run(t, source, words("SET", "late", 1))
+		late := time.Now()
+		vegadbtest.Stop(t, from.Node)
+		p, err := standby.Promote(t.Context(), target, false)
+		if err != nil || p.Complete.Before(early) || p.Complete.After(late.Add(25*time.Millisecond)) {
+			t.Fatalf("%+v, want a time from %v to %v: %v", p, early, late, err)
+		}
+		if got := run(t, target, words("SET", "own", 1), words("MGET", "early", "late")); fmt.Sprint(got) != "[1 <nil>]" {
+			t.Errorf("it has %v", got)
+		}
+
+		from.restart()
+		feed, err := source.Feed(t.Context(), client.After(p.Position))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for rest, err := range feed.Transactions(t.Context()) {
+			if err != nil || rest.Commands[0].Keys[0] != "late" {
+				t.Errorf("the first lost write is %+v: %v", rest, err)
+			}
+			break
+		}
+	})
+}

@@ -1,0 +1,73 @@
+package tools
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/tools/survey"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// TestSurvey_DescribesVegaDB uses VegaDB as the old server, because it has all commands that a survey needs.
+func TestSurvey_DescribesVegaDB(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		c, err := server.Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		c.Send("SET", "large", strings.Repeat("x", 1<<16))
+		c.Send("HSET", "h", "f", "1")
+		c.Send("SELECT", "3")
+		c.Send("SET", "k", "1")
+		for range 4 {
+			if _, err := c.Answer(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r, err := survey.Take(t.Context(), server, survey.Options{Sample: 200, MaxValueBytes: 1 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Keys != 3 || r.Sampled != 2 || len(r.Types) != 2 || len(r.Missing) != 0 {
+			t.Errorf("%+v", r)
+		}
+		if r.Needed < 3<<15 || r.Needed > 1<<18 { // one and a half times the two keys, which have 64 KiB and little more
+			t.Errorf("%d bytes are needed", r.Needed)
+		}
+		for _, kind := range r.Types {
+			if kind.Name == "string" && kind.LargestKey != "large" {
+				t.Errorf("%+v", kind)
+			}
+		}
+	})
+}
+
+func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		c, err := server.Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		large, small := strings.Repeat("x", 2000), strings.Repeat("x", 900)
+		for _, args := range [][]string{{"RPUSH", "fine", small, small, small}, {"SET", "bitmap", large}, {"SELECT",
+			"3"}, {"RPUSH", "jobs", "a", large}} {
+			if _, err := c.Do(args...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r, err := survey.Take(t.Context(), server, survey.Options{MaxValueBytes: 1024})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) ||
+			!strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
+			t.Errorf("%q, %q", r.Missing, r.Differs)
+		}
+	})
+}

@@ -1,0 +1,37 @@
+//go:build long
+
+package tools
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// Package test has the same with kills, but no replicas that move.
+func TestRestore_TearsNoTransferAtManyPointsAcrossRestartsAndSplits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })
+		db := connect(t, cluster.Addrs()...)
+		work := startTraffic(t, db)
+		snapshots := func() {
+			for _, node := range cluster.Nodes() {
+				must(0, node.Snapshot(t.Context()))
+			}
+		}
+		for round := range 3 {
+			snapshots()
+			split(t, db, []int{1, 2, 0}[round], 3+round)
+			must(0, cluster.Stop(t.Context(), round))
+			must(cluster.Restart(round))
+			must(0, cluster.WaitSettled(t.Context()))
+			snapshots()
+		}
+		must(cluster.Add())
+		must(0, cluster.WaitSettled(t.Context()))
+		work.Stop()
+		work.CheckUndo(db, 100)
+	})
+}

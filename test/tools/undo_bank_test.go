@@ -1,0 +1,56 @@
+package tools
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/traffic"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func onDisk(t *testing.T, partitions int) func(*vegadb.Config) {
+	dir := t.TempDir()
+	return func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Fsync, c.Partitions = false, dir, "never", partitions }
+}
+
+func startTraffic(t *testing.T, db *client.Client) *traffic.Traffic {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	work := traffic.Start(t, db, traffic.Options{Seed: seed})
+	work.Await(20)
+	return work
+}
+
+func TestRestore_TearsNoTransferOnASingleNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		node := vegadbtest.Start(t, onDisk(t, 3))
+		db := connect(t, node.Addr())
+		work := startTraffic(t, db)
+		for range 3 {
+			must(0, node.Snapshot(t.Context()))
+			work.Await(40)
+		}
+		work.Stop()
+		work.CheckUndo(db, 10)
+	})
+}
+
+func TestRestore_TearsNoTransferInAClusterThatSplits(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 2 })
+		db := connect(t, cluster.Addrs()...)
+		work := startTraffic(t, db)
+		must(0, cluster.Nodes()[0].Snapshot(t.Context()))
+		split(t, db, 1)
+		work.Await(20)
+		must(0, cluster.Nodes()[1].Snapshot(t.Context()))
+		work.Await(20)
+		work.Stop()
+		work.CheckUndo(connect(t, cluster.Nodes()[1].ProxyAddr()), 6)
+	})
+}

@@ -1,0 +1,131 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// damaging is a Source with a flipped bit in the bases of one node. It has no records before the oldest base.
+type damaging struct {
+	undo.Source
+	holder uint32
+	oldest uint64
+}
+
+func (d damaging) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
+	if after < d.oldest {
+		return history.Page{}, &history.GapError{Partition: partition, After: after}
+	}
+	return d.Source.Read(ctx, partition, after)
+}
+
+func (d damaging) OpenBase(ctx context.Context, base history.Base) (snapshot.File, error) {
+	f, err := d.Source.OpenBase(ctx, base)
+	if err == nil && base.Holder == d.holder {
+		f = flipped{f}
+	}
+	return f, err
+}
+
+type flipped struct{ snapshot.File }
+
+func (f flipped) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(p, offset)
+	if at := must(f.Size())/2 - offset; at >= 0 && at < int64(n) {
+		p[at] ^= 1
+	}
+	return n, err
+}
+
+// insist repeats a request that an election may disturb.
+func insist(t *testing.T, try func() error) {
+	t.Helper()
+	deadline := time.Now().Add(3 * time.Minute)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
+		db := connect(t, cluster.Addrs()...)
+		var past *undo.Past
+		insist(t, func() (err error) {
+			if _, err := db.Do(t.Context(), "SET", "key", "value"); err != nil {
+				return err
+			}
+			for _, node := range cluster.Nodes() {
+				must(0, node.Snapshot(t.Context()))
+			}
+			past, err = undo.Open(t.Context(), db)
+			if err == nil && !slices.ContainsFunc(past.Bases, func(b history.Base) bool { return b.Holder != past.Bases[0].Holder }) {
+				err = errors.New("only one node has a base")
+			}
+			return err
+		})
+		newest := slices.MaxFunc(past.Bases, func(a, b history.Base) int { return int(a.Index) - int(b.Index) })
+		source := damaging{past.Source, newest.Holder, newest.Index}
+		for _, b := range past.Bases {
+			source.oldest = min(source.oldest, b.Index)
+		}
+		past.Source = source
+		target := undo.At(time.Now().Add(time.Hour))
+		if state, err := checker.Restored(t.Context(), past, target); !slices.Equal(state["key"], []string{"value"}) {
+			t.Errorf("the state is %v: %v", state, err)
+		}
+		past.Bases = []history.Base{newest}
+		if _, err := checker.Restored(t.Context(), past, target); !errors.Is(err, snapshot.ErrCorrupt) {
+			t.Errorf("without another base: %v", err)
+		}
+	})
+}
+
+func TestEvents_ListAFlushInAScriptOfACluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 3 })
+		db := connect(t, cluster.Addrs()...)
+		do := func(name string, args ...any) {
+			insist(t, func() error {
+				_, err := db.Do(t.Context(), name, args...)
+				return err
+			})
+		}
+		var past *undo.Past
+		var events []undo.Event
+		insist(t, func() error { // a new cluster needs a moment to agree on its peer protocol
+			do("SET", "a", "old")
+			do("EVAL", "redis.call('FLUSHALL')", 0)
+			for _, key := range []string{"a", "b", "c", "d"} {
+				do("SET", key, "new")
+			}
+			past = must(undo.Open(t.Context(), db))
+			if events = must(past.Events(t.Context())); len(events) == 0 {
+				return errors.New("the flush is not listed")
+			}
+			return nil
+		})
+		do("SET", "later", "new")
+		past = must(undo.Open(t.Context(), db))
+		state := must(checker.Restored(t.Context(), past, events[0].Before()))
+		if events[0].Command != "FLUSHALL (script or transaction)" || !slices.Equal(state["a"], []string{"old"}) ||
+			state["later"] != nil {
+			t.Errorf("before %+v, the state is %v", events[0], state)
+		}
+	})
+}
