@@ -5,7 +5,6 @@ package test
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 )
 
@@ -40,7 +40,7 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 
 // checkArchive destroys all nodes under load, after kills and splits.
 func checkArchive(t *testing.T, o clustertest.Options) {
-	seed := cmp.Or(*seedSet, rand.Uint64())
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	place := filepath.Join(t.TempDir(), "archive")
 	c := clustertest.Start(t, o)

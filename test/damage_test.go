@@ -4,6 +4,7 @@ package test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,15 +19,13 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // drawn returns the source of a test's random choices, which it prints.
 func drawn(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := *seedSet
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0xda3a))
 }

@@ -9,10 +9,10 @@
 package test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"testing"
 	"time"
@@ -26,7 +26,7 @@ var (
 	lasting     = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: for a few faults")
 	older       = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
 	olderRouter = flag.String("older-router", "", "path of the vega-router of the same commit as -older")
-	seedSet     = flag.Uint64("seed", 0, "seed of every random choice; 0: a new one")
+	seedSet     = flag.Uint64("seed", 0, "seed of every random choice; 0: that of suite.Seed")
 )
 
 func TestMain(m *testing.M) {
@@ -50,10 +50,7 @@ const shortest = 2 * time.Minute
 
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented) {
 	t.Helper()
-	seed := *seedSet
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	replay := fmt.Sprintf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	t.Log(replay)
 	c := clustertest.Start(t, s.options)

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"flag"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // scriptCommands are what random scripts consist of. K is a key, any of which can have any type, V a value, and N a number.
@@ -61,10 +63,7 @@ var scripts = flag.Int64("scripts", 0, "how many random scripts the test of repl
 // Scripts run on the leader, and the other replicas get their effects. Whoever is killed, all replicas must have the same data at the end.
 func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	t.Parallel()
-	seed := *seedSet
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("seed %d", seed)
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	stop := make(chan struct{})

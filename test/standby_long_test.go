@@ -24,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 )
 
@@ -154,7 +155,7 @@ func (s *sites) awaitFollower() {
 // checkStandby looks at a standby at 100 random moments or more, while nodes of both sites and the follower are
 // killed, and partitions are split. end promotes the standby, and returns up to when it claims to have all writes.
 func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
-	seed := cmp.Or(*seedSet, rand.Uint64())
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	clustertest.Client(t) // builds it, before any time limit runs
 	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}

@@ -6,12 +6,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 )
 
@@ -69,7 +69,7 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 }
 
 func checkRestorePoints(t *testing.T, o clustertest.Options) {
-	seed := cmp.Or(*seedSet, rand.Uint64())
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	c := clustertest.Start(t, o)
 	db := c.Client(t)

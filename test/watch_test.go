@@ -3,6 +3,7 @@
 package test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // killAll kills all nodes at once, and starts them again.
@@ -53,10 +55,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	options.Sessions = true
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
-	seed := *seedSet
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("seed %d", seed)
 
 	const counters = 4

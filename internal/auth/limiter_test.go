@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestLimiter_NoLimitMeansNoLimit(t *testing.T) {
@@ -61,7 +63,7 @@ func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 // Over any stretch of time an address gets at most its bucket plus what
 // refilled, however attempts, successes and clock jumps are mixed.
 func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		perMinute := rapid.IntRange(1, 20).Draw(t, "perMinute")
 		now := time.Unix(1_000_000, 0)
 		l := NewLimiter(perMinute, func() time.Time { return now })

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		want := rapid.SampledFrom(theTable.All()).Draw(t, "command")
 		name := []byte(want.Name)
 		for i := range name {
@@ -28,7 +30,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 	for _, s := range theTable.All() {
 		names[s.Name] = true
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		name := []byte(rapid.SampledFrom(theTable.All()).Draw(t, "command").Name)
 		switch rapid.IntRange(0, 3).Draw(t, "damage") {
 		case 0:

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // model is what a table means, as simply as it can be said. It shares no code with
@@ -272,7 +273,7 @@ func keepOutcomes(into *[]outcomeOf) Sink {
 }
 
 func TestApply_DoesWhatTheModelSays(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		table, replica := store.New(store.Options{}), store.New(store.Options{Stripes: 1})
 		defer table.Close()
 		defer replica.Close()

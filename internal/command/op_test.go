@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // The bytes are those of the package comment's drawing. They are in logs on
@@ -55,7 +56,7 @@ func TestEntry_EncodingIsWhatTheFormatSays(t *testing.T) {
 }
 
 func TestEntry_HeaderFieldsReadBack(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		with := rapid.Bool().Draw(t, "with session")
 		entry := Begin(nil)
@@ -88,7 +89,7 @@ func drawSession(t *rapid.T) (s Session) {
 }
 
 func TestEntry_CanBeGivenASession(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		plain, with := Begin(nil), BeginSession(nil, drawSession(t))
 		want := BeginSession(nil, session)
@@ -131,7 +132,7 @@ func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 			t.Errorf("limit %d became %d", limit, got)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1, MaxValueBytes).Draw(t, "limit")
 		SetValueLimit(entry, limit)
 		if got := valueLimit(entry); got > limit || float64(got) < float64(limit)*0.999 {

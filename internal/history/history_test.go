@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // logs is a Source with the records of a model cluster. Record.Ops is the number of the write.
@@ -109,7 +111,7 @@ func (j *judge) each(txn *Transaction) error {
 }
 
 func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
 		j := judge{t: t, logs: l, last: map[int]uint64{}}
 		errPause := errors.New("pause")
@@ -131,7 +133,7 @@ func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T
 }
 
 func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		l, uneven := drawLogs(t)
 		j := judge{t: t, logs: l, last: map[int]uint64{}}
 		var end Position
@@ -146,7 +148,7 @@ func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 }
 
 func TestMerger_StopAtOnePartKeepsBackTheWholeBatch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
 		j := judge{t: t, logs: l, last: map[int]uint64{}}
 		m := NewMerger(start())

@@ -54,8 +54,8 @@ func (c *crasher) hook(op vfs.Op) error {
 func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
-			for range suite.Size(1, 3) {
-				powerCuts(t, policy, rand.Uint64())
+			for round := range suite.Size[uint64](1, 3) {
+				powerCuts(t, policy, suite.Seed(t)+round)
 			}
 		})
 	}
@@ -138,7 +138,7 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 // TestCrash_WritesGoOnAfterACrash makes sure that a node which recovered from a torn
 // log can be written to and restarted: what recovery cut must not come back.
 func TestCrash_WritesGoOnAfterACrash(t *testing.T) {
-	seed := rand.Uint64()
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cuts := mathrand.New(mathrand.NewSource(int64(seed)))
 	disk := vfs.NewMem()

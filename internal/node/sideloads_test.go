@@ -103,8 +103,7 @@ func refuseSideloaded(op vfs.Op) error {
 
 // Lists move between partitions while single partitions get snapshots and the log is truncated. At times, their files cannot be written.
 func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := suite.Seed(t)
 	rng, mem := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
 	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}
 	var refusing atomic.Bool

@@ -13,12 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestSnapshot_IdlePartitionDoesNotPinTheLog writes to every partition, then to one
 // alone: the log must stay bounded although the others never get a new write.
 func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
-	seed := rand.Uint64()
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

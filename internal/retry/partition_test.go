@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // peer is a node of these tests.
@@ -218,7 +220,7 @@ func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 // TestPick_LeaderIsFollowed: nodes of a cluster in which leadership moves, some of which are behind, answer and are asked for the
 // topology. Once they have stopped changing, a client arrives at the leader.
 func TestPick_LeaderIsFollowed(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a, b, c := peers()
 		all := []*peer{a, b, c}
 		leaders := []*peer{nil, all[rapid.IntRange(0, 2).Draw(t, "leader")]} // by term

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
@@ -39,7 +41,7 @@ func TestPause_GoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
 }
 
 func TestPause_JitterIsSpreadOverTheUpperHalf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "d"))
 		random := rapid.Uint64().Draw(t, "random")
 		if got := Jitter(d, random); got < d/2 || got > d {

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s, last := &Session{}, uint64(0)
 		var outstanding []uint64
 		first := func() uint64 {

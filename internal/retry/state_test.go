@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 	"pgregory.net/rapid"
 )
 
@@ -248,7 +249,7 @@ func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 // TestRetry_NothingIsExecutedTwice plays requests against servers that execute what they get, answer or not, and remember sessions
 // or not: whatever happens, a write takes effect once at most, and what its caller is told is so.
 func TestRetry_NothingIsExecutedTwice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var (
 			s        State
 			session  *Session

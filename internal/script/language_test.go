@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // TestStatements_GiveTheResultsOfRedis compares generated uses of variables, closures and constructors,
@@ -36,7 +38,7 @@ end
 main(nil, 5, 'v', 'w')
 return log`
 	b := newBench(t, 2)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := gen{t}
 		mistake := g.pick("", "", "", g.variable()+".x.y = 1", "d = e + "+g.variable(), g.variable()+"()",
 			"d = #"+g.variable(), "d = 'x' .. "+g.variable(), "d, "+g.variable()+".x = 1, 2")

@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
 )
 
@@ -135,7 +136,7 @@ func TestExpressions_GiveTheResultsOfRedis(t *testing.T) { newBench(t, 2).compar
 func (b *bench) compareExpressions(t *testing.T) {
 	for _, name := range sortedKeys(kinds) {
 		t.Run(name, func(t *testing.T) {
-			rapid.Check(t, func(t *rapid.T) {
+			property.Check(t, func(t *rapid.T) {
 				expression := kinds[name](gen{t})
 				source := "return tostring((" + expression + "))"
 				source = "math.randomseed(0) " + source
@@ -167,7 +168,7 @@ return {kind, redis.call(unpack(read[kind]))}`
 
 // comparePrograms needs a connection to the data that our scripts change.
 func (b *bench) comparePrograms(t *testing.T, data *realredis.Conn) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		b.redis.Do("FLUSHALL")
 		data.Do("DEL", "a", "b", "c")
 		source := gen{t}.program()

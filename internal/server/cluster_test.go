@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
@@ -85,7 +86,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 	}
 	p.work(t, rand.New(rand.NewPCG(1, 2)))
 	tag := strings.NewReplacer("a", "{t}a", "b", "{t}b", "c", "{t}c", "d", "{t}d", "e", "{t}e", "{a}", "{t}x")
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		c := h.connect()
 		defer h.srv.shared.Remove(c.ses)
 		m := newModel(base.data)

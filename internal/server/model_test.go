@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // model is what a session must look like from outside: commands one after another
@@ -286,7 +288,7 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 					base.set(fmt.Sprint("ballast-", i), strings.Repeat("b", 512<<10))
 					h.connect().setLarge(fmt.Sprint("ballast-", i), 512<<10)
 				}
-				rapid.Check(t, func(rt *rapid.T) {
+				property.Check(t, func(rt *rapid.T) {
 					c := h.connect()
 					defer h.srv.shared.Remove(c.ses)
 					m := newModel(base.data)

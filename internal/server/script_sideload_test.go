@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // fillLarge repeats a command, with each number below n in the place of %d.
@@ -71,13 +72,14 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 
 // Each run copies a path of the tree. The sweeper alone frees only some hundred of them in a second.
 func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	fillLarge(c, "RPUSH l %0100d", 4000)
 	memory := h.engine().node.(*node.Node).Memory()
 	before := memory.Used()
 	for range 1000 {
-		c.send(fmt.Sprintf("EVAL \"redis.call('LSET', KEYS[1], %d, 'x')\" 1 l\r\n", rand.IntN(4000)))
+		c.send(fmt.Sprintf("EVAL \"redis.call('LSET', KEYS[1], %d, 'x')\" 1 l\r\n", rng.IntN(4000)))
 	}
 	if after := memory.Used(); after > before+before/4 || !strings.Contains(c.send("LRANGE l 0 -1\r\n"), "x") {
 		t.Errorf("%d bytes before the scripts, %d after them", before, after)

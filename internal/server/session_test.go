@@ -52,7 +52,7 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 					t.Fatalf("split at %d: got %q, want %q", i, got, want)
 				}
 			}
-			seed := rand.Uint64()
+			seed := suite.Seed(t)
 			rng := rand.New(rand.NewPCG(seed, 0))
 			for range 20 {
 				c := h.connect()

@@ -93,10 +93,11 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			promises := make([]promise, 12)
+			rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 			for round := range kills {
 				server := startServer(t, dir, policy)
 				checkPromises(t, server.addr, promises, round)
-				load(t, server, promises, time.Duration(50+rand.IntN(200))*time.Millisecond)
+				load(t, server, promises, time.Duration(50+rng.IntN(200))*time.Millisecond)
 			}
 			server := startServer(t, dir, policy)
 			defer func() { server.kill(); server.cmd.Wait() }()

@@ -3,7 +3,6 @@ package tools
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -125,8 +124,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 		w.connect(cluster.Addrs()...)
 		w.set("archive", place)
 		w.awaitUploads()
-		seed := rand.Uint64()
-		t.Log("seed", seed)
+		seed := suite.Seed(t)
 		work := traffic.Start(t, w.db, traffic.Options{Seed: seed, Pause: 40 * time.Millisecond})
 		work.Await(20)
 

@@ -288,7 +288,7 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return true, nil
 	}}
-	seed := rand.Int63()
+	seed := int64(suite.Seed(t))
 	rng := rand.New(rand.NewSource(seed))
 	for range 20 {
 		disk := vfs.NewMem()
@@ -316,7 +316,7 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	db := serve(t, 3)
 	want := fill(t, db, 50)
 	disk := vfs.NewMem()
-	seed := rand.Int63()
+	seed := int64(suite.Seed(t))
 	rng := rand.New(rand.NewSource(seed))
 	var clones []*vfs.Mem
 	cut := func() {

@@ -1,12 +1,12 @@
 package tools
 
 import (
-	"math/rand/v2"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -17,8 +17,7 @@ func onDisk(t *testing.T, partitions int) func(*vegadb.Config) {
 }
 
 func startTraffic(t *testing.T, db *client.Client) *traffic.Traffic {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := suite.Seed(t)
 	work := traffic.Start(t, db, traffic.Options{Seed: seed})
 	work.Await(20)
 	return work

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 	"pgregory.net/rapid"
 )
 
@@ -29,7 +30,7 @@ func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
 }
 
 func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		b := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(rapid.String(), func(s string) []byte { return []byte(s) })).Draw(t, "bytes")
 		for _, shown := range []string{resp.Quote(b), resp.OneLine(b)} {
 			if shown != string(b) { // plain text may need quotes of its own for blanks

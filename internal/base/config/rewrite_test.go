@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
@@ -34,7 +36,7 @@ func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
 }
 
 func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		draw := func(c *Server, what string) (lines []string) {
 			for _, s := range Settings() {
 				if rapid.IntRange(0, 3).Draw(t, what+" "+s.Name) == 0 && s.Set(c, s.Example) == nil {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
@@ -28,7 +30,7 @@ func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
 }
 
 func TestFormattedSizes_ReadBackExactly(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(0, math.MaxInt64).Draw(t, "n")
 		n &^= 1<<rapid.IntRange(0, 62).Draw(t, "zeros") - 1
 		if got, err := ParseSize(FormatSize(n)); err != nil || got != n {
@@ -38,7 +40,7 @@ func TestFormattedSizes_ReadBackExactly(t *testing.T) {
 }
 
 func TestFormattedDurations_ReadBackExactly(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		unit := rapid.SampledFrom([]time.Duration{1, time.Microsecond, time.Millisecond, time.Second, time.Minute, time.Hour}).Draw(t, "unit")
 		d := time.Duration(rapid.Int64Range(0, 5000).Draw(t, "n")) * unit
 		if got, err := parseDuration(formatDuration(d)); err != nil || got != d {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestStoredKeys_HaveTheirDatabase(t *testing.T) {
@@ -40,7 +42,7 @@ func drawKey(t *rapid.T) (key []byte) {
 }
 
 func TestStoredKeys_EachBelongsToOneKey(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		key, db := drawKey(t), rapid.IntRange(0, Count-1).Draw(t, "database")
 		stored := AppendKey(nil, db, key)
 		if gotDB, got := Split(stored); gotDB != db || !bytes.Equal(got, key) {

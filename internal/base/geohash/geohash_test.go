@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
@@ -31,7 +33,7 @@ func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
 }
 
 func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-10, 10).Draw(t, "x")
 		if got, want := sin(x), math.Sin(x); math.Abs(got-want) > 2e-16 {
 			t.Fatalf("sine: %v, want %v", got, want)
@@ -50,7 +52,7 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 
 // What is in an area is in its ranges, unless the area is so large or so far north or south that Redis misses places too.
 func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
 		a.Lon, a.Lat = rapid.Float64Range(-170, 170).Draw(t, "centre east"), rapid.Float64Range(-70, 70).Draw(t, "centre north")
 		if rapid.Bool().Draw(t, "box") {

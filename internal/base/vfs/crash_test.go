@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // clones calls check with many outcomes of a power cut, the strictest first.
@@ -229,7 +231,7 @@ func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 // TestMem_IsAFileSystemWhateverTheOrder compares a Mem file with a byte slice, and its strictest crash clone with the
 // slice as of the last sync.
 func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := NewMem()
 		f, err := m.Create("/a")
 		if err != nil || m.SyncDir("/") != nil {

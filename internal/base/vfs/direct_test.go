@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // bypassed returns a file with this content, after BypassCache.
@@ -38,7 +40,7 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		old := rapid.SampledFrom([]int{0, 1, BlockBytes, BlockBytes + 77}).Draw(t, "old")
 		want := append(bytes.Repeat([]byte{0xFF}, old), make([]byte, 1<<20+64*BlockBytes-old)...)
 		f := bypassed(t, OS(), name, want)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func spanOf(slots ...uint16) (s Span) {
@@ -18,7 +19,7 @@ func spanOf(slots ...uint16) (s Span) {
 }
 
 func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint16Range(0, ring.Slots-1), 0, 4)
 		border := rapid.Uint16Range(1, buckets-1).Draw(t, "border")
 		at := bucketSlots * border

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // busy returns a state with something in every field.
@@ -181,7 +183,7 @@ func FuzzApply(f *testing.F) {
 }
 
 func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := boot(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
 		gone := map[string]bool{}
 		node := rapid.IntRange(0, 5)

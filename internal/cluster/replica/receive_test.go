@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // stranger makes messages as only somebody can send them who has forgotten, or makes them
@@ -59,7 +61,7 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 // halt, with the reason, if one shows that somebody has forgotten; nothing else may come of
 // it.
 func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
-	seed := rand.Uint64()
+	seed := suite.Seed(t)
 	for round := range 3000 {
 		s := stranger{rand.New(rand.NewPCG(seed, uint64(round)))}
 		b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = s.IntN(2) == 0 })

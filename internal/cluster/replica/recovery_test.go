@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // took is what a recovery handed out, in order.
@@ -290,7 +291,7 @@ func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 // whichever snapshot is used and whichever records the log still has, either every
 // index up to the last acknowledged one is restored exactly once, or there is an error.
 func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		last := rapid.Uint64Range(1, 30).Draw(t, "last")
 		published := rapid.Uint64Range(0, last).Draw(t, "newest published")
 		used := rapid.Uint64Range(0, published).Draw(t, "used")
@@ -329,7 +330,7 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 // that given up as may be: what is committed is handed out once, in order, and what is
 // not comes back as it was.
 func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := HardState{Replica: 2, Term: 1}
 		terms := []uint64{0} // of each entry; the log is terms[1:]
 		recs := []wal.Record{StateRecord(1, h)}

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // watcher is a replica with a table.
@@ -59,7 +60,7 @@ func begin(key string, prefix bool, until int64) []byte {
 // Replicas remember the same changes, whether they sweep often or never, and whether they have begun with a snapshot. Who applies the changes
 // to a map has the data of the table.
 func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var replicas [3]*watcher
 		for i := range replicas {
 			tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})

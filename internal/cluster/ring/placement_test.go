@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // testID is a node id that looks like a random one and depends on n alone.
@@ -139,7 +141,7 @@ func drawShape(t *rapid.T) (partitions, replicas int) {
 }
 
 func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		var placed [][]NodeID
 		for step := range rapid.IntRange(1, 4).Draw(t, "steps") {
@@ -155,7 +157,7 @@ func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 }
 
 func TestPlacement_TakesAnyPresent(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		members := drawMembers(t, "members")
 		present := make([][]NodeID, rapid.IntRange(0, partitions+2).Draw(t, "known"))
@@ -173,7 +175,7 @@ func TestPlacement_TakesAnyPresent(t *testing.T) {
 }
 
 func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		before, members := drawMembers(t, "before"), drawMembers(t, "members")
 		shuffled := rapid.Permutation(members).Draw(t, "shuffled")
@@ -217,7 +219,7 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 // The same holds after any history of joins and leaves, not only for a placement that was made at once. In 120,000
 // histories at most 4 replicas more than necessary moved, and 5 more partitions than a node's share got another first.
 func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const replicas = 3
 		partitions := rapid.SampledFrom([]int{64, 100, 256}).Draw(t, "partitions")
 		n, next := rapid.IntRange(3, 20).Draw(t, "nodes"), 1000

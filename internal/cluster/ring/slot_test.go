@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // The values are Redis's own: CLUSTER KEYSLOT of each key, and the CRC's check
@@ -48,7 +50,7 @@ func crc16Bitwise(p []byte) (crc uint16) {
 }
 
 func TestCRC_EqualsItsDefinition(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")
 		if got, want := crc16(p), crc16Bitwise(p); got != want {
 			t.Fatalf("crc16(%x) = %#x, want %#x", p, got, want)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // Whatever the first slots, every slot belongs to the partition with the highest first slot that is not above it.
 func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		firsts := rapid.SliceOfNDistinct(rapid.Uint16Range(1, Slots-1), 0, 40, rapid.ID).Draw(t, "firsts")
 		for _, first := range []uint16{0, NoSlots} {
 			firsts = slices.Insert(firsts, rapid.IntRange(0, len(firsts)).Draw(t, "at"), first)

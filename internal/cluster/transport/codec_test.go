@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func drawID(t *rapid.T, name string) ring.NodeID {
@@ -21,7 +22,7 @@ func drawID(t *rapid.T, name string) ring.NodeID {
 }
 
 func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := hello{
 			lowest: rapid.Byte().Draw(t, "lowest"), highest: rapid.Byte().Draw(t, "highest"),
 			purpose: purpose(rapid.Byte().Draw(t, "purpose")), cluster: drawID(t, "cluster"), from: drawID(t, "from"),
@@ -68,7 +69,7 @@ func TestCodec_TextsFromTheNetworkAreFitForALog(t *testing.T) {
 }
 
 func TestCodec_FramesAreReadHoweverTheyAreCut(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 40), rapid.IntRange(0, 3*readBuffer)), 0, 12).Draw(t, "sizes")
 		var stream []byte
 		for i, size := range sizes {

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const limit = 3 * chunkSize
 		q := queue{wake: make(chan struct{}, 1)}
 		if got := q.add(1, [][]byte{{1}}); got != queueClosed {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // world has lists of which only the lengths matter, and requests that wait for them.
@@ -100,7 +101,7 @@ func TestTarget_CountsFromTheWakeUpUntilTheTicketLeaves(t *testing.T) {
 }
 
 func TestQueue_NoRequestWaitsBesideAnElement(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := &world{lists: map[string]int{}, vague: rapid.Bool().Draw(t, "vague")}
 		key := rapid.SampledFrom([]string{"a", "b", "c"})
 		t.Repeat(map[string]func(*rapid.T){

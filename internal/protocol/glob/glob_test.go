@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestGlob_PatternsMatchAsInRedis(t *testing.T) {
@@ -93,7 +95,7 @@ func recursive(pattern, s []byte) bool {
 func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
 	alphabet := rapid.SliceOfN(rapid.SampledFrom([]byte("ab")), 0, 10)
 	patterns := rapid.SliceOfN(rapid.SampledFrom([]byte(`ab*?[]^-\`)), 0, 10)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		pattern, s := patterns.Draw(t, "pattern"), alphabet.Draw(t, "s")
 		if got, want := Match(pattern, s), recursive(pattern, s); got != want {
 			t.Fatalf("%q on %q: %v, want %v", pattern, s, got, want)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // The numbers are from a real Redis. In the first four, it writes more digits than necessary.
@@ -22,7 +24,7 @@ func TestDoubles_HaveTheDigitsOfRedis(t *testing.T) {
 }
 
 func TestDoubles_CanBeReadBack(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := math.Float64frombits(rapid.Uint64().Draw(t, "bits"))
 		if math.IsNaN(v) {
 			return

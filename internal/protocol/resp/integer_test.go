@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
@@ -28,7 +30,7 @@ func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
 
 // A text is an integer exactly when printing the integer gives the text back.
 func TestParseInt_AgreesWithItsDefinition(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(
 			rapid.StringMatching(`-?[0-9]{0,20}`),
 			rapid.Map(rapid.Int64(), func(v int64) string { return strconv.FormatInt(v, 10) }),

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // outcome feeds input in the pieces whose ends are given and describes what the
@@ -127,7 +129,7 @@ func request(t *rapid.T) []byte {
 }
 
 func TestParser_OutcomeDoesNotDependOnPieces(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var input []byte
 		for range rapid.IntRange(1, 5).Draw(t, "requests") {
 			input = append(input, request(t)...)

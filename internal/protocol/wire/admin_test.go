@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 const someNode = "00112233445566778899aabbccddeeff"
@@ -57,7 +59,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 }
 
 func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
 		switch r.Op {
 		case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer:

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestStatusTable_IsSortedAndComplete(t *testing.T) {
@@ -269,7 +271,7 @@ func TestStatus_FollowsFromTheError(t *testing.T) {
 
 func TestHeaders_RoundTrip(t *testing.T) {
 	ops := Ops()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		op := ops[rapid.IntRange(0, len(ops)-1).Draw(t, "op")]
 		r := Request{Op: op, OpFlags: rapid.Uint8().Draw(t, "opflags") & uint8(op.flagMask()), ID: rapid.Uint32().Draw(t, "id"),
 			Flags: Flags(rapid.Uint16().Draw(t, "flags")) & knownFlags}
@@ -311,7 +313,7 @@ func TestHeaders_RoundTrip(t *testing.T) {
 }
 
 func TestReplyHeaders_RoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		r := Response{Flags: ReplyFlags(rapid.Uint8().Draw(t, "flags")) & knownReplyFlags, Status: NotLeader, ID: 5,
 			Body: rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")}
 		number := func(flag ReplyFlags, n *uint64) {
@@ -408,7 +410,7 @@ func TestCommands_ThatReadDoNotWrite(t *testing.T) {
 
 func TestWriteBodies_RoundTrip(t *testing.T) {
 	lim := DefaultLimits()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		key := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "key")
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		flags := rapid.SampledFrom([]uint8{0, WriteTTL, WriteExpireAt, WriteKeepTTL, WriteIfVersion,
@@ -441,7 +443,7 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 
 func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 	lim := DefaultLimits()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		op := rapid.SampledFrom([]Op{OpGet, OpPersist, OpPut, OpDelete, OpIncrement, OpExpire}).Draw(t, "op")
 		flags := rapid.Uint8().Draw(t, "flags") & uint8(op.flagMask())
 		b := vectorBody{Key: rapid.String().Draw(t, "key"), Value: rapid.String().Draw(t, "value"),

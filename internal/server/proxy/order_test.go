@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // Whatever the keys and the order of the answers: two tasks with a key in common are
 // never out at once, those of one key go in the order of their arrival, and all go.
 func TestOrder_RequestsThatShareAKeyGoOneAfterTheOther(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var o order
 		var running []*forward
 		sent := map[uint64][]int{} // numbers of the tasks sent, by key

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // drawValue writes a random reply of every kind a node may send.
@@ -62,7 +63,7 @@ func drawValue(t *rapid.T, w *resp.Writer, depth int) {
 }
 
 func TestReply_EveryReplyOfANodeIsMeasuredRight(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := resp.Writer{Proto: rapid.IntRange(2, 3).Draw(t, "proto")}
 		drawValue(t, &w, 3)
 		behind := rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "behind")

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // testNode is a single node with one partition.
@@ -225,6 +226,7 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 // A client reads and caches one key while another goroutine changes it. After each last change, the
 // client must not be left with an older value.
 func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})
 	var stripe sync.Mutex
@@ -252,7 +254,7 @@ func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
 		stripe.Lock()
 		c.w.Simple(fmt.Sprint(version))
 		stripe.Unlock()
-		if rand.IntN(2) == 0 {
+		if rng.IntN(2) == 0 {
 			runtime.Gosched()
 		}
 		r.Read([]byte("k"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // sizes around everything that has an edge: varints, blocks, pieces.
@@ -50,7 +51,7 @@ func drawEntry(t *rapid.T, index uint64) store.Entry {
 }
 
 func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		fs := newMem(t)
 		m := testMeta(rapid.Uint32().Draw(rt, "group"), rapid.Uint64().Draw(rt, "index"))
 		if n := rapid.SampledFrom([]int{0, 0, 1, 100, blockTargetBytes, blockTargetBytes + 1, 700_000}).Draw(rt, "state"); n > 0 {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // modelEntry is what the model knows about a key.
@@ -355,7 +356,7 @@ func (m *tableModel) checkAll(t *rapid.T) {
 }
 
 func TestTable_BehavesLikeAMapWithImagesScansAndExpiry(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var buf []byte
 		var want []Record
 		for range rapid.IntRange(1, 5).Draw(t, "records") {

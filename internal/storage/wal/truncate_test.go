@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestTruncate_FollowsTheFloors(t *testing.T) {
@@ -124,7 +125,7 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 }
 
 func TestGroupIndexes_AreAMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var g, floors groupIndexes
 		model, floorModel := map[uint32]uint64{}, map[uint32]uint64{}
 		group := rapid.OneOf(rapid.Uint32Range(0, 20), rapid.Uint32Range(denseGroups-2, denseGroups+2))

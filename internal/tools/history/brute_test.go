@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // brute decides linearizability the plain way: it tries every order that real time allows, with and without each
@@ -105,7 +107,7 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			verdicts := map[Verdict]int{}
-			rapid.Check(t, func(t *rapid.T) {
+			property.Check(t, func(t *rapid.T) {
 				h := drawHistory(t, kinds, rapid.Bool().Draw(t, "versions"))
 				want := Illegal
 				if brute(h, State{}) {
@@ -125,7 +127,7 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 
 func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 	smaller := 0
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
 		slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 		legal := brute(h, State{})

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 // readAll reads the records and the bad lines of text.
@@ -51,7 +53,8 @@ func anyBytes() *rapid.Generator[[]byte] {
 func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 	const f = JSONL
 	for _, extension := range []string{"", ".gz", ".zst"} {
-		t.Run(string(f)+extension, rapid.MakeCheck(func(t *rapid.T) {
+			t.Run(string(f)+extension, func(t *testing.T) {
+				property.Check(t, func(t *rapid.T) {
 			want := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Record {
 				return Record{
 					Key:      anyBytes().Draw(t, "key"),
@@ -86,7 +89,8 @@ func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 					t.Fatalf("record %d: read %+v, wrote %+v", i, got[i], want[i])
 				}
 			}
-		}))
+				})
+			})
 	}
 }
 

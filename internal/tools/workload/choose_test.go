@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestZipfian_RanksFollowTheLaw(t *testing.T) {
@@ -64,7 +66,7 @@ func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 }
 
 func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(1, 5000).Draw(t, "n")
 		p := newPermutation(n)
 		seen := make([]bool, n)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestKeys_HaveTheSizeAskedForAndDiffer(t *testing.T) {
@@ -36,7 +38,7 @@ func TestSizes_Parse(t *testing.T) {
 }
 
 func TestVerification_NoticesEveryChange(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		sizes := Sizes{checksumBytes, 200}
 		v := newValues(sizes, true, rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed"))), newPool(1, sizes))
 		key := rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "key")

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestLogarithm_IsAsExactAsThatOfTheLibrary(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(1e-300, 0.5).Draw(t, "x")
 		if got, want := logarithm(x), math.Log(x); math.Abs(got/want-1) > 1e-15 {
 			t.Fatalf("%v, want %v", got, want)

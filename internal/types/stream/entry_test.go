@@ -13,10 +13,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
 func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
 		s := stream{entryFormat: entryFormat{compact: true, base: number()}}
 		for range 20 {
@@ -36,7 +37,7 @@ func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 
 func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 	word := rapid.SampledFrom([]string{"", "a", "0", "007", "-0", "-5", "+5", "12", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 130)})
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := entryFormat{compact: true}
 		for range 30 {
 			var want, got [][]byte

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // disks are a directory of the machine's with a shadow, and the model of package vfs, to which the same is done.
@@ -196,8 +197,7 @@ func show(all map[string]string) string {
 
 // The strictest power cut of a real directory leaves what the model in memory says.
 func TestPowerCut_LeavesWhatTheModelSays(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 12 {
 		d := newDisks(t)

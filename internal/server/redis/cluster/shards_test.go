@@ -6,12 +6,13 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/property"
 	"pgregory.net/rapid"
 )
 
 // Whatever the topology, every slot belongs to the shard of its leader, and no node to two shards.
 func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
 		node := rapid.Uint16Range(0, uint16(nodes-1))
 		topology := wire.Topology{Nodes: make([]wire.TopologyNode, nodes), Partitions: make([]wire.TopologyPartition, rapid.IntRange(1, 100).Draw(t, "partitions"))}
