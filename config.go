@@ -41,7 +41,7 @@ type Config struct {
 	// there is no file.
 	OnRewrite func(now *config.Server) error
 	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
-	// Adjust, they may also use settings outside their limits. nil: the real ones.
+	// their own disk, they may also use settings outside their limits. nil: the real ones.
 	Machine *node.Machine
 }
 

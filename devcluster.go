@@ -169,7 +169,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			return fmt.Errorf("the cluster has not settled: %w: %w", err, ctx.Err())
 		}

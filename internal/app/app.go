@@ -44,6 +44,9 @@ type Config struct {
 	Machine     *node.Machine
 }
 
+// simulated reports whether the node runs in the simulator, which replaces the disk too.
+func (c *Config) simulated() bool { return c.Machine != nil && c.Machine.FS != nil }
+
 // Node is a running node. Its methods are safe for concurrent use.
 type Node struct {
 	cfg       Config
@@ -89,7 +92,7 @@ func Launch(cfg Config) (*Node, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if err := cfg.Validate(); err != nil && (cfg.Machine == nil || cfg.Machine.Adjust == nil) {
+	if err := cfg.Validate(); err != nil && !cfg.simulated() {
 		return nil, err
 	}
 	if err := cfg.checkImport(); err != nil {

@@ -38,7 +38,7 @@ func (n *archivedNode) OpenBase(
 
 // newArchiver returns nil for a node without a disk, and for a simulated one, which must not touch real files.
 func (n *Node) newArchiver() archiver {
-	if inBrowser || n.cfg.InMemory || n.cfg.Machine != nil {
+	if inBrowser || n.cfg.InMemory || n.cfg.simulated() {
 		return nil
 	}
 	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})

@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // harness drives sessions without sockets: what a driver does, in the test's own
@@ -82,7 +83,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	options := Options{Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
+	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
 	options.NewEngine, options.Local = engineOn(n), local.New(n)
 	if o.peer != nil {
 		o.peer.Node = n

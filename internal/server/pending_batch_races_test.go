@@ -24,27 +24,26 @@ import (
 )
 
 // A batch is prepared and acknowledged while a read waits for its stripe.
+// It uses the real clock, because a read that waits for a stripe would stop a simulated one.
 func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
-		l.send("MSET #a old #b old").expect(t, "+OK")
-		table := l.partition.Table
-		stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
-		stripe.Lock()
-		reading := l.send("MGET #a #b")
-		stacks := make([]byte, 8<<20)
-		l.await("the read waits for the stripe", func() bool {
-			return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "engine.(*reader).runCommand")
-		})
-		body := command.NewCommit(command.MaxValueBytes)
-		body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
-		l.id.Counter++
-		l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
-		stripe.Unlock()
-		l.send("INCR #free").expect(t, ":1") // it passes through the log, so the read has had its chance
-		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-		reading.expect(t, "new old")
+	l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
+	l.send("MSET #a old #b old").expect(t, "+OK")
+	table := l.partition.Table
+	stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
+	stripe.Lock()
+	reading := l.send("MGET #a #b")
+	stacks := make([]byte, 8<<20)
+	l.await("the read waits for the stripe", func() bool {
+		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "engine.(*reader).runCommand")
 	})
+	body := command.NewCommit(command.MaxValueBytes)
+	body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
+	l.id.Counter++
+	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
+	stripe.Unlock()
+	l.send("INCR #free").expect(t, ":1") // it passes through the log, so the read has had its chance
+	l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+	reading.expect(t, "new old")
 }
 
 // noCopies is a remote.Workspace that drops the values.

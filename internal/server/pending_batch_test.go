@@ -130,7 +130,8 @@ func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
 			l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).expect(t, ":3")
 			l.send("READONLY; GET #a").expect(t, "+OK old")
 			l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-			if !bubble.Step(t, c.commands, func(t *testing.T) { waiting.expect(t, c.want) }) {
+			bubble.Step(t, c.commands, func(t *testing.T) { waiting.expect(t, c.want) })
+			if t.Failed() {
 				return
 			}
 		}

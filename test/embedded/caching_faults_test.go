@@ -99,7 +99,7 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 24
-		wires := &breakable{Network: network.OS()}
+		wires := &breakable{Network: bubble.Network(t)}
 		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
 			cfg.Partitions = 3
 			cfg.Machine = &node.Machine{Network: wires}

@@ -13,12 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func startDevCluster(t *testing.T, n int) *vegadb.DevCluster {
 	t.Helper()
-	return vegadbtest.StartCluster(t, n, func(cfg *vegadb.Config) { cfg.Partitions, cfg.Fsync = 16, "always" })
+	return vegadbtest.StartCluster(t, n, func(cfg *vegadb.Config) { cfg.Partitions, cfg.Fsync = suite.Size(6, 16), "always" })
 }
 
 func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
@@ -87,7 +88,7 @@ func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 		var stop atomic.Bool
 		var done atomic.Int64
 		var all sync.WaitGroup
-		for w := range 8 {
+		for w := range suite.Size(4, 8) {
 			all.Add(1)
 			go func() {
 				defer all.Done()
@@ -120,7 +121,7 @@ func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 		stop.Store(true)
 		all.Wait()
 		var sum int64
-		for w := range 8 {
+		for w := range suite.Size(4, 8) {
 			for i := range 100 {
 				n, err := db.Increment(t.Context(), fmt.Sprintf("key-%d-%d", w, i), 0)
 				if err != nil {

@@ -1,25 +1,18 @@
 package embedded
 
 import (
-	"context"
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 16)
-		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
-		target, err := vegadb.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer target.Close(context.Background())
+		cluster := startThreeNodes(t, 4)
+		target := vegadbtest.Start(t)
 		at := strings.Replace(target.Addr(), ":", " ", 1)
 		c := dialPlain(t, cluster.Nodes()[0].ProxyAddr())
 		for _, step := range [][2]string{

@@ -35,6 +35,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 				subscribe, channel = dial(port).PSubscribe, "n?ws"
 			}
 			sub := subscribe(ctx, channel)
+			defer sub.Close()
 			if _, err := sub.Receive(ctx); err != nil {
 				t.Fatalf("%s: %v", port, err)
 			}

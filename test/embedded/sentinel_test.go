@@ -12,93 +12,91 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/internal/verify/testports"
 )
 
 // Clients that know addresses of sentinels get those of proxy ports, and go on when a node ends.
+// The nodes use the real clock, because go-redis's client for sentinels holds a lock during its requests.
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		// Sentinels derive the proxy port from the data port, so these nodes need fixed ports.
-		cfg := vegadb.DefaultConfig()
-		cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = spreadPartitions, 8<<20, 1<<20
-		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
-		cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg, Port: 7000})
-		if err != nil {
+	// Sentinels derive the proxy port from the data port, so these nodes need fixed ports.
+	cfg := vegadb.DefaultConfig()
+	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = spreadPartitions, 8<<20, 1<<20
+	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg, Port: testports.Take(t, 30)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close(context.Background())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var proxies []string
+	for _, node := range cluster.Nodes() {
+		proxies = append(proxies, node.ProxyAddr())
+	}
+	// The subscriptions come first, because leaders still move in a new cluster.
+	var sentinels []*redis.SentinelClient
+	var subscriptions []*redis.PubSub
+	for _, addr := range proxies {
+		s := redis.NewSentinelClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: addr, ReadTimeout: time.Minute})
+		defer s.Close()
+		messages := s.Subscribe(ctx, "+switch-master")
+		defer messages.Close()
+		if _, err := messages.Receive(ctx); err != nil {
 			t.Fatal(err)
 		}
-		defer cluster.Close(context.Background())
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		var proxies []string
-		for _, node := range cluster.Nodes() {
-			proxies = append(proxies, node.ProxyAddr())
+		others, err := s.Sentinels(ctx, "mymaster").Result()
+		if err != nil || len(others) != 2 {
+			t.Errorf("sentinel %s knows %v, %v", addr, others, err)
 		}
-		// The subscriptions come first, because leaders still move in a new cluster.
-		var sentinels []*redis.SentinelClient
-		var subscriptions []*redis.PubSub
-		for _, addr := range proxies {
-			s := redis.NewSentinelClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: addr, ReadTimeout: time.Minute})
-			defer s.Close()
-			messages := s.Subscribe(ctx, "+switch-master")
-			defer messages.Close()
-			if _, err := messages.Receive(ctx); err != nil {
-				t.Fatal(err)
-			}
-			others, err := s.Sentinels(ctx, "mymaster").Result()
-			if err != nil || len(others) != 2 {
-				t.Errorf("sentinel %s knows %v, %v", addr, others, err)
-			}
-			sentinels = append(sentinels, s)
-			subscriptions = append(subscriptions, messages)
+		sentinels = append(sentinels, s)
+		subscriptions = append(subscriptions, messages)
+	}
+	master := ""
+	suite.EventuallySucceeds(t, func() error {
+		var named []string
+		for _, s := range sentinels {
+			named = append(named, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
 		}
-		master := ""
-		suite.EventuallySucceeds(t, func() error {
-			var named []string
-			for _, s := range sentinels {
-				named = append(named, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
-			}
-			master = named[0]
-			if named[1] != master || named[2] != master || !slices.Contains(proxies, master) {
-				return fmt.Errorf("the sentinels at %q name %q", proxies, named)
-			}
-			return nil
-		})
-		leader := slices.Index(proxies, master)
-
-		c := redis.NewFailoverClient(&redis.FailoverOptions{Dialer: bubble.Dialer(t), MasterName: "mymaster", SentinelAddrs: proxies, DB: 3})
-		defer c.Close()
-		suite.EventuallySucceeds(t, func() error { return c.Set(ctx, "k", "v", 0).Err() })
-		messages := subscriptions[(leader+1)%3]
-		if err := cluster.Stop(ctx, leader); err != nil {
-			t.Fatal(err)
+		master = named[0]
+		if named[1] != master || named[2] != master || !slices.Contains(proxies, master) {
+			return fmt.Errorf("the sentinels at %q name %q", proxies, named)
 		}
-		for {
-			told, err := messages.ReceiveMessage(ctx)
-			if err != nil {
-				t.Fatalf("no +switch-master from %s: %v", master, err)
-			}
-			words := strings.Fields(told.Payload)
-			if len(words) != 5 || words[0] != "mymaster" {
-				t.Fatalf("+switch-master %q", told.Payload)
-			}
-			// A late message about the change to this master may come first.
-			if net.JoinHostPort(words[1], words[2]) == master && net.JoinHostPort(words[3], words[4]) != master {
-				break
-			}
-		}
-		for {
-			value, err := c.Get(ctx, "k").Result()
-			if err == nil && value == "v" {
-				return
-			}
-			if ctx.Err() != nil {
-				t.Fatalf("after the master has stopped: %q, %v", value, err)
-			}
-		}
+		return nil
 	})
+	leader := slices.Index(proxies, master)
+
+	c := redis.NewFailoverClient(&redis.FailoverOptions{Dialer: bubble.Dialer(t), MasterName: "mymaster", SentinelAddrs: proxies, DB: 3})
+	defer c.Close()
+	suite.EventuallySucceeds(t, func() error { return c.Set(ctx, "k", "v", 0).Err() })
+	messages := subscriptions[(leader+1)%3]
+	if err := cluster.Stop(ctx, leader); err != nil {
+		t.Fatal(err)
+	}
+	for {
+		told, err := messages.ReceiveMessage(ctx)
+		if err != nil {
+			t.Fatalf("no +switch-master from %s: %v", master, err)
+		}
+		words := strings.Fields(told.Payload)
+		if len(words) != 5 || words[0] != "mymaster" {
+			t.Fatalf("+switch-master %q", told.Payload)
+		}
+		// A late message about the change to this master may come first.
+		if net.JoinHostPort(words[1], words[2]) == master && net.JoinHostPort(words[3], words[4]) != master {
+			break
+		}
+	}
+	for {
+		value, err := c.Get(ctx, "k").Result()
+		if err == nil && value == "v" {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("after the master has stopped: %q, %v", value, err)
+		}
+	}
 }
 
 func TestSentinel_FailoverChangesTheMaster(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -150,7 +149,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		must(err)
 		readUpTo("written meanwhile")
 
-		must(conn.(*net.TCPConn).CloseWrite())
+		must(conn.(interface{ CloseWrite() error }).CloseWrite())
 		for _, want := range []string{"now it follows", "has disconnected"} {
 			if got := <-told; !strings.HasSuffix(got, want) {
 				t.Errorf("told %q, want %q", got, want)

@@ -172,7 +172,7 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 						} else if errors.Is(err, client.ErrReadOnly) && promoted(f) {
 							return
 						}
-						time.Sleep(time.Millisecond) // leaves the processor to the other tests
+						time.Sleep(suite.Size[time.Duration](20, 1) * time.Millisecond)
 					}
 				})
 			}
