@@ -19,6 +19,7 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -52,7 +53,7 @@ func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
 
 func openDatabase(t *testing.T, address string, database int) *Client {
 	t.Helper()
-	c, err := Open(t.Context(), Options{Addresses: []string{address}, Database: database, Timeout: time.Minute})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{address}, Database: database, Timeout: time.Minute})
 	must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
@@ -67,15 +68,17 @@ func wantReply(t *testing.T, c *Client, want any, command string, args ...any) {
 
 func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 	t.Parallel()
-	for name, address := range map[string]string{
-		"node": vegadbtest.Start(t).Addr(), "cluster": startCluster(t, 3).Addrs()[0],
-	} {
-		for _, database := range []int{0, 3} {
-			t.Run(fmt.Sprint(name, database), func(t *testing.T) {
-				executesCommands(t, address, database)
-			})
+	bubble.Test(t, func(t *testing.T) {
+		for name, address := range map[string]string{
+			"node": vegadbtest.Start(t).Addr(), "cluster": startCluster(t, 3).Addrs()[0],
+		} {
+			for _, database := range []int{0, 3} {
+				bubble.Step(t, fmt.Sprint(name, database), func(t *testing.T) {
+					executesCommands(t, address, database)
+				})
+			}
 		}
-	}
+	})
 }
 
 func executesCommands(t *testing.T, address string, database int) {

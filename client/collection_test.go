@@ -11,13 +11,14 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // openReal returns a client of a new node.
 func openReal(t testing.TB, change ...func(*vegadb.Config)) *Client {
 	t.Helper()
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t, change...).Addr()}})
+	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t, change...).Addr()}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // eachTopology runs f with a client of a single node, and with one of three nodes.
 func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
-	t.Run("one node", func(t *testing.T) { f(t, openReal(t)) })
-	t.Run("three nodes", func(t *testing.T) {
-		c, err := Open(t.Context(), Options{Addresses: startCluster(t, 3).Addrs()})
+	bubble.Run(t, "one node", func(t *testing.T) { f(t, openReal(t)) })
+	bubble.Run(t, "three nodes", func(t *testing.T) {
+		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: startCluster(t, 3).Addrs()})
 		Must(t, err)
 		t.Cleanup(func() { c.Close() })
 		f(t, c)

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -208,7 +209,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 				if in == "data/FLOORS" && (kind == vfs.OpSyncDir || kind == vfs.OpRemove) {
 					continue // not under that name
 				}
-				t.Run(fmt.Sprintf("%v %s %v", kind, in, fault), func(t *testing.T) {
+				bubble.Run(t, fmt.Sprintf("%v %s %v", kind, in, fault), func(t *testing.T) {
 					disk := vfs.NewMem()
 					var s switchable
 					n := open(t, smallOptions(s.on(disk), wal.Always))

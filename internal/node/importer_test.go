@@ -74,38 +74,40 @@ func load(t *testing.T, o Options) (got string, err error) {
 }
 
 func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
-	file, rng := snapshotOfRedis(t, 200), mathrand.New(mathrand.NewSource(newRand(t).Int64()))
-	mem := vfs.NewMem()
-	var crashes []*vfs.Mem
-	disk := vfs.Inject(mem, func(op vfs.Op) error {
-		if op.Kind != vfs.OpRead {
-			crashes = append(crashes, mem.CrashClone(rng))
-		}
-		return nil
-	})
-	o := importing(disk, file)
-	o.CPUs = 1
-	want, err := load(t, o)
-	if err != nil || strings.Count(want, "key") != 150 {
-		t.Fatalf("%d keys, %v", strings.Count(want, "key"), err)
-	}
-	holds(t, mem, wal.Always, want)
-	interrupted := 0
-	for i, disk := range crashes {
-		got, err := load(t, smallOptions(disk, wal.Always))
-		switch {
-		case errors.Is(err, datadir.ErrImport):
-			interrupted++
-			if got, err = load(t, importing(disk, file)); got != want || err != nil {
-				t.Fatalf("crash %d, imported again: %v, %d keys", i, err, strings.Count(got, "key"))
+	bubble.Test(t, func(t *testing.T) {
+		file, rng := snapshotOfRedis(t, 200), mathrand.New(mathrand.NewSource(newRand(t).Int64()))
+		mem := vfs.NewMem()
+		var crashes []*vfs.Mem
+		disk := vfs.Inject(mem, func(op vfs.Op) error {
+			if op.Kind != vfs.OpRead {
+				crashes = append(crashes, mem.CrashClone(rng))
 			}
-		case err != nil, got != "" && got != want:
-			t.Fatalf("crash %d: %v, %d keys", i, err, strings.Count(got, "key"))
+			return nil
+		})
+		o := importing(disk, file)
+		o.CPUs = 1
+		want, err := load(t, o)
+		if err != nil || strings.Count(want, "key") != 150 {
+			t.Fatalf("%d keys, %v", strings.Count(want, "key"), err)
 		}
-	}
-	if interrupted == 0 {
-		t.Error("no crash has interrupted the import")
-	}
+		holds(t, mem, wal.Always, want)
+		interrupted := 0
+		for i, disk := range crashes {
+			got, err := load(t, smallOptions(disk, wal.Always))
+			switch {
+			case errors.Is(err, datadir.ErrImport):
+				interrupted++
+				if got, err = load(t, importing(disk, file)); got != want || err != nil {
+					t.Fatalf("crash %d, imported again: %v, %d keys", i, err, strings.Count(got, "key"))
+				}
+			case err != nil, got != "" && got != want:
+				t.Fatalf("crash %d: %v, %d keys", i, err, strings.Count(got, "key"))
+			}
+		}
+		if interrupted == 0 {
+			t.Error("no crash has interrupted the import")
+		}
+	})
 }
 
 func TestImport_NeedsANewDirectoryAndAWholeFile(t *testing.T) {

@@ -120,7 +120,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	t.Parallel()
 	for _, rounds := range []int{0, 3} {
-		t.Run(fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { loseRecords(t, rounds) })
+		bubble.Run(t, fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { loseRecords(t, rounds) })
 	}
 }
 

@@ -88,6 +88,7 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 }
 
 func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
+	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)

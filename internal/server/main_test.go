@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
-// Every goroutine that a test of this package starts has ended with it. Only the cluster client of rueidis leaves one that sleeps for a moment after Close.
+// Every goroutine that a test of this package starts has ended with it.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/rueidis.(*call).DelayDo.func1"))
+	goleak.VerifyTestMain(m)
 }

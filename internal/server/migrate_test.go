@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
@@ -32,7 +34,7 @@ func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
 	to.listen("streams")
 	at := strings.Replace(to.srv.Addr().String(), ":", " ", 1)
 	mover, reader := from.connect(), to.connect()
-	for round := range 30 {
+	for round := range suite.Size(5, 30) {
 		key := fmt.Sprint("k", round)
 		mover.send("SET " + key + " 0\r\n")
 		var last atomic.Int64

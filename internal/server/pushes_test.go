@@ -23,6 +23,7 @@ func encoded(args ...string) string {
 }
 
 func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T) {
+	t.Parallel()
 	large := strings.Repeat("x", 60_000)
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, test := range map[string]struct{ listen, cause string }{

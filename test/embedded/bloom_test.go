@@ -23,36 +23,38 @@ func wantReplies(t *testing.T, c *plainClient, steps [][2]string) {
 
 func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	writes := [][2]string{
-		{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", "*3 :1 :1 :1"},
-		{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, ":1"},
-	}
-	var reads [][2]string
-	for i := range 4 { // some of these keys are in other partitions than k
-		writes = append(writes,
-			[2]string{fmt.Sprint("COPY k copy", i), ":1"},
-			[2]string{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})
-		reads = append(reads,
-			[2]string{fmt.Sprintf("BF.MEXISTS moved%d a c scripted other", i), "*4 :1 :1 :1 :0"})
-	}
-	save := [][2]string{{"SAVE", "+OK"}}
-	for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
-		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-		cfg.DataDir, cfg.Partitions = dir, 8
-		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-		node, err := vegadb.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		writes := [][2]string{
+			{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", "*3 :1 :1 :1"},
+			{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, ":1"},
 		}
-		wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{
-			"BF.RESERVE large 0.01 1000000", "-ERR the filter would be larger than max-value-bytes",
-		}))
-		if err := node.Close(context.Background()); err != nil {
-			t.Fatal(err)
+		var reads [][2]string
+		for i := range 4 { // some of these keys are in other partitions than k
+			writes = append(writes,
+				[2]string{fmt.Sprint("COPY k copy", i), ":1"},
+				[2]string{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})
+			reads = append(reads,
+				[2]string{fmt.Sprintf("BF.MEXISTS moved%d a c scripted other", i), "*4 :1 :1 :1 :0"})
 		}
-	}
+		save := [][2]string{{"SAVE", "+OK"}}
+		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
+			cfg := vegadb.DefaultConfig()
+			cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+			cfg.DataDir, cfg.Partitions = dir, 8
+			cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+			node, err := vegadb.Start(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{
+				"BF.RESERVE large 0.01 1000000", "-ERR the filter would be larger than max-value-bytes",
+			}))
+			if err := node.Close(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
 
 func TestBloom_WorksAtEveryProxyPortOfACluster(t *testing.T) {

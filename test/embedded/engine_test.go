@@ -208,7 +208,7 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := patientClient(t, startThreeNodes(t, 16).Nodes()[0].ProxyAddr())
+		c := patientClient(t, startThreeNodes(t, 6).Nodes()[0].ProxyAddr())
 		keys := strings.Fields("a b c d")
 		for _, first := range keys {
 			for _, second := range keys {

@@ -36,63 +36,67 @@ func jsonScript(loops int) string {
 
 func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	writes := [][2]string{
-		{"JSON.SET k $ " + largeJSON(), "+OK"},
-		{jsonScript(1), ":3001"},
-		{jsonScript(500_000), ":3002"},
-	}
-	var reads [][2]string
-	for i := range 4 { // some of these keys are in other partitions than k
-		moved := fmt.Sprint("moved", i)
-		writes = append(writes,
-			[2]string{fmt.Sprint("COPY k copy", i), ":1"},
-			[2]string{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
-			[2]string{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
-			[2]string{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
-				"-ERR new objects must be created at the root"})
-		reads = append(reads,
-			[2]string{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", "*3 :5 :0 :1"},
-			[2]string{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, "*2 :9 :499"},
-			[2]string{"JSON.STRLEN " + moved + " s", ":3002"})
-	}
-	save := [][2]string{{"SAVE", "+OK"}}
-	for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
-		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-		cfg.DataDir, cfg.Partitions = dir, 8
-		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-		node, err := vegadb.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		writes := [][2]string{
+			{"JSON.SET k $ " + largeJSON(), "+OK"},
+			{jsonScript(1), ":3001"},
+			{jsonScript(500_000), ":3002"},
 		}
-		wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{"JSON.RESP k $..n", "*1 :1"}))
-		if err := node.Close(context.Background()); err != nil {
-			t.Fatal(err)
+		var reads [][2]string
+		for i := range 4 { // some of these keys are in other partitions than k
+			moved := fmt.Sprint("moved", i)
+			writes = append(writes,
+				[2]string{fmt.Sprint("COPY k copy", i), ":1"},
+				[2]string{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
+				[2]string{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
+				[2]string{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
+					"-ERR new objects must be created at the root"})
+			reads = append(reads,
+				[2]string{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", "*3 :5 :0 :1"},
+				[2]string{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, "*2 :9 :499"},
+				[2]string{"JSON.STRLEN " + moved + " s", ":3002"})
 		}
-	}
+		save := [][2]string{{"SAVE", "+OK"}}
+		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
+			cfg := vegadb.DefaultConfig()
+			cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+			cfg.DataDir, cfg.Partitions = dir, 8
+			cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+			node, err := vegadb.Start(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{"JSON.RESP k $..n", "*1 :1"}))
+			if err := node.Close(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
 
 func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 	t.Parallel()
-	var file bytes.Buffer
-	w := rdb.NewWriter(&file)
-	v := rdb.JSON([]byte(strings.Trim(largeJSON(), "'")))
-	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-	cfg.DataDir, cfg.Import = t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	err := errors.Join(w.Add(0, []byte("k"), 0, rdb.Dump(&v)), w.Close())
-	if err = errors.Join(err, os.WriteFile(cfg.Import, file.Bytes(), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	node, err := vegadb.Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Close(context.Background())
-	wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
-		{"JSON.RESP k $..m499", "*1 :499"}, {"JSON.ARRLEN k l", ":3000"},
+	bubble.Test(t, func(t *testing.T) {
+		var file bytes.Buffer
+		w := rdb.NewWriter(&file)
+		v := rdb.JSON([]byte(strings.Trim(largeJSON(), "'")))
+		cfg := vegadb.DefaultConfig()
+		cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+		cfg.DataDir, cfg.Import = t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
+		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		err := errors.Join(w.Add(0, []byte("k"), 0, rdb.Dump(&v)), w.Close())
+		if err = errors.Join(err, os.WriteFile(cfg.Import, file.Bytes(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		node, err := vegadb.Start(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close(context.Background())
+		wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
+			{"JSON.RESP k $..m499", "*1 :499"}, {"JSON.ARRLEN k l", ":3000"},
+		})
 	})
 }
 

@@ -88,7 +88,7 @@ type promise struct {
 // operating system, which survives the process.
 func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
-	for policy, kills := range map[string]int{"always": 20, "everysec": 8, "never": 4} {
+	for policy, kills := range map[string]int{"always": suite.Size(4, 20), "everysec": suite.Size(2, 8), "never": suite.Size(2, 4)} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()

@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -21,22 +22,24 @@ func redisClient(t *testing.T, n *vegadb.Node) *redis.Client {
 // TestNode_PartitionsShownAreThoseOfTheDirectory: 0 in the configuration leaves the
 // number to the directory, and CONFIG GET says what it is.
 func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
-	dir := t.TempDir()
-	for _, tc := range []struct {
-		partitions int
-		want       string
-	}{{5, "5"}, {0, "5"}} {
-		node := vegadbtest.Start(t, durable(dir, "never"), func(c *vegadb.Config) { c.Partitions = tc.partitions })
-		got, err := redisClient(t, node).ConfigGet(t.Context(), "partitions").Result()
-		if err != nil || got["partitions"] != tc.want || node.Facts().Node.Partitions != 5 {
-			t.Errorf("configured %d: CONFIG GET says %v, %v", tc.partitions, got, err)
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for _, tc := range []struct {
+			partitions int
+			want       string
+		}{{5, "5"}, {0, "5"}} {
+			node := vegadbtest.Start(t, durable(dir, "never"), func(c *vegadb.Config) { c.Partitions = tc.partitions })
+			got, err := redisClient(t, node).ConfigGet(t.Context(), "partitions").Result()
+			if err != nil || got["partitions"] != tc.want || node.Facts().Node.Partitions != 5 {
+				t.Errorf("configured %d: CONFIG GET says %v, %v", tc.partitions, got, err)
+			}
+			vegadbtest.Stop(t, node)
 		}
-		vegadbtest.Stop(t, node)
-	}
-	node := vegadbtest.Start(t)
-	if got, want := node.Settings().Partitions, node.Facts().Node.Partitions; got != want || got == 0 {
-		t.Errorf("in memory: %d partitions, want %d", got, want)
-	}
+		node := vegadbtest.Start(t)
+		if got, want := node.Settings().Partitions, node.Facts().Node.Partitions; got != want || got == 0 {
+			t.Errorf("in memory: %d partitions, want %d", got, want)
+		}
+	})
 }
 
 // TestLargestValue_CanBeWritten with log segments and a queue that are set

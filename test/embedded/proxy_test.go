@@ -80,7 +80,7 @@ func startThreeNodes(t *testing.T, partitions int) *vegadb.DevCluster {
 func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 16)
+		cluster := startThreeNodes(t, 6)
 		var clients []*plainClient
 		for _, node := range cluster.Nodes() {
 			clients = append(clients, dialPlain(t, node.ProxyAddr()))

@@ -112,7 +112,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "never"} {
-		t.Run(policy, func(t *testing.T) {
+		bubble.Run(t, policy, func(t *testing.T) {
 			dir := t.TempDir()
 			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Fsync = false, dir, policy }
 			for round := range 3 {

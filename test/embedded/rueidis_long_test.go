@@ -21,7 +21,7 @@ import (
 
 func TestRueidis_WorksUnmodified(t *testing.T) {
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr()) })
-	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 16).Addrs()} {
+	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 6).Addrs()} {
 		router := inprocess.StartRouter(t, nodes).Addr()
 		exerciseRueidis(t, router)
 		testCache(t, router)

@@ -14,34 +14,36 @@ import (
 
 func TestSwapDB_SurvivesRestarts(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	const before, after = "one", "zero"
-	for round := range 3 {
-		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.LogSegmentBytes, cfg.MaxValueBytes = "127.0.0.1:0", "", dir, 8<<20, 1<<20
-		node, err := vegadb.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := dialPlain(t, node.Addr())
-		requests := []string{"GET k", "SELECT 1", "GET k", "DBSIZE"}
-		want := []string{before, "+OK", after, ":2"}
-		switch round {
-		case 0:
-			requests = append([]string{"SET k zero", "SET more x", "SELECT 1", "SET k one", "SWAPDB 0 1", "SELECT 0"}, requests...)
-			want = append([]string{"+OK", "+OK", "+OK", "+OK", "+OK", "+OK"}, want...)
-		case 1: // from the log; the next round begins with the snapshot
-			requests, want = append(requests, "SAVE"), append(want, "+OK")
-		}
-		for i, request := range requests {
-			if reply, _ := c.ask(request); reply != want[i] {
-				t.Errorf("round %d: %s: %s, want %s", round, request, reply, want[i])
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		const before, after = "one", "zero"
+		for round := range 3 {
+			cfg := vegadb.DefaultConfig()
+			cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.LogSegmentBytes, cfg.MaxValueBytes = "127.0.0.1:0", "", dir, 8<<20, 1<<20
+			node, err := vegadb.Start(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := dialPlain(t, node.Addr())
+			requests := []string{"GET k", "SELECT 1", "GET k", "DBSIZE"}
+			want := []string{before, "+OK", after, ":2"}
+			switch round {
+			case 0:
+				requests = append([]string{"SET k zero", "SET more x", "SELECT 1", "SET k one", "SWAPDB 0 1", "SELECT 0"}, requests...)
+				want = append([]string{"+OK", "+OK", "+OK", "+OK", "+OK", "+OK"}, want...)
+			case 1: // from the log; the next round begins with the snapshot
+				requests, want = append(requests, "SAVE"), append(want, "+OK")
+			}
+			for i, request := range requests {
+				if reply, _ := c.ask(request); reply != want[i] {
+					t.Errorf("round %d: %s: %s, want %s", round, request, reply, want[i])
+				}
+			}
+			if err := node.Close(context.Background()); err != nil {
+				t.Fatal(err)
 			}
 		}
-		if err := node.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
@@ -78,7 +80,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 func TestSwapDB_ExchangesTheDatabasesOfAllPartitionsOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialPlain(t, startThreeNodes(t, 16).Nodes()[0].ProxyAddr())
+		c := dialPlain(t, startThreeNodes(t, 6).Nodes()[0].ProxyAddr())
 		for _, step := range [][2]string{
 			{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
 		} {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"time"
 
@@ -31,6 +32,8 @@ type Env struct {
 	ReadPassword func(prompt string) (string, error)
 	// NewLineEditor returns a line editor for the shell.
 	NewLineEditor func(aids typingAids) lineEditor
+	// Dial replaces net.Dialer.DialContext, for tests.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Interruptible returns a context that ends when the user presses Ctrl-C.
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }
@@ -218,7 +221,7 @@ func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
 func (s *session) options(timeout time.Duration) (client.Options, error) {
 	o := client.Options{
 		Addresses: strings.Split(s.conn.address, ","), Username: s.conn.user, Name: "vega-client",
-		Timeout: timeout, Connections: s.conn.connections,
+		Timeout: timeout, Connections: s.conn.connections, Dial: s.env.Dial,
 		DialTimeout: max(timeout, s.conn.timeout), // a line of the shell with a short timeout needs a new connection
 	}
 	for i, address := range o.Addresses {

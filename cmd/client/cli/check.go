@@ -201,6 +201,7 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 		server := redis.Server{
 			Address:  addresses[rand.IntN(len(addresses))],
 			Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
+			Dialer: o.Dial,
 		}
 		r, err := dialOne(ctx, &server, [][]string{{"VEGA", "PROXY"}})
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 func TestStatus_ShowsAWholeCluster(t *testing.T) {
@@ -210,66 +211,72 @@ func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 
 func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	t.Parallel()
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
-		f.look = func(f *fakeCluster) {
-			if n := f.node(nodeC); n.State == wire.NodeDraining {
-				n.Replicas = max(n.Replicas-5, 0)
-				if n.Replicas == 0 {
-					n.Leads = 0
+	bubble.Test(t, func(t *testing.T) {
+		f, w := newFakeCluster(t)
+		f.change(func(f *fakeCluster) {
+			f.look = func(f *fakeCluster) {
+				if n := f.node(nodeC); n.State == wire.NodeDraining {
+					n.Replicas = max(n.Replicas-5, 0)
+					if n.Replicas == 0 {
+						n.Leads = 0
+					}
 				}
 			}
-		}
-	})
-	w.terminal = true
-	r := w.run(t, "cluster", "drain", "91", "--wait", "--no-color")
-	r.want(t, exitOK, "~OK 91bc77aa (10.0.0.3:8342) is empty: 3 replicas moved in ", "~")
-	w.terminal = false
-	f.change(func(f *fakeCluster) {
-		f.status = threeNodes()
-		f.look = func(f *fakeCluster) {
-			if f.looks%3 == 0 {
-				f.status.Nodes = f.status.Nodes[:2]
-			} else if len(f.status.Nodes) == 3 {
-				f.status.Nodes[2].State = wire.NodeDraining
+		})
+		w.terminal = true
+		r := w.run(t, "cluster", "drain", "91", "--wait", "--no-color")
+		r.want(t, exitOK, "~OK 91bc77aa (10.0.0.3:8342) is empty: 3 replicas moved in ", "~")
+		w.terminal = false
+		f.change(func(f *fakeCluster) {
+			f.status = threeNodes()
+			f.look = func(f *fakeCluster) {
+				if f.looks%3 == 0 {
+					f.status.Nodes = f.status.Nodes[:2]
+				} else if len(f.status.Nodes) == 3 {
+					f.status.Nodes[2].State = wire.NodeDraining
+				}
 			}
-		}
+		})
+		w.run(t, "cluster", "remove", "91", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: ", "~")
+		f.change(func(f *fakeCluster) { f.status, f.look = threeNodes(), nil })
+		w.run(t, "cluster", "drain", "91", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
+		w.run(t, "cluster", "drain", "91", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
 	})
-	w.run(t, "cluster", "remove", "91", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: ", "~")
-	f.change(func(f *fakeCluster) { f.status, f.look = threeNodes(), nil })
-	w.run(t, "cluster", "drain", "91", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
-	w.run(t, "cluster", "drain", "91", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
 }
 
 func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 	t.Parallel()
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
-		f.status.Nodes[2].State = wire.NodeDown
-		f.look = func(f *fakeCluster) {
-			switch f.looks {
-			case 1:
-			case 2:
-				f.status.Nodes[2].State, f.status.Nodes[2].Replicas = wire.NodeRemoved, 3
-			default:
-				f.status.Nodes = f.status.Nodes[:2]
+	bubble.Test(t, func(t *testing.T) {
+		f, w := newFakeCluster(t)
+		f.change(func(f *fakeCluster) {
+			f.status.Nodes[2].State = wire.NodeDown
+			f.look = func(f *fakeCluster) {
+				switch f.looks {
+				case 1:
+				case 2:
+					f.status.Nodes[2].State, f.status.Nodes[2].Replicas = wire.NodeRemoved, 3
+				default:
+					f.status.Nodes = f.status.Nodes[:2]
+				}
 			}
-		}
+		})
+		w.run(t, "cluster", "remove", "91", "--force", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: 3 replicas created in ", "~")
 	})
-	w.run(t, "cluster", "remove", "91", "--force", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: 3 replicas created in ", "~")
 }
 
 func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 	t.Parallel()
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
-		f.look = func(f *fakeCluster) {
-			if n := f.node(nodeC); f.looks == 3 {
-				n.State, n.Draining = wire.NodeActive, false
+	bubble.Test(t, func(t *testing.T) {
+		f, w := newFakeCluster(t)
+		f.change(func(f *fakeCluster) {
+			f.look = func(f *fakeCluster) {
+				if n := f.node(nodeC); f.looks == 3 {
+					n.State, n.Draining = wire.NodeActive, false
+				}
 			}
-		}
+		})
+		w.run(t, "cluster", "drain", "91", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
 	})
-	w.run(t, "cluster", "drain", "91", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
 }
 
 func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
@@ -336,33 +343,37 @@ func TestCluster_AddressThatTwoNodesHaveNamesNeither(t *testing.T) {
 }
 
 func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
-	st := threeNodes()
-	st.Nodes[2].State, st.Nodes[2].Replicas = wire.NodeDraining, 4
-	st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
-	text := drainText(newView(&st), &st.Nodes[2], 8, 9e9)
-	if !strings.Contains(text, " 56 %  4 of 8 replicas left, 1.0 MiB/s, 7s to go") {
-		t.Errorf("%s", text)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st := threeNodes()
+		st.Nodes[2].State, st.Nodes[2].Replicas = wire.NodeDraining, 4
+		st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
+		text := drainText(newView(&st), &st.Nodes[2], 8, 9e9)
+		if !strings.Contains(text, " 56 %  4 of 8 replicas left, 1.0 MiB/s, 7s to go") {
+			t.Errorf("%s", text)
+		}
+	})
 }
 
 func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 	t.Parallel()
-	f, w := newFakeCluster(t)
-	f.change(func(f *fakeCluster) {
-		f.status.Partitions[1].Leader = ""
-		for p := range 6 { // one replica of each moves, one partition after the other
-			f.status.Partitions[p].Replicas = f.status.Partitions[p].Replicas[:2]
-		}
-		f.look = func(f *fakeCluster) {
-			if p := f.looks - 2; p >= 0 && p < 6 {
-				f.status.Partitions[p] = threeNodes().Partitions[p]
-				f.status.Partitions[min(p+1, 5)].Moving = p < 5
+	bubble.Test(t, func(t *testing.T) {
+		f, w := newFakeCluster(t)
+		f.change(func(f *fakeCluster) {
+			f.status.Partitions[1].Leader = ""
+			for p := range 6 { // one replica of each moves, one partition after the other
+				f.status.Partitions[p].Replicas = f.status.Partitions[p].Replicas[:2]
 			}
-		}
+			f.look = func(f *fakeCluster) {
+				if p := f.looks - 2; p >= 0 && p < 6 {
+					f.status.Partitions[p] = threeNodes().Partitions[p]
+					f.status.Partitions[min(p+1, 5)].Moving = p < 5
+				}
+			}
+		})
+		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
+		f.change(func(f *fakeCluster) { f.status.Partitions[1].Leader = "" })
+		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
 	})
-	w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
-	f.change(func(f *fakeCluster) { f.status.Partitions[1].Leader = "" })
-	w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
 }
 
 func TestSettings_AreListedReadAndSet(t *testing.T) {

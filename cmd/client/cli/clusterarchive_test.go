@@ -8,45 +8,48 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
-	dataDir, place := t.TempDir(), filepath.Join(t.TempDir(), "archive")
-	w := serve(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dataDir
-		c.Fsync, c.Partitions = "never", 1
-	})
-	other := serve(t)
-	other.run(t, "cluster", "history", "--archive", place).want(t, exitError, "", "~has no archive")
-	w.run(t, "cluster", "settings", "archive", place).want(t, exitOK, "~"+place, "")
-	w.run(t, "mset", "a", "old", "b", "old")
-	w.run(t, "function", "load", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
-	w.run(t, "flushall")
-	w.run(t, "set", "a", "new")
-	restored := func() bool {
-		other.run(t, "cluster", "restore", place, "--into-other-cluster", "--overwrite")
-		return other.run(t, "get", "a").out == "new\n" && other.run(t, "fcall", "f", "0").out == "7\n" &&
-			strings.Contains(other.run(t, "cluster", "history", "--archive", place).out, "FLUSHALL  default") &&
-			strings.Contains(w.run(t, "cluster", "status").out, "archive "+place+" is at most")
-	}
-	for deadline := time.Now().Add(3 * time.Minute); !restored(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the archive lacks the last write, the function or the flush")
+	bubble.Test(t, func(t *testing.T) {
+		dataDir, place := t.TempDir(), filepath.Join(t.TempDir(), "archive")
+		w := serve(t, func(c *vegadb.Config) {
+			c.InMemory, c.DataDir = false, dataDir
+			c.Fsync, c.Partitions = "never", 1
+		})
+		other := serve(t)
+		other.run(t, "cluster", "history", "--archive", place).want(t, exitError, "", "~has no archive")
+		w.run(t, "cluster", "settings", "archive", place).want(t, exitOK, "~"+place, "")
+		w.run(t, "mset", "a", "old", "b", "old")
+		w.run(t, "function", "load", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
+		w.run(t, "flushall")
+		w.run(t, "set", "a", "new")
+		restored := func() bool {
+			other.run(t, "cluster", "restore", place, "--into-other-cluster", "--overwrite")
+			return other.run(t, "get", "a").out == "new\n" && other.run(t, "fcall", "f", "0").out == "7\n" &&
+				strings.Contains(other.run(t, "cluster", "history", "--archive", place).out, "FLUSHALL  default") &&
+				strings.Contains(w.run(t, "cluster", "status").out, "archive "+place+" is at most")
 		}
-	}
-	other.run(t, "cluster", "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
-	other.run(t, "cluster", "backup", "verify", place).want(t, exitOK, "~has no gap and no damage", "")
+		for deadline := time.Now().Add(3 * time.Minute); !restored(); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the archive lacks the last write, the function or the flush")
+			}
+		}
+		other.run(t, "cluster", "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
+		other.run(t, "cluster", "backup", "verify", place).want(t, exitOK, "~has no gap and no damage", "")
 
-	undo := []string{"cluster", "undo", "--archive", place, "--before", "last"}
-	other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
-	other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
-	w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
+		undo := []string{"cluster", "undo", "--archive", place, "--before", "last"}
+		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
+		other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
+		w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
 
-	flushes, _ := filepath.Glob(filepath.Join(place, "p00000", "*", "*.events"))
-	if err := os.Truncate(flushes[0], 10); err != nil {
-		t.Fatal(err)
-	}
-	other.run(t, "cluster", "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
-	other.run(t, "cluster", "restore", place, "--into-other-cluster", "--overwrite").
-		want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+		flushes, _ := filepath.Glob(filepath.Join(place, "p00000", "*", "*.events"))
+		if err := os.Truncate(flushes[0], 10); err != nil {
+			t.Fatal(err)
+		}
+		other.run(t, "cluster", "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+		other.run(t, "cluster", "restore", place, "--into-other-cluster", "--overwrite").
+			want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+	})
 }

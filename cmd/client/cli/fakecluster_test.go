@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // fakeCluster is a server that knows ADMIN and nothing else of use. Its state is
@@ -68,7 +69,7 @@ func threeNodes() wire.ClusterStatus {
 
 func newFakeCluster(t testing.TB) (*fakeCluster, world) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := bubble.Listen(t, "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,6 +55,7 @@ func (a *app) redisNode() (s redis.Server, err error) {
 			Password: o.Password,
 			TLS:      o.TLS,
 			Timeout:  o.Timeout,
+			Dialer:   o.Dial,
 		}
 	}
 	return s, err

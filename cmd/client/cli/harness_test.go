@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // result is what a run of vega-client left behind.
@@ -29,7 +31,9 @@ type world struct {
 func (w world) run(t testing.TB, args ...string) result {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	code := Run(t.Context(), w.build(&out, &errOut, slices.Concat(w.flags, args)))
+	env := w.build(&out, &errOut, slices.Concat(w.flags, args))
+	env.Dial = bubble.Dialer(t)
+	code := Run(t.Context(), env)
 	return result{code, out.String(), errOut.String()}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -50,20 +51,22 @@ func TestRedisCommands_RunFromAScript(t *testing.T) {
 }
 
 func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
-	addresses := vegadbtest.StartCluster(t, 3).Addrs()
-	for _, address := range addresses {
-		admin := world{flags: []string{"--addr", address, "--timeout", "1m"}}
-		admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
-		admin.run(t, "acl", "setuser", "al", "on", ">pw", "~a:*", "+@read").want(t, exitOK, "OK\n", "")
-		w := world{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
-		w.run(t, "keys", "*").want(t, exitOK, "a:1\n", "")
-		w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
-		for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
-			if r := w.run(t, forbidden...); !strings.Contains(r.err, "NOPERM") {
-				t.Errorf("%v at %s: %+v", forbidden, address, r)
+	bubble.Test(t, func(t *testing.T) {
+		addresses := vegadbtest.StartCluster(t, 3).Addrs()
+		for _, address := range addresses {
+			admin := world{flags: []string{"--addr", address, "--timeout", "1m"}}
+			admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
+			admin.run(t, "acl", "setuser", "al", "on", ">pw", "~a:*", "+@read").want(t, exitOK, "OK\n", "")
+			w := world{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
+			w.run(t, "keys", "*").want(t, exitOK, "a:1\n", "")
+			w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
+			for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
+				if r := w.run(t, forbidden...); !strings.Contains(r.err, "NOPERM") {
+					t.Errorf("%v at %s: %+v", forbidden, address, r)
+				}
 			}
 		}
-	}
+	})
 }
 
 // servesAllData checks that one node of a cluster stands for all, in all databases.

@@ -64,6 +64,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration, allData bool)
 	try := func(address string) {
 		server := redis.Server{
 			Address: address, Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
+			Dialer: o.Dial,
 		}
 		r, err := dialOne(ctx, &server, setup)
 		select {

@@ -27,14 +27,14 @@ var riddles = []struct {
 	{riddle(`sees? to it`), `write "ensures"`},
 }
 
-func riddle(phrase string) *regexp.Regexp { return regexp.MustCompile(`(?i)\b(` + phrase + `)\b`) }
+func riddle(phrase string) *regexp.Regexp { return regexp.MustCompile(`\b(` + phrase + `)\b`) }
 
 // TestLanguage_CommentsMessagesAndPagesAreNoRiddles looks for the phrases in comments, strings and pages. Tests and decisions,
 // which are kept as they were written, are left out.
 func TestLanguage_CommentsMessagesAndPagesAreNoRiddles(t *testing.T) {
 	found := map[string][]string{}
 	check := func(place, where, text string) {
-		text = strings.Join(strings.Fields(text), " ")
+		text = strings.ToLower(strings.Join(strings.Fields(text), " "))
 		for _, r := range riddles {
 			if hit := r.phrase.FindString(text); hit != "" {
 				found[place] = append(found[place], where+": the phrase \""+hit+"\" is hard to understand: "+r.instead)

@@ -19,6 +19,7 @@ var (
 	builtServer = sync.OnceValues(func() (string, error) { return build("server", "") })
 	builtFaulty = sync.OnceValues(func() (string, error) { return build("server", "faultfs") })
 	builtClient = sync.OnceValues(func() (string, error) { return build("client", "") })
+	builtRouter = sync.OnceValues(func() (string, error) { return build("router", "") })
 	builtDir    = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "vegadb-clustertest-") })
 )
 
@@ -32,7 +33,7 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// Server builds vega-server as in a release, and returns its path.
+// Server builds vega-server and returns its path.
 func Server(t testing.TB) string { return program(t, builtServer) }
 
 // FaultyServer builds vega-server with package faultfs, and returns its path.
@@ -40,6 +41,9 @@ func FaultyServer(t testing.TB) string { return program(t, builtFaulty) }
 
 // Client builds vega-client and returns its path.
 func Client(t testing.TB) string { return program(t, builtClient) }
+
+// Router builds vega-router and returns its path.
+func Router(t testing.TB) string { return program(t, builtRouter) }
 
 func program(t testing.TB, built func() (string, error)) string {
 	t.Helper()
@@ -64,9 +68,10 @@ func build(name, tags string) (string, error) {
 		tags += ",invariants"
 	}
 	path := filepath.Join(dir, "vega-"+name+"-"+tags)
-	cmd := exec.Command("go", "build", "-o", path, "-tags", tags, "./cmd/"+name)
+	// The command of the README, with the tests' environment, so that their compiled packages serve.
+	// Without debug information (-w), the linker is faster.
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", path, "-tags", tags, "./cmd/"+name+"/main.go")
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, out)
 	}

@@ -34,7 +34,8 @@ func Build(ctx context.Context, out, pkg string, tags ...string) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("%w, not %s", ErrUnsupported, runtime.GOOS)
 	}
-	return build(ctx, nil, tags, "-o", out, pkg)
+	// Debug information would only cost time: stack traces and profiles do not need it.
+	return build(ctx, nil, tags, "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", out, pkg)
 }
 
 // BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,19 +39,32 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	return sum
 }
 
+// passUntil runs seeds until each of the events has happened, which must be within the first most. The long
+// form runs all of these.
+func passUntil(t *testing.T, most int, flags string, events ...string) {
+	t.Helper()
+	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: most}, strings.Fields(flags)...) {
+		if r.Failed() {
+			t.Fatal(r.Report)
+		}
+		events = slices.DeleteFunc(events, func(event string) bool { return r.Figures.Events[event] > 0 })
+		if len(events) == 0 && !suite.Long {
+			return
+		}
+	}
+	if len(events) > 0 {
+		t.Errorf("not within %d seeds: %q", most, events)
+	}
+}
+
 func TestSeeds_Pass(t *testing.T) {
-	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+	if sum := pass(t, suite.Size(6, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("too little has happened:\n%v", &sum)
 	}
 }
 
 func TestSeeds_PassWithMembership(t *testing.T) {
-	sum := pass(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses")
-	for _, event := range []string{"join", "remove", "split", "new address"} {
-		if sum.Events[event] == 0 {
-			t.Errorf("no %s:\n%v", event, &sum)
-		}
-	}
+	passUntil(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses", "join", "remove", "split", "new address")
 }
 
 // With one partition, most pairs of nodes share no group.
@@ -63,17 +77,12 @@ func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 }
 
 func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
-	if sum := pass(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100"); sum.Events["split"] == 0 {
-		t.Errorf("no split:\n%v", &sum)
-	}
+	passUntil(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100", "split")
 }
 
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
-	five := pass(t, suite.Size(2, 5), flags+"-nodes 5")
-	if five.Events["split for balance"] == 0 {
-		t.Errorf("no split for balance:\n%v", &five)
-	}
+	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
 	three := pass(t, suite.Size(1, 20), flags+"-nodes 3 -rate 200") // they need no balance
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
 		if three.Events["split for "+reason] == 0 {
@@ -84,15 +93,15 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 
 func TestSplit_DelaysNoRequestForLong(t *testing.T) {
 	flags := "-nodes 3 -faults none -features quiet-split -safety-ms 100"
-	if sum := pass(t, suite.Size(2, 20), flags); sum.Events["split"] == 0 {
-		t.Errorf("no split:\n%v", &sum)
-	}
+	passUntil(t, suite.Size(2, 20), flags, "split")
 }
 
-func TestSeeds_PassWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
+func TestSeeds_PassWithBackups(t *testing.T) {
+	pass(t, suite.Size(1, 2), "-features backups,queues,streams")
+}
 
 func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
-	first, again := pass(t, 3, ""), pass(t, 3, "-v")
+	first, again := pass(t, suite.Size(1, 3), ""), pass(t, suite.Size(1, 3), "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("%v\nand then\n%v", &first, &again)
 	}

@@ -7,15 +7,10 @@ import (
 )
 
 func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
-	sum := pass(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups")
-	for _, event := range []string{
+	passUntil(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups",
 		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
 		"serial: ok", "batches: ok", "scans completed", "watches: changes", "backups: restored",
-	} {
-		if sum.Events[event] == 0 {
-			t.Errorf("no %s:\n%v", event, &sum)
-		}
-	}
+	)
 }
 
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {

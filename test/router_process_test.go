@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bufio"
@@ -8,30 +8,22 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/vegadbtest"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
-
-// patience bounds every wait for something that must happen.
-const patience = 30 * time.Second
 
 // The built program as people run it: it starts before the cluster, answers, reloads and
 // ends in an orderly way.
 func TestRouter_RunsAsAProcess(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "vega-router")
-	build := exec.Command("go", "build", "-o", path, "./cmd/router/main.go") // the line that the README gives
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	node := vegadbtest.Start(t)
-	cmd := exec.Command(path, "--cluster", node.Addr(), "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
+	t.Parallel()
+	path := clustertest.Router(t)
+	node := start(t, clustertest.Server(t), "--in-memory")
+	cmd := exec.Command(path, "--cluster", node.addr, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bufio"
@@ -17,22 +17,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
 // These tests run the built program as people do: what it prints, how it ends,
 // and what it leaves on disk.
-
-// binary builds vega-server once, with the line that the README gives.
-func binary(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "vega-server")
-	build := exec.Command("go", "build", "-o", path, "./cmd/server/main.go")
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return path
-}
 
 // process is a running server.
 type process struct {
@@ -166,7 +156,8 @@ func tree(t *testing.T, dir string) string {
 }
 
 func TestServer_RunsAsAProcess(t *testing.T) {
-	path := binary(t)
+	t.Parallel()
+	path := clustertest.Server(t)
 	t.Run("stops with exit code 0 and keeps what it was given", func(t *testing.T) { testStopAndRestart(t, path) })
 	t.Run("refuses to start without touching anything", func(t *testing.T) { testRefusals(t, path) })
 	t.Run("refuses what another server uses", func(t *testing.T) { testSecondServer(t, path) })

@@ -1,4 +1,4 @@
-package console_test
+package embedded
 
 import (
 	"archive/tar"
@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -31,9 +32,9 @@ type browser struct {
 	user string
 }
 
-// start runs a node with a console, and the users ann (admin), wes (write), rea (read) and shop (read,
+// startConsole runs a node with a console, and the users ann (admin), wes (write), rea (read) and shop (read,
 // keys shop:*, SLOWLOG GET).
-func start(t *testing.T, access string, options ...func(*vegadb.Config)) *browser {
+func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) *browser {
 	t.Helper()
 	var users strings.Builder
 	for name, role := range map[string]string{"ann": "admin", "wes": "write", "rea": "read", "shop": "read"} {
@@ -57,6 +58,10 @@ func start(t *testing.T, access string, options ...func(*vegadb.Config)) *browse
 	return b
 }
 
+func (b *browser) client() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(b.t), DisableKeepAlives: true}}
+}
+
 // as returns the browser of another user.
 func (b *browser) as(user string) *browser {
 	other := *b
@@ -76,7 +81,7 @@ func (b *browser) send(method, path, body string, headers ...string) (int, strin
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := b.client().Do(r)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -110,7 +115,7 @@ func (b *browser) want(code int, method, path, body string, headers ...string) s
 }
 
 func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
-	b := start(t, config.ConsoleRead)
+	b := startConsole(t, config.ConsoleRead)
 	page := b.want(200, "GET", "/", "")
 	for _, bad := range []string{"http://", "https://", "//cdn", "onclick", "style="} {
 		if strings.Contains(strings.ReplaceAll(page, "http://www.w3.org/2000/svg", ""), bad) {
@@ -122,7 +127,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	}
 	r, _ := http.NewRequest("GET", "http://"+b.node.AdminAddr()+"/", nil)
 	r.SetBasicAuth("rea", "rea")
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := b.client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +169,7 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 		{config.ConsoleNone, "ann", "GET k", "(error) the console shows statistics only"},
 	} {
 		t.Run(c.access+" "+c.user+" "+c.line, func(t *testing.T) {
-			if got := start(t, c.access).as(c.user).run(c.line); !strings.HasPrefix(got, c.want) {
+			if got := startConsole(t, c.access).as(c.user).run(c.line); !strings.HasPrefix(got, c.want) {
 				t.Errorf("%q, want %q", got, c.want)
 			}
 		})
@@ -172,11 +177,11 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 }
 
 func TestConsole_OnlyTheDataPortCanAllowWrites(t *testing.T) {
-	b := start(t, config.ConsoleRead)
+	b := startConsole(t, config.ConsoleRead)
 	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "only reads") {
 		t.Fatalf("the console allows itself to write: %s", got)
 	}
-	port := redis.NewClient(&redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})
+	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})
 	defer port.Close()
 	if err := port.ConfigSet(t.Context(), "console", "write").Err(); err != nil {
 		t.Fatal(err)
@@ -187,7 +192,7 @@ func TestConsole_OnlyTheDataPortCanAllowWrites(t *testing.T) {
 }
 
 func TestConsole_RequestsOfOtherPagesAreRefused(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	const set = `{"line":"SET k v"}`
 	b.want(403, "POST", "/console/command", set, "Sec-Fetch-Site", "cross-site")
 	b.want(403, "POST", "/console/command", set, "Sec-Fetch-Site", "same-site")
@@ -203,7 +208,7 @@ func TestConsole_RequestsOfOtherPagesAreRefused(t *testing.T) {
 }
 
 func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	for i := range 300 {
 		b.run(fmt.Sprintf("SET other:%d x", i))
 	}
@@ -256,7 +261,7 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 
 func TestConsole_LongKeysAreFoundInSmallerSteps(t *testing.T) {
 	const keys, length = 120, 50 << 10
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	b.run(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('SET', string.rep('k', %d) .. i, 'v') end" 0`, keys, length))
 	found := 0
 	for cursor := ""; cursor != "0"; {
@@ -280,7 +285,7 @@ func TestConsole_LongKeysAreFoundInSmallerSteps(t *testing.T) {
 }
 
 func TestConsole_KeysAreFoundByType(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	for kind, c := range map[string]struct{ write, size string }{
 		"hash":      {"HSET hash name ann", "1"},
 		"list":      {"RPUSH list a b c", "3"},
@@ -309,7 +314,7 @@ func pipeline(database int, lines ...string) string {
 }
 
 func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	got := b.want(200, "POST", "/console/pipeline", pipeline(0, "RPUSH l a \x00\xff", "LRANGE l 0 -1", "GET none", "GET l"))
 	if !strings.HasPrefix(got, `{"replies":[2,["YQ==","AP8="],null,{"error":"WRONGTYPE`) {
 		t.Error(got)
@@ -323,7 +328,7 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 }
 
 func TestConsole_PipelineWithACommandThatIsNotPermittedExecutesNone(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	b.as("wes").want(403, "POST", "/console/pipeline", pipeline(0, "SET k v", "FLUSHALL"))
 	b.as("shop").want(403, "POST", "/console/pipeline", pipeline(0, "AUTH ann ann", "SCAN 0"))
 	b.as("rea").want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
@@ -332,11 +337,11 @@ func TestConsole_PipelineWithACommandThatIsNotPermittedExecutesNone(t *testing.T
 	if got := b.run("GET k"); got != "(nil)" {
 		t.Error(got)
 	}
-	start(t, config.ConsoleRead).want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
+	startConsole(t, config.ConsoleRead).want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
 }
 
 func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	b.want(200, "POST", "/console/command", `{"database":2,"line":"SET user:1 two"}`)
 	if found := b.want(200, "POST", "/console/keys", `{"database":2}`); !strings.Contains(found, `"name":"user:1"`) {
 		t.Error(found)
@@ -352,7 +357,7 @@ func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
 
 func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	t.Parallel()
-	b := start(t, config.ConsoleRead)
+	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Rights{
 		"ann": {User: "ann", Role: "admin", Read: true, Backup: true},
@@ -368,7 +373,7 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 }
 
 func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
-	b := start(t, config.ConsoleWrite, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
+	b := startConsole(t, config.ConsoleWrite, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	b.run("SET k v")
 	b.as("wes").want(403, "POST", "/console/backup", "")
 	archive := tar.NewReader(bytes.NewReader([]byte(b.want(200, "POST", "/console/backup", ""))))
@@ -389,7 +394,7 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 }
 
 func TestConsole_AddressesAreLimited(t *testing.T) {
-	b := start(t, config.ConsoleRead)
+	b := startConsole(t, config.ConsoleRead)
 	for range 1300 {
 		if code, _ := b.send("GET", "/console/dom.js", ""); code == 429 {
 			return
@@ -399,7 +404,7 @@ func TestConsole_AddressesAreLimited(t *testing.T) {
 }
 
 func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
-	b := start(t, config.ConsoleNone)
+	b := startConsole(t, config.ConsoleNone)
 	b.want(200, "GET", "/console/live", "")
 	b.want(200, "GET", "/console/cluster", "")
 	b.want(200, "GET", "/console/activity", "")
@@ -411,7 +416,7 @@ func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
 }
 
 func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
-	b := start(t, config.ConsoleRead)
+	b := startConsole(t, config.ConsoleRead)
 	if got := b.want(200, "GET", "/console/cluster", ""); !strings.Contains(got, `"alone":true`) {
 		t.Errorf("%s", got)
 	}
@@ -430,8 +435,8 @@ func TestConsole_ShowsKeysThatCrossOnlyToUsersWithAllKeys(t *testing.T) {
 			c.PeerAddr, c.ClusterSecretFile, c.Join = "127.0.0.1:0", secret, join
 		}
 	}
-	b := start(t, config.ConsoleWrite, member(""))
-	start(t, config.ConsoleWrite, member(b.node.PeerAddr()))
+	b := startConsole(t, config.ConsoleWrite, member(""))
+	startConsole(t, config.ConsoleWrite, member(b.node.PeerAddr()))
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(time.Minute); ; <-tick.C {

@@ -1,4 +1,4 @@
-package console_test
+package embedded
 
 import (
 	"crypto/tls"
@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/tools/authority"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -46,59 +47,61 @@ func until[T any](b *browser, path string, done func(reply T) bool) T {
 
 func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 	t.Parallel()
-	nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) {
-		c.AdminAddr, c.Partitions = "127.0.0.1:0", 4
-	}).Nodes()
-	b := &browser{t: t, node: nodes[0]}
-	port := redis.NewClient(&redis.Options{Addr: nodes[1].ProxyAddr(), PoolSize: 1})
-	defer port.Close()
-	if err := port.FlushAll(t.Context()).Err(); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 20 {
-		if err := port.Set(t.Context(), fmt.Sprint("k", i), "text", 0).Err(); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) {
+			c.AdminAddr, c.Partitions = "127.0.0.1:0", 4
+		}).Nodes()
+		b := &browser{t: t, node: nodes[0]}
+		port := openRedis(t, &redis.Options{Addr: nodes[1].ProxyAddr(), PoolSize: 1})
+		defer port.Close()
+		if err := port.FlushAll(t.Context()).Err(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	b.want(200, "POST", "/console/keys", `{}`)
-	if port.Incr(t.Context(), "k1").Err() == nil {
-		t.Fatal("INCR of a text succeeds")
-	}
-	done := time.Now().UnixMilli() + 1
-	live := until(b, "/console/live", func(live console.Live) bool {
-		fresh := 0
+		for i := range 20 {
+			if err := port.Set(t.Context(), fmt.Sprint("k", i), "text", 0).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b.want(200, "POST", "/console/keys", `{}`)
+		if port.Incr(t.Context(), "k1").Err() == nil {
+			t.Fatal("INCR of a text succeeds")
+		}
+		done := time.Now().UnixMilli() + 1
+		live := until(b, "/console/live", func(live console.Live) bool {
+			fresh := 0
+			for _, r := range live.Reports {
+				if len(r.Samples) > 0 && r.Samples[len(r.Samples)-1].At > done {
+					fresh++
+				}
+			}
+			return fresh == 2
+		})
+		calls, flushes, connections := map[string]string{}, 0, int64(0)
 		for _, r := range live.Reports {
-			if len(r.Samples) > 0 && r.Samples[len(r.Samples)-1].At > done {
-				fresh++
+			for _, c := range r.Commands {
+				if c.Name != "hello" && !strings.HasPrefix(c.Name, "client") { // the library's greeting
+					calls[c.Name] += fmt.Sprintf("%d/%d", c.Calls, c.Failed)
+				}
+			}
+			for _, e := range r.Events {
+				if e.Text == "flushall" && e.Remote != "" {
+					flushes++
+				}
+			}
+			last := r.Samples[len(r.Samples)-1]
+			connections += last.Connections["resp"] + last.Connections["native"]
+			if last.FreeDisk == nil || *last.FreeDisk == 0 {
+				t.Errorf("no free disk in %+v", last)
 			}
 		}
-		return fresh == 2
+		if got := fmt.Sprint(calls); got != "map[flushall:1/0 incr:1/1 set:20/0]" || flushes != 1 || connections != 1 {
+			t.Errorf("calls/errors %s, %d events of the flush, %d connections", got, flushes, connections)
+		}
 	})
-	calls, flushes, connections := map[string]string{}, 0, int64(0)
-	for _, r := range live.Reports {
-		for _, c := range r.Commands {
-			if c.Name != "hello" && !strings.HasPrefix(c.Name, "client") { // the library's greeting
-				calls[c.Name] += fmt.Sprintf("%d/%d", c.Calls, c.Failed)
-			}
-		}
-		for _, e := range r.Events {
-			if e.Text == "flushall" && e.Remote != "" {
-				flushes++
-			}
-		}
-		last := r.Samples[len(r.Samples)-1]
-		connections += last.Connections["resp"] + last.Connections["native"]
-		if last.FreeDisk == nil || *last.FreeDisk == 0 {
-			t.Errorf("no free disk in %+v", last)
-		}
-	}
-	if got := fmt.Sprint(calls); got != "map[flushall:1/0 incr:1/1 set:20/0]" || flushes != 1 || connections != 1 {
-		t.Errorf("calls/errors %s, %d events of the flush, %d connections", got, flushes, connections)
-	}
 }
 
 func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
-	b := start(t, config.ConsoleWrite)
+	b := startConsole(t, config.ConsoleWrite)
 	b.run("CONFIG SET slowlog-max-len 7")
 	for user, want := range map[string]string{"ann": "slowlog-max-len ann true", "wes": "  false"} {
 		live := until(b.as(user), "/console/live", func(console.Live) bool { return true })
@@ -124,8 +127,8 @@ func (b *browser) slowKeys(command string) (keys []string) {
 
 func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 	t.Parallel()
-	b := start(t, config.ConsoleWrite)
-	port := redis.NewClient(&redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann", ReadTimeout: -1})
+	b := startConsole(t, config.ConsoleWrite)
+	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann", ReadTimeout: -1})
 	defer port.Close()
 	const script = "for i = 1, tonumber(ARGV[1]) do end"
 	long, steps := "shop:"+strings.Repeat("x", 100), 1<<20
@@ -146,7 +149,7 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 }
 
 func TestConsole_SlowCommandsThatAreAnsweredAtOnceHaveTheirKey(t *testing.T) {
-	b := start(t, config.ConsoleRead, func(c *vegadb.Config) {
+	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) {
 		c.InMemory, c.DataDir, c.SlowAfter = false, t.TempDir(), 0
 	})
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{b.node.Addr()}, Username: "ann", Password: "ann"})
@@ -176,7 +179,7 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := start(t, config.ConsoleRead, func(c *vegadb.Config) {
+	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) {
 		c.TLSCert, c.TLSKey = filepath.Join(dir, "db", "server.crt"), filepath.Join(dir, "db", "server.key")
 		c.TLSClientCA = filepath.Join(dir, "db", "clients-ca.crt")
 		c.AdminTLS = true
