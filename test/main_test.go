@@ -4,7 +4,7 @@
 // clients saw meanwhile is recorded and judged.
 //
 // `go test ./...` runs the tests of single nodes and a few of clusters. The others have the build tag long:
-// `make test-long` runs each for a few faults, and `make test-cluster TIME=10m` for a given time (-lasting).
+// `go test -tags long ./...` runs each for a few faults, and `make test-cluster TIME=10m` for a given time (-lasting).
 // Every random choice follows from a seed, which is printed; -seed replays it, as far as the machine's timing allows.
 package test
 

@@ -26,7 +26,7 @@ import (
 )
 
 // These tests hold the resident memory of a server below the formula of docs/operations.md. With
-// -lasting they try more requests, also in transactions and scripts: make test-memory.
+// -lasting they try more requests, also in transactions and scripts: make test-cluster RUN=Memory_ TIME=1s.
 
 var smallMemory = []string{
 	"--memory-limit", "8MiB", "--buffer-limit", "16MiB", "--output-limit", "8MiB",

@@ -22,7 +22,7 @@ import (
 )
 
 // These tests compare the engine with a real redis-server of version 7.2 or later. They are run by
-// make test-scripts
+// make test-redis
 
 // A bench runs scripts in Redis and in the engine. The engine's commands go to another database of the same
 // server, so that both see equal data.

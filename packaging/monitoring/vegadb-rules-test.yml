@@ -1,4 +1,4 @@
-# Run by `make test-monitoring`: promtool test rules vegadb-rules-test.yml
+# Run by `make test-packaging`: promtool test rules vegadb-rules-test.yml
 rule_files: [vegadb-rules.yml]
 evaluation_interval: 15s
 

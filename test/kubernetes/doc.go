@@ -1,4 +1,4 @@
-// Package kubernetes tests packaging/kubernetes without Kubernetes (`make test-kubernetes`; Linux,
+// Package kubernetes tests packaging/kubernetes without Kubernetes (`make test-packaging`; Linux,
 // root, iproute2). It is a module of its own, so that the product does not depend on the API's types.
 //
 // The manifests are decoded strictly, so an unknown or misplaced field fails. Then each pod is a

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Applies packaging/kubernetes to a real Kubernetes with one node, which it starts on this machine: the pods become a cluster, take a backup,
-# and are replaced one by one under load. It needs Debian, root and micromamba, and takes a few minutes. `make test-kubernetes` is faster and
+# and are replaced one by one under load. It needs Debian, root and micromamba, and takes a few minutes. `make test-packaging` is faster and
 # goes further, but plays Kubernetes itself.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

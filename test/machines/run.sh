@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the deb package on four machines with a real systemd, and does there what docs/operations.md tells: a secured cluster, a backup, a
 # rolling upgrade under load, and the replacement of a dead node. The machines are containers of podman with Debian in them. It needs Debian
-# and root, and takes a few minutes; `make test-operations` runs every command of the page, but without systemd.
+# and root, and takes a few minutes; `make test-packaging` runs every command of the page, but without systemd.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 network=vega-machines subnet=10.99.77

@@ -1,6 +1,6 @@
 // Package operations runs the commands that docs/operations.md prints, from top to bottom and as
 // printed, against a cluster of three nodes with users, TLS and certificates for peers
-// (`make test-operations`). So a command that no longer works fails a test.
+// (`make test-packaging`). So a command that no longer works fails a test.
 //
 // Every block of the page that begins with ```sh or ```console is run. The output that a console
 // block shows is compared with the real one; ids, times and sizes may differ. Steps in

@@ -1,7 +1,7 @@
-// Package suite divides the tests into a quick form and a long form.
+// Package suite has what all tests share: a quick and a long form, a seed, and waiting for a condition.
 //
-// `go test ./...` runs the quick form, which must end within three minutes on two cores. The build
-// tag long selects the long form (`make test-long`), which continuous integration runs too.
+// `go test ./...` runs the quick form. The build tag long selects the long form, which
+// `make check-all` runs.
 //
 // A test that repeats something takes its count from [Size]:
 //
@@ -10,6 +10,6 @@
 // A test that cannot be made quick is in a file with the build tag long. Its feature also needs a
 // quick test, at a lower level or with fewer nodes.
 //
-// Most slow tests only wait, for an election or a timeout. They call t.Parallel, and the TestMain of
-// their package calls [Overlap]. Only tests import this package.
+// A test that waits for an election or a timeout belongs on a simulated clock (package bubble). If it
+// needs real sockets or processes, it calls t.Parallel, and its package's TestMain calls [Overlap].
 package suite

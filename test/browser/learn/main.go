@@ -1,7 +1,7 @@
 // Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture
 // that the laboratory draws. It also records these runs for package experiments.
 //
-//	make learn
+//	go -C test/browser run ./learn
 package main
 
 import (

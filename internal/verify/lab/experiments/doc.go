@@ -9,7 +9,7 @@
 // cards, arrows and answers.
 //
 // [Recorded] contains the first run of each experiment, for the page and for docs/learn. Run
-// `make learn` after a change of an experiment or of the narrator's sentences.
+// `go -C test/browser run ./learn` after a change of an experiment or of the narrator's sentences.
 //
 // The texts are for beginners. Sentences are short, and a technical term follows its explanation.
 // They are Markdown, as in package lab.

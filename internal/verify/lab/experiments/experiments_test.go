@@ -75,14 +75,14 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 }
 
 // The browser plays the recording, so docs/learn tells the same run. A change of the product does
-// not fail this test; a change of an experiment does, until `make learn` has run.
+// not fail this test; a change of an experiment does, until `go -C test/browser run ./learn` has run.
 func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	recorded := Recorded()
 	for _, e := range All() {
 		t.Run(e.Slug, func(t *testing.T) {
 			r := recorded[e.Slug]
 			if !reflect.DeepEqual(r.Order, e.Order(0, 0)) {
-				t.Fatal("the recording is of another order: run `make learn`")
+				t.Fatal("the recording is of another order: run `go -C test/browser run ./learn`")
 			}
 			checkCell(t, e, 0, 0, run{r.Story, r.Order})
 			want, err := e.Page(r.Story)
@@ -90,7 +90,7 @@ func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 				t.Fatal(err)
 			}
 			if page, err := os.ReadFile(filepath.Join(root, "docs/learn", e.Slug+".md")); string(page) != want {
-				t.Errorf("the page in docs/learn differs (%v): run `make learn`", err)
+				t.Errorf("the page in docs/learn differs (%v): run `go -C test/browser run ./learn`", err)
 			}
 		})
 	}
