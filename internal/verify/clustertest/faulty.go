@@ -58,17 +58,9 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 
 // PowerCut simulates a power cut of a node.
 func PowerCut(pick Pick, down time.Duration) Fault {
-	return Fault{
-		Name: "power cut",
-		For:  down,
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-			n, err := pick(ctx, c, rng)
-			if err != nil {
-				return nil, err
-			}
-			return c.cutPower(rng, n)
-		},
-	}
+	return picked("power cut", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+		return n.cluster.cutPower(rng, n)
+	})
 }
 
 // PowerCutOfAll simulates a power cut of all nodes at once.
@@ -76,14 +68,14 @@ func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
 		Name: "power cut of all",
 		For:  down,
-		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			return c.cutPower(rng, c.running()...)
 		},
 	}
 }
 
 // cutPower simulates a power cut of several nodes at the same time. heal starts them again.
-func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal func(context.Context) error, err error) {
+func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
 	c.Event("power cut: %v", nodes)
 	for _, n := range nodes {
 		n.current(true).Signal(killed)

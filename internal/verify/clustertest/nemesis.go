@@ -19,8 +19,11 @@ type Fault struct {
 	// For is its duration, with a random factor between 0.5 and 1.5.
 	For time.Duration
 	// Strike starts the fault, and returns the function that ends it. It takes all random choices from rng.
-	Strike func(ctx context.Context, c *Cluster, rng *rand.Rand) (heal func(context.Context) error, err error)
+	Strike func(ctx context.Context, c *Cluster, rng *rand.Rand) (heal Heal, err error)
 }
+
+// Heal ends a fault.
+type Heal = func(context.Context) error
 
 // Nemesis injects faults, one after the other.
 type Nemesis struct {
@@ -96,13 +99,7 @@ func AnyNode(_ context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 }
 
 func (c *Cluster) running() []*Node {
-	var running []*Node
-	for _, n := range c.Nodes() {
-		if n.Running() {
-			running = append(running, n)
-		}
-	}
-	return running
+	return slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !n.Running() })
 }
 
 // Kill kills a node and later starts it again.
@@ -129,21 +126,9 @@ func Pause(pick Pick, pause time.Duration) Fault {
 
 // Stutter pauses a process repeatedly for short times, to simulate a slow disk or a busy machine.
 func Stutter(pick Pick, during, each time.Duration) Fault {
-	return onNode("stutter", pick, 0, func(ctx context.Context, n *Node) error {
-		ctx, cancel := context.WithTimeout(ctx, during)
-		defer cancel()
-		for ctx.Err() == nil {
-			if err := n.Pause(); err != nil {
-				return err
-			}
-			timeutil.Sleep(ctx, each)
-			if err := n.Resume(); err != nil {
-				return err
-			}
-			timeutil.Sleep(ctx, each)
-		}
-		return nil
-	}, func(*Node, context.Context) error { return nil })
+	return repeated("stutter", pick, during, each, func(n *Node) (Heal, error) {
+		return func(context.Context) error { return n.Resume() }, n.Pause()
+	})
 }
 
 // FullDisk fills the disk of a node. It needs Options.DiskBytes.
@@ -160,6 +145,41 @@ func StalledDisk(pick Pick, stalled time.Duration) Fault {
 		func(n *Node, _ context.Context) error { return n.ThawDisk() })
 }
 
+// picked returns a fault that strikes the node chosen by pick.
+func picked(
+	name string, pick Pick, during time.Duration, strike func(context.Context, *Node, *rand.Rand) (Heal, error),
+) Fault {
+	return Fault{
+		Name: name,
+		For:  during,
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+			n, err := pick(ctx, c, rng)
+			if err != nil {
+				return nil, err
+			}
+			c.Event("%s: %s", name, n)
+			return strike(ctx, n, rng)
+		},
+	}
+}
+
+// repeated returns a fault that begins and ends again and again. Both phases take the time each.
+func repeated(name string, pick Pick, during, each time.Duration, strike func(*Node) (Heal, error)) Fault {
+	return picked(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
+		ctx, cancel := context.WithTimeout(ctx, during)
+		defer cancel()
+		for ctx.Err() == nil {
+			heal, err := strike(n)
+			timeutil.Sleep(ctx, each)
+			if err := errors.Join(err, heal(ctx)); err != nil {
+				return nil, err
+			}
+			timeutil.Sleep(ctx, each)
+		}
+		return nil, nil
+	})
+}
+
 // onNode returns a fault of one node: do starts it, and undo ends it.
 func onNode(
 	name string,
@@ -168,17 +188,7 @@ func onNode(
 	do func(context.Context, *Node) error,
 	undo func(*Node, context.Context) error,
 ) Fault {
-	return Fault{
-		Name: name,
-		For:  during,
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-			n, err := pick(ctx, c, rng)
-			if err != nil {
-				return nil, err
-			}
-			c.Event("%s: %s", name, n)
-			err = do(ctx, n)
-			return func(ctx context.Context) error { return undo(n, ctx) }, err
-		},
-	}
+	return picked(name, pick, during, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
+		return func(ctx context.Context) error { return undo(n, ctx) }, do(ctx, n)
+	})
 }

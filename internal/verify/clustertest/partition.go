@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -15,7 +16,7 @@ import (
 type direction struct{ from, to *Node }
 
 // cut blocks directions. heal opens them again.
-func (c *Cluster) cut(directions []direction) (heal func(context.Context) error, err error) {
+func (c *Cluster) cut(directions []direction) (heal Heal, err error) {
 	for _, d := range directions {
 		err = errors.Join(err, c.Network.Block(d.from.Number, d.to.Number))
 	}
@@ -44,62 +45,36 @@ func between(n *Node, others []*Node, out, in bool) []direction {
 
 // except returns all nodes except n, running or not.
 func (c *Cluster) except(n *Node) []*Node {
-	var others []*Node
-	for _, o := range c.Nodes() {
-		if o != n {
-			others = append(others, o)
-		}
-	}
-	return others
+	return slices.DeleteFunc(c.Nodes(), func(other *Node) bool { return other == n })
 }
 
-// cutting returns a fault that blocks directions around a node chosen by pick.
-func cutting(
-	name string,
-	pick Pick,
-	during time.Duration,
-	which func(c *Cluster, n *Node, rng *rand.Rand) []direction,
-) Fault {
-	return Fault{
-		Name: name,
-		For:  during,
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-			n, err := pick(ctx, c, rng)
-			if err != nil {
-				return nil, err
-			}
-			c.Event("%s: %s", name, n)
-			return c.cut(which(c, n, rng))
-		},
-	}
+// cutting returns a fault that blocks the outgoing or incoming data of a node, or both.
+func cutting(name string, pick Pick, during time.Duration, out, in bool) Fault {
+	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) {
+		return n.cluster.cut(between(n, n.cluster.except(n), out, in))
+	})
 }
 
 // Isolate cuts all connections between a node and the others.
 func Isolate(pick Pick, during time.Duration) Fault {
-	return cutting("isolate", pick, during, func(c *Cluster, n *Node, _ *rand.Rand) []direction {
-		return between(n, c.except(n), true, true)
-	})
+	return cutting("isolate", pick, during, true, true)
 }
 
 // Deafen blocks all data to a node, but not from it.
 func Deafen(pick Pick, during time.Duration) Fault {
-	return cutting("deafen", pick, during, func(c *Cluster, n *Node, _ *rand.Rand) []direction {
-		return between(n, c.except(n), false, true)
-	})
+	return cutting("deafen", pick, during, false, true)
 }
 
 // Mute blocks all data from a node, but not to it.
 func Mute(pick Pick, during time.Duration) Fault {
-	return cutting("mute", pick, during, func(c *Cluster, n *Node, _ *rand.Rand) []direction {
-		return between(n, c.except(n), true, false)
-	})
+	return cutting("mute", pick, during, true, false)
 }
 
 // Triangle blocks the data between a node and one other. Both can still reach the rest.
 func Triangle(pick Pick, during time.Duration) Fault {
-	return cutting("partial triangle", pick, during, func(c *Cluster, n *Node, rng *rand.Rand) []direction {
-		others := c.except(n)
-		return between(n, []*Node{others[rng.IntN(len(others))]}, true, true)
+	return picked("partial triangle", pick, during, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+		others := n.cluster.except(n)
+		return n.cluster.cut(between(n, []*Node{others[rng.IntN(len(others))]}, true, true))
 	})
 }
 
@@ -108,7 +83,7 @@ func Split(during time.Duration) Fault {
 	return Fault{
 		Name: "split",
 		For:  during,
-		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
 			rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 			minority, majority := nodes[:len(nodes)/2], nodes[len(nodes)/2:]
@@ -124,19 +99,9 @@ func Split(during time.Duration) Fault {
 
 // Flap cuts and restores the connections of a node repeatedly.
 func Flap(pick Pick, during, each time.Duration) Fault {
-	return onNode("flap", pick, 0, func(ctx context.Context, n *Node) error {
-		ctx, cancel := context.WithTimeout(ctx, during)
-		defer cancel()
-		for ctx.Err() == nil {
-			heal, err := n.cluster.cut(between(n, n.cluster.except(n), true, true))
-			timeutil.Sleep(ctx, each)
-			if err := errors.Join(err, heal(ctx)); err != nil {
-				return err
-			}
-			timeutil.Sleep(ctx, each)
-		}
-		return nil
-	}, func(*Node, context.Context) error { return nil })
+	return repeated("flap", pick, during, each, func(n *Node) (Heal, error) {
+		return n.cluster.cut(between(n, n.cluster.except(n), true, true))
+	})
 }
 
 // Lossy repeatedly closes the connections between nodes, and delays their data by different times. It needs
@@ -144,7 +109,7 @@ func Flap(pick Pick, during, each time.Duration) Fault {
 func Lossy(during, delay time.Duration) Fault {
 	return Fault{
 		Name: "lossy network",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
 			calm := func(context.Context) error {
 				var err error

@@ -84,17 +84,9 @@ func (c *Cluster) byID(id string) *Node {
 
 // Status returns the state of the cluster from the first running node that answers.
 func (c *Cluster) Status(ctx context.Context) (wire.ClusterStatus, error) {
-	errs := errors.New("no node has told the cluster's status")
-	for _, n := range c.running() {
-		asked, cancel := context.WithTimeout(ctx, 10*askWithin)
-		s, err := n.Status(asked)
-		cancel()
-		if err == nil {
-			return s, nil
-		}
-		errs = errors.Join(errs, err)
-	}
-	return wire.ClusterStatus{}, errs
+	var s wire.ClusterStatus
+	err := c.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
+	return s, err
 }
 
 // Command sends an administrative request to the running nodes, one after the other, until one has executed
