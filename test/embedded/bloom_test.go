@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // wantReplies sends each request, and compares the first line of its reply and the elements.
@@ -39,14 +40,7 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 		}
 		save := [][2]string{{"SAVE", "+OK"}}
 		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
-			cfg := vegadb.DefaultConfig()
-			cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-			cfg.DataDir, cfg.Partitions = dir, 8
-			cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-			node, err := vegadb.Start(cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, dir, 8 })
 			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{
 				"BF.RESERVE large 0.01 1000000", "-ERR the filter would be larger than max-value-bytes",
 			}))

@@ -30,6 +30,7 @@ type browser struct {
 	t    *testing.T
 	node *vegadb.Node
 	user string
+	http *http.Client
 }
 
 // startConsole runs a node with a console, and the users ann (admin), wes (write), rea (read) and shop (read,
@@ -58,8 +59,13 @@ func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) 
 	return b
 }
 
+// client returns an HTTP client on the test's network.
 func (b *browser) client() *http.Client {
-	return &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(b.t), DisableKeepAlives: true}}
+	if b.http == nil {
+		b.http = &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(b.t)}}
+		b.t.Cleanup(b.http.CloseIdleConnections)
+	}
+	return b.http
 }
 
 // as returns the browser of another user.
@@ -394,13 +400,15 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 }
 
 func TestConsole_AddressesAreLimited(t *testing.T) {
-	b := startConsole(t, config.ConsoleRead)
-	for range 1300 {
-		if code, _ := b.send("GET", "/console/dom.js", ""); code == 429 {
-			return
+	bubble.Test(t, func(t *testing.T) {
+		b := startConsole(t, config.ConsoleRead)
+		for range 1300 {
+			if code, _ := b.send("GET", "/console/dom.js", ""); code == 429 {
+				return
+			}
 		}
-	}
-	t.Error("1300 requests in a moment are answered")
+		t.Error("1300 requests in a moment are answered")
+	})
 }
 
 func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {

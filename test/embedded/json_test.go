@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // largeJSON has a long array, a long object and a long string.
@@ -59,14 +60,7 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 		}
 		save := [][2]string{{"SAVE", "+OK"}}
 		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
-			cfg := vegadb.DefaultConfig()
-			cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-			cfg.DataDir, cfg.Partitions = dir, 8
-			cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-			node, err := vegadb.Start(cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, dir, 8 })
 			wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{"JSON.RESP k $..n", "*1 :1"}))
 			if err := node.Close(context.Background()); err != nil {
 				t.Fatal(err)
@@ -77,26 +71,24 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 
 func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		var file bytes.Buffer
-		w := rdb.NewWriter(&file)
-		v := rdb.JSON([]byte(strings.Trim(largeJSON(), "'")))
-		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-		cfg.DataDir, cfg.Import = t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
-		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-		err := errors.Join(w.Add(0, []byte("k"), 0, rdb.Dump(&v)), w.Close())
-		if err = errors.Join(err, os.WriteFile(cfg.Import, file.Bytes(), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-		node, err := vegadb.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer node.Close(context.Background())
-		wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
-			{"JSON.RESP k $..m499", "*1 :499"}, {"JSON.ARRLEN k l", ":3000"},
-		})
+	var file bytes.Buffer
+	w := rdb.NewWriter(&file)
+	v := rdb.JSON([]byte(strings.Trim(largeJSON(), "'")))
+	cfg := vegadb.DefaultConfig()
+	cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+	cfg.DataDir, cfg.Import = t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
+	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+	err := errors.Join(w.Add(0, []byte("k"), 0, rdb.Dump(&v)), w.Close())
+	if err = errors.Join(err, os.WriteFile(cfg.Import, file.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	node, err := vegadb.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close(context.Background())
+	wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
+		{"JSON.RESP k $..m499", "*1 :499"}, {"JSON.ARRLEN k l", ":3000"},
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestSwapDB_SurvivesRestarts(t *testing.T) {
@@ -18,12 +19,7 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 		dir := t.TempDir()
 		const before, after = "one", "zero"
 		for round := range 3 {
-			cfg := vegadb.DefaultConfig()
-			cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.LogSegmentBytes, cfg.MaxValueBytes = "127.0.0.1:0", "", dir, 8<<20, 1<<20
-			node, err := vegadb.Start(cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, dir })
 			c := dialPlain(t, node.Addr())
 			requests := []string{"GET k", "SELECT 1", "GET k", "DBSIZE"}
 			want := []string{before, "+OK", after, ":2"}

@@ -32,7 +32,8 @@
 // all proxy ports (proxy), and Redis with a replica and Sentinel: with the same killing (redis), and
 // when the next node is only killed after the replica has all data again (redis-calm).
 //
-// make programs ARGS="--growth --rate 5s" grows a cluster from one node to five, and splits it, while the cluster clients of
+// make programs ARGS="--growth --rate 5s" grows a cluster from one node to five, and splits it,
+// while the cluster clients of
 // ioredis and phpredis send transactions. It then compares BullMQ's rate on a default cluster, also
 // after growth, with that on one partition.
 //

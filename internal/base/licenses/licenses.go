@@ -2,7 +2,7 @@
 // vega-server, vega-client and vega-router are built from. Most of those licences ask that their
 // text comes with each binary.
 //
-// LICENSES.txt is written by `go run ./scripts/licenses` (scripts/licenses), whose test fails when a library in
+// LICENSES.txt is written by `go run ./scripts/licenses`, whose test fails when a library in
 // go.mod has changed and the file has not.
 package licenses
 

@@ -105,7 +105,7 @@
 //
 // # Large clusters
 //
-// With [Config.Scale], a run has other phases (scale.go; `go test -v -timeout 0 -tags scale -run Scale_ ./internal/verify/world/runner`). A hundred machines in three
+// With [Config.Scale], a run has other phases (scale.go, docs/scaling.md). A hundred machines in three
 // zones form a cluster, and their idle cost is measured. Then clients work while ten machines join, a
 // whole zone loses power and comes back, and twenty nodes are removed. The same rules hold.
 //

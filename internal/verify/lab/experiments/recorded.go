@@ -21,7 +21,8 @@ type Recording struct {
 //go:embed recorded.json
 var recorded []byte
 
-// Recorded returns the runs that `go -C test/browser run ./learn` has recorded. After a change of the product, the
+// Recorded returns the runs that `go -C test/browser run ./learn` has recorded.
+// After a change of the product, the
 // simulator may bring other details, such as the winner of an election, but the same outcome.
 func Recorded() (all Recordings) {
 	if err := json.Unmarshal(recorded, &all); err != nil {

@@ -1,4 +1,4 @@
-package follow_test
+package tools
 
 import (
 	"bytes"
@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -236,11 +237,7 @@ func (m *move) follow() {
 
 func (m *move) await(condition func() bool) {
 	m.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			m.Fatal("the condition is not met after a minute")
-		}
-	}
+	suite.Eventually(m, "the condition is met", condition)
 }
 
 func (m *move) switchOver(force bool) (follow.Switched, error) {
