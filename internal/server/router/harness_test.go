@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -60,22 +61,31 @@ type testRouter struct {
 // test ends.
 func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *testRouter {
 	t.Helper()
+	open := func(context.Context) (proxy.Client, error) {
+		if b == nil {
+			return nil, errors.New("no cluster in this test")
+		}
+		return b, nil
+	}
+	r := launch(t, Options{open: open, poll: 10 * time.Millisecond}, "fake:1", change)
+	if b != nil {
+		r.eventually("the cluster is reached", func() bool { return r.State().Ready })
+	}
+	return r
+}
+
+// launch starts a router on the test's network, and does not wait for its cluster.
+func launch(t testing.TB, o Options, cluster string, change []func(*config.Router)) *testRouter {
+	t.Helper()
 	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr = "127.0.0.1:0", ""
-	s.Cluster = "fake:1"
+	s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", cluster
 	for _, f := range change {
 		f(&s)
 	}
 	log := &logBuffer{}
-	r, err := Start(Options{
-		Settings: s, Version: "test", poll: 10 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(log, nil)),
-		open: func(context.Context) (proxy.Client, error) {
-			if b == nil {
-				return nil, errors.New("no cluster in this test")
-			}
-			return b, nil
-		},
-	})
+	o.Settings, o.Version, o.Network = s, "test", bubble.Network(t)
+	o.Logger = slog.New(slog.NewTextHandler(log, nil))
+	r, err := Start(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,25 +111,13 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 			}
 		}
 	})
-	if b != nil {
-		tr.eventually("the cluster is reached", func() bool { return r.State().Ready })
-	}
 	return tr
 }
 
 // eventually waits for a condition.
 func (r *testRouter) eventually(what string, holds func() bool) {
 	r.t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(100 * time.Microsecond)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			r.t.Fatalf("waited in vain: %s", what)
-		}
-	}
+	suite.Eventually(r.t, what, holds)
 }
 
 // connections is how many connections are open.
@@ -139,7 +137,7 @@ type raw struct {
 
 func (r *testRouter) dial() *raw {
 	r.t.Helper()
-	c, err := net.Dial("tcp", r.Addr())
+	c, err := bubble.Dial(r.t, r.Addr())
 	if err != nil {
 		r.t.Fatal(err)
 	}

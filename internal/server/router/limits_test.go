@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 // wantClosedFor waits until the only connection is closed for a reason and nothing is left of what it asked for.
@@ -27,22 +28,24 @@ func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 
 func TestLimits_ClientThatWaitsForUsIsNotIdle(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
-	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
-	r := startRouter(t, f, func(s *config.Router) { s.Front.IdleTimeout = 3 * time.Second })
-	c := r.dial()
-	c.send("GET k")
-	b.wait(t)
-	select { // longer than the limit
-	case <-time.After(4 * time.Second):
-	case <-t.Context().Done():
-	}
-	close(b.release)
-	if got := c.reply(); got != "(nil)" {
-		t.Errorf("%q", got)
-	}
-	c.wantClosed()
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		b := newBlocker()
+		b.on(f, func([]string) bool { return true })
+		r := startRouter(t, f, func(s *config.Router) { s.Front.IdleTimeout = 3 * time.Second })
+		c := r.dial()
+		c.send("GET k")
+		b.wait(t)
+		select { // longer than the limit
+		case <-time.After(4 * time.Second):
+		case <-t.Context().Done():
+		}
+		close(b.release)
+		if got := c.reply(); got != "(nil)" {
+			t.Errorf("%q", got)
+		}
+		c.wantClosed()
+	})
 }
 
 // largeValues makes n keys with a value of 1 MiB each, and the pipeline that gets them.

@@ -1,8 +1,8 @@
 package router
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/verify/testports"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -32,27 +32,11 @@ func realClusters() []realCluster {
 
 func startDevCluster(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions = "", 16
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
-	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	c, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir(), Port: testports.Take(t, 30)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := c.Close(ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	return c
+	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = suite.Size(6, 16) })
 }
 
-// What clients see through routers in front of each of the real clusters.
+// What clients see through routers in front of each of the real clusters. The clock and the
+// network are real, so that this test covers the event loops of routers and of nodes in a cluster.
 func TestRouter_ServesARealCluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range realClusters() {
@@ -97,26 +81,10 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 
 func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Router)) *testRouter {
 	t.Helper()
-	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", strings.Join(addresses, ",")
-	s.RequestTimeout = patience
-	for _, f := range change {
-		f(&s)
-	}
-	r, err := Start(Options{Settings: s, Version: "test", poll: 50 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		if err := r.Close(ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	tr := &testRouter{Router: r, t: t, log: &logBuffer{}}
-	tr.eventually("the cluster is reached", func() bool { return r.State().Ready })
-	return tr
+	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = patience })
+	r := launch(t, Options{poll: 50 * time.Millisecond}, strings.Join(addresses, ","), change)
+	r.eventually("the cluster is reached", func() bool { return r.State().Ready })
+	return r
 }
 
 // testCursors scans with each page from another router.

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
@@ -188,18 +189,20 @@ func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
 // Reads and writes take turns, so each waits for the one before. Together they need more than request-timeout.
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
-	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
-		time.Sleep(50 * time.Millisecond) // the disk
-		return false, nil
-	}
-	c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
-	c.send(slices.Repeat([]string{"INCR k", "STRLEN k"}, 7)...)
-	for range 14 {
-		if got := c.reply(); strings.HasPrefix(got, "-") {
-			t.Fatal(got)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
+			time.Sleep(50 * time.Millisecond) // the disk
+			return false, nil
 		}
-	}
+		c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
+		c.send(slices.Repeat([]string{"INCR k", "STRLEN k"}, 7)...)
+		for range 14 {
+			if got := c.reply(); strings.HasPrefix(got, "-") {
+				t.Fatal(got)
+			}
+		}
+	})
 }
 
 func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
