@@ -172,13 +172,6 @@ func (s *session) bindConnection(flags *pflag.FlagSet) {
 	flags.String("context", "", "use the flags above from the context `NAME` of the settings file (env VEGA_CONTEXT)")
 }
 
-func orElse(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
-}
-
 // bindOutput defines the flags that every command has, also in the shell.
 func (a *app) bindOutput(flags *pflag.FlagSet) {
 	usual := a.session.conn.timeout // in the shell: the timeout with which the shell was started

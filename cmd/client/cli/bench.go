@@ -225,21 +225,8 @@ func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, 
 		}
 		return workload.Native{Client: db}, nil
 	}
-	o, err := a.session.options(a.timeout)
-	if err != nil {
-		return nil, err
-	}
-	if o.TLS != nil && o.TLS.ServerName == "" {
-		o.TLS.ServerName = hostOf(a.session.conn.address)
-	}
-	return workload.NewRESP(workload.RESPOptions{
-		Address: a.session.conn.address, Username: o.Username, Password: o.Password, TLS: o.TLS,
-		Timeout: a.timeout, Connections: b.connections,
-	}, b.config.Callers), nil
-}
-
-func hostOf(address string) string {
-	return strings.Trim(address[:max(strings.LastIndexByte(address, ':'), 0)], "[]")
+	server, err := a.redisNode()
+	return workload.NewRESP(server, b.connections, b.config.Callers), err
 }
 
 // showTick updates the live line. If standard error is not a terminal, it prints one line per second of the

@@ -18,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // checkFlags are the flags of check.
@@ -198,11 +197,7 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 				addresses = append(addresses, n.Address)
 			}
 		}
-		server := redis.Server{
-			Address:  addresses[rand.IntN(len(addresses))],
-			Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
-			Dialer: o.Dial,
-		}
+		server := redisServer(o, addresses[rand.IntN(len(addresses))])
 		r, err := dialOne(ctx, &server, [][]string{{"VEGA", "PROXY"}})
 		if err != nil {
 			return nil, err

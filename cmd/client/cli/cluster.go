@@ -77,13 +77,10 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 }
 
 // clusterStatus requests the status of the cluster.
-func (a *app) clusterStatus(ctx context.Context) (*wire.ClusterStatus, json.RawMessage, error) {
+func (a *app) clusterStatus(ctx context.Context) (*wire.ClusterStatus, error) {
 	var st wire.ClusterStatus
-	text, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &st)
-	if err != nil {
-		return nil, nil, err
-	}
-	return &st, text, nil
+	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &st)
+	return &st, err
 }
 
 // nodeError is the error for a NODE argument that matches no node or several.
@@ -132,7 +129,7 @@ func resolve(v *view, name string) (*wire.NodeStatus, error) {
 
 // findNode requests the status and finds the node in it.
 func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatus, error) {
-	st, _, err := a.clusterStatus(ctx)
+	st, err := a.clusterStatus(ctx)
 	if err != nil {
 		return nil, nil, err
 	}

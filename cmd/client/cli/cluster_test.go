@@ -453,7 +453,7 @@ func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	var out strings.Builder
 	v.nodesTable(&out, style{}, 100, world{}.build(nil, nil, nil).Now())
 	v.partitionsTable(&out, style{}, 100, func(*wire.PartitionStatus) bool { return true })
-	v.movesTable(&out, style{}, 100, 10)
+	v.movesTable(&out, style{}, 100)
 	for line := range strings.Lines(out.String()) {
 		if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 {
 			t.Errorf("%d columns: %s", n, line)

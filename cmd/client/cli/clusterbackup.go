@@ -201,21 +201,14 @@ func (a *app) resumeHint(dir backup.Folder) {
 // backupProgress shows the progress of a backup or its verification. show may be called from any goroutine.
 func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func()) {
 	var last atomic.Pointer[backup.Progress]
-	line, begin := a.statusLine(), a.env.Now()
-	end := every(200*time.Millisecond, func() {
-		if p := last.Load(); p != nil {
-			elapsed := a.env.Now().Sub(begin)
-			share := float64(p.Partitions) / float64(max(p.Of, 1))
-			text := fmt.Sprintf("%s %3.0f %%  %d of %s %s, %s, %s/s",
-				bar(share), share*100, p.Partitions, countOf(p.Of, "partition"), verb,
-				byteSize(float64(p.Bytes)), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
-			if share > 0.02 && share < 1 {
-				text += ", " + span(time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second)) + " left"
-			}
-			line.show(text)
-		}
+	last.Store(new(backup.Progress))
+	stop = a.statusLine().update(func(elapsed time.Duration) string {
+		p := last.Load()
+		text := fmt.Sprintf("%d of %s %s, %s, %s/s", p.Partitions, countOf(p.Of, "partition"), verb,
+			byteSize(float64(p.Bytes)), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
+		return withProgress(text, float64(p.Partitions)/float64(max(p.Of, 1)), elapsed)
 	})
-	return func(p backup.Progress) { last.Store(&p) }, func() { end(); line.wipe() }
+	return func(p backup.Progress) { last.Store(&p) }, stop
 }
 
 func (a *app) backupVerifyCommand() *cobra.Command {

@@ -15,8 +15,7 @@ import (
 )
 
 func (a *app) clusterDrainCommand() *cobra.Command {
-	var wait bool
-	var within time.Duration
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move a node's replicas elsewhere; it stays a member",
@@ -28,9 +27,6 @@ use remove.`,
   vega-client cluster drain 10.0.0.3:8342`,
 		Args: exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if within > 0 && !wait {
-				return usagef("--within is the time limit for --wait: use both")
-			}
 			ctx := cmd.Context()
 			v, n, err := a.findNode(ctx, args[0])
 			if err != nil {
@@ -38,8 +34,8 @@ use remove.`,
 			}
 			request := wire.AdminRequest{Op: wire.AdminDrain, Node: n.ID}
 			a.warn(v, &request)
-			if wait {
-				return a.changeAndWait(ctx, request, v.Name(n.ID), within)
+			if wait.on {
+				return a.changeAndWait(ctx, request, v.Name(n.ID), wait.within)
 			}
 			err = a.change(ctx, request, v.Name(n.ID)+" is being drained:", v.Name(n.ID)+" was being drained already")
 			if err == nil {
@@ -48,9 +44,7 @@ use remove.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node has no replicas")
-	cmd.Flags().DurationVar(&within, "within", 0,
-		"wait no longer than `DURATION` (exit code 10 then; the drain goes on)")
+	wait.bind(cmd, "wait until the node has no replicas")
 	return cmd
 }
 
@@ -143,14 +137,11 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 		}
 	}
 	share := min(done/float64(max(total, 1)), 1)
-	text := fmt.Sprintf("%s %3.0f %%  %s of %s left",
-		bar(share), share*100, status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
+	text := fmt.Sprintf("%s of %s left", status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
 	if rate > 0 {
 		text += ", " + byteSize(float64(rate)) + "/s"
 	}
-	if share > 0.02 && share < 1 {
-		text += ", " + span(time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second)) + " to go"
-	}
+	text = withProgress(text, share, elapsed)
 	if v.Status.Paused {
 		text += " (placement is paused)"
 	}
@@ -175,8 +166,8 @@ func (a *app) clusterUndrainCommand() *cobra.Command {
 }
 
 func (a *app) clusterRemoveCommand() *cobra.Command {
-	var force, wait bool
-	var within time.Duration
+	var force bool
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster for good",
@@ -191,33 +182,27 @@ again, or restore a backup.`,
   vega-client cluster remove 10.0.0.3:8342 --force     its disk is lost`,
 		Args: exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if within > 0 && !wait {
-				return usagef("--within is the time limit for --wait: use both")
-			}
 			v, n, err := a.findNode(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			request := wire.AdminRequest{Op: wire.AdminRemove, Node: n.ID, Force: force}
 			a.warn(v, &request)
-			if wait {
-				return a.changeAndWait(cmd.Context(), request, v.Name(n.ID), within)
+			if wait.on {
+				return a.changeAndWait(cmd.Context(), request, v.Name(n.ID), wait.within)
 			}
 			return a.remove(cmd.Context(), request, v)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "at once: the node is down and will not come back")
-	cmd.Flags().BoolVar(&wait, "wait", false,
-		"wait until the node is no longer a member and other nodes have its replicas")
-	cmd.Flags().DurationVar(&within, "within", 0,
-		"wait no longer than `DURATION` (exit code 10 then; the removal goes on)")
+	wait.bind(cmd, "wait until the node is no longer a member and other nodes have its replicas")
 	return cmd
 }
 
 // seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is
 // sure, and refuses to remove the node by force before that.
 func (a *app) seemsDown(ctx context.Context, node string) bool {
-	st, _, err := a.clusterStatus(ctx)
+	st, err := a.clusterStatus(ctx)
 	if err != nil {
 		return false
 	}
@@ -271,8 +256,8 @@ may move the leadership again to balance the nodes.`,
 }
 
 func (a *app) clusterSplitCommand() *cobra.Command {
-	var force, wait bool
-	var within time.Duration
+	var force bool
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "split PARTITION",
 		Short: "Split a partition into two",
@@ -287,10 +272,7 @@ by itself: see "vega-client cluster settings auto-split".`,
 			if err != nil || p < 0 {
 				return usagef("PARTITION %q is not the number of a partition", args[0])
 			}
-			if within > 0 && !wait {
-				return usagef("--within is the time limit for --wait: use both")
-			}
-			before, _, err := a.clusterStatus(cmd.Context())
+			before, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -300,11 +282,11 @@ by itself: see "vega-client cluster settings auto-split".`,
 			words := fmt.Sprintf("partition %d is being split:", p)
 			err = a.change(cmd.Context(),
 				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
-			if err != nil || !wait {
+			if err != nil || !wait.on {
 				return err
 			}
 			begin := a.env.Now()
-			err = a.waitFor(cmd.Context(), within, func(v *view) (bool, string) {
+			err = a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				return p < len(v.Status.Partitions) &&
 						!slices.Equal(v.Status.Partitions[p].Slots, before.Partitions[p].Slots),
 					fmt.Sprintf("partition %d is being split", p)
@@ -316,17 +298,14 @@ by itself: see "vega-client cluster settings auto-split".`,
 			return a.printDone(words, words, map[string]any{"partition": p})
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the new partition has a leader")
-	cmd.Flags().DurationVar(&within, "within", 0,
-		"wait no longer than `DURATION` (exit code 10 then; the split goes on)")
+	wait.bind(cmd, "wait until the new partition has a leader")
 	cmd.Flags().BoolVar(&force, "force", false,
 		"split the only partition of a cluster: afterwards, transactions across partitions are slower")
 	return cmd
 }
 
 func (a *app) clusterRebalanceCommand() *cobra.Command {
-	var wait bool
-	var within time.Duration
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Balance replicas and leaders over the nodes now",
@@ -337,16 +316,13 @@ starts it now.`,
   vega-client cluster rebalance --wait`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if within > 0 && !wait {
-				return usagef("--within is the time limit for --wait: use both")
-			}
-			st, _, err := a.clusterStatus(cmd.Context())
+			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
 			request := wire.AdminRequest{Op: wire.AdminRebalance}
 			a.warn(newView(st), &request)
-			if !wait {
+			if !wait.on {
 				words := "the cluster checks the placement and starts the necessary moves"
 				err := a.change(cmd.Context(), request, words, words)
 				if err == nil {
@@ -358,11 +334,10 @@ starts it now.`,
 			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
 				return err
 			}
-			return a.waitForBalance(cmd.Context(), within, st)
+			return a.waitForBalance(cmd.Context(), wait.within, st)
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no more moves are necessary")
-	cmd.Flags().DurationVar(&within, "within", 0, "wait no longer than `DURATION` (exit code 10 then; the moves go on)")
+	wait.bind(cmd, "wait until no more moves are necessary")
 	return cmd
 }
 

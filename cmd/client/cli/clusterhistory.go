@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -70,7 +71,7 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	out.WriteString(strings.Join(lines, "\n") + "\n\n")
 	var rows [][]cell
 	for _, e := range events {
-		user, from := resp.OneLine([]byte(orElse(e.User, "–"))), resp.OneLine([]byte(orElse(e.Client, "–")))
+		user, from := resp.OneLine([]byte(cmp.Or(e.User, "–"))), resp.OneLine([]byte(cmp.Or(e.Client, "–")))
 		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {

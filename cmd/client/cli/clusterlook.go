@@ -17,8 +17,8 @@ import (
 )
 
 func (a *app) clusterStatusCommand() *cobra.Command {
-	var check, wait bool
-	var within time.Duration
+	var check bool
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Print the state of the cluster, its nodes, and moves in progress",
@@ -39,11 +39,8 @@ waits until it is.`,
   vega-client --json cluster status | jq '.nodes[].state'`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if within > 0 && !wait {
-				return usagef("--within is the time limit for --wait: use both")
-			}
-			if !wait {
-				st, _, err := a.clusterStatus(cmd.Context())
+			if !wait.on {
+				st, err := a.clusterStatus(cmd.Context())
 				if err == nil {
 					err = a.printStatus(st)
 				}
@@ -53,7 +50,7 @@ waits until it is.`,
 				return err
 			}
 			var last *wire.ClusterStatus // the status that ended the wait
-			err := a.waitFor(cmd.Context(), within, func(v *view) (bool, string) {
+			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				last = v.Status
 				h := status.Judge(last)
 				return h.Verdict == status.Whole, h.Line()
@@ -65,8 +62,7 @@ waits until it is.`,
 		},
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is whole")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the cluster is whole")
-	cmd.Flags().DurationVar(&within, "within", 0, "wait no longer than `DURATION` (exit code 10 then)")
+	wait.bind(cmd, "wait until the cluster is whole")
 	return cmd
 }
 
@@ -75,19 +71,19 @@ func (a *app) printStatus(st *wire.ClusterStatus) error {
 		writeJSON(a.env.Out, st)
 		return nil
 	}
-	_, err := io.WriteString(a.env.Out, statusText(newView(st), a.outStyle(), a.tableWidth(), a.env.Now(), 20))
+	_, err := io.WriteString(a.env.Out, statusText(newView(st), a.outStyle(), a.tableWidth(), a.env.Now()))
 	return err
 }
 
 // statusText returns the whole status as text.
-func statusText(v *view, s style, width int, now time.Time, moves int) string {
+func statusText(v *view, s style, width int, now time.Time) string {
 	var out strings.Builder
 	out.WriteString(v.summaryText(s, status.Judge(v.Status)))
 	out.WriteByte('\n')
 	v.nodesTable(&out, s, width, now)
-	if len(v.Status.Moves) > 0 && moves > 0 {
+	if len(v.Status.Moves) > 0 {
 		out.WriteByte('\n')
-		v.movesTable(&out, s, width, moves)
+		v.movesTable(&out, s, width)
 	}
 	v.transactionsText(&out, s, width)
 	return out.String()
@@ -113,7 +109,7 @@ object with more fields, such as its peer address and admin address.`,
   vega-client --json cluster nodes | jq -r 'select(.state == "down") | .id'`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, _, err := a.clusterStatus(cmd.Context())
+			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -145,7 +141,7 @@ has no vote yet. ! marks a replica on a node that is down.`,
   vega-client --json cluster partitions | jq -r 'select(.moving) | .number'`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, _, err := a.clusterStatus(cmd.Context())
+			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -187,6 +183,24 @@ func (a *app) printPartitions(v *view, keep func(*wire.PartitionStatus) bool) er
 	return err
 }
 
+// waitFlags are the flags of a command that can wait for the cluster.
+type waitFlags struct {
+	on     bool
+	within time.Duration // 0: no limit
+}
+
+func (w *waitFlags) bind(cmd *cobra.Command, help string) {
+	cmd.Flags().BoolVar(&w.on, "wait", false, help)
+	cmd.Flags().DurationVar(&w.within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the cluster goes on)")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if w.within > 0 && !w.on {
+			return usagef("--within is the time limit for --wait: use both")
+		}
+		return nil
+	}
+}
+
 // notYetError is the error of a wait that has reached its time limit.
 type notYetError struct{ text string }
 
@@ -212,7 +226,7 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 	begin := a.env.Now()
 	lastGood, last := begin, ""
 	for {
-		st, _, err := a.clusterStatus(ctx)
+		st, err := a.clusterStatus(ctx)
 		now := a.env.Now()
 		switch {
 		case err == nil:

@@ -102,15 +102,14 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	defer stop()
 	var p loader.Progress
 	line, begin := a.statusLine(), a.env.Now()
-	end := every(200*time.Millisecond, func() {
+	end := line.update(func(elapsed time.Duration) string {
 		done := p.Loaded.Load() + p.Expired.Load()
-		line.show(progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, a.env.Now().Sub(begin)))
+		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
 	err = loader.Load(ctx, in, loader.LoadOptions{
 		Store: storeEntries(db), Retry: loader.Retry, Concurrency: r.concurrency, Name: dir, Now: a.env.Now,
 	}, &p)
 	end()
-	line.wipe()
 	if err != nil {
 		var bad *loader.LineError
 		if errors.As(err, &bad) {

@@ -215,15 +215,13 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 		return err
 	}
 	var p loader.Progress
-	line, begin := a.statusLine(), a.env.Now()
-	end := every(200*time.Millisecond, func() {
-		line.show(progressText("entries", p.Loaded.Load(), 0, false, a.env.Now().Sub(begin)))
+	end := a.statusLine().update(func(elapsed time.Duration) string {
+		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
 	})
 	counts, err := putback.Put(ctx, db, b, putback.Options{
 		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.env.Now, Progress: &p,
 	})
 	end()
-	line.wipe()
 	if err != nil {
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(int(p.Loaded.Load()), "key"), err)
 	}

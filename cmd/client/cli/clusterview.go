@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -92,7 +93,7 @@ func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Tim
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		row := plainCells(v.ID(n.ID), orElse(n.Addr, "–"), n.Zone, n.State,
+		row := plainCells(v.ID(n.ID), cmp.Or(n.Addr, "–"), n.Zone, n.State,
 			status.Thousands(int64(n.Leads)), status.Thousands(int64(n.Replicas)),
 			compact(n.Keys), byteSize(float64(n.Bytes)), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
 		row[0].paint = style.bold
@@ -210,8 +211,9 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 	return strings.Join(list, " ")
 }
 
-// movesTable lists at most most moves.
-func (v *view) movesTable(out *strings.Builder, s style, width, most int) {
+// movesTable lists the first moves.
+func (v *view) movesTable(out *strings.Builder, s style, width int) {
+	const most = 20
 	moves := v.Status.Moves
 	columns := []column{
 		{head: "partition"},
@@ -267,7 +269,7 @@ func (v *view) transactionsText(out *strings.Builder, s style, width int) {
 	var rows [][]cell
 	for _, c := range t.Crossings {
 		row := plainCells(c.Request, status.Percent(c.Writes, t.Recent.Across),
-			orElse(strings.Join(c.Keys, " "), "–"), orElse(strings.Join(c.Tagged, " "), "–"))
+			cmp.Or(strings.Join(c.Keys, " "), "–"), cmp.Or(strings.Join(c.Tagged, " "), "–"))
 		row[3].paint = style.cyan
 		rows = append(rows, row)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -108,7 +109,7 @@ func flagNames(cmd *cobra.Command) []string {
 // fileNames completes a path. Directories end with a separator.
 func fileNames(word string) []string {
 	dir, base := filepath.Split(word)
-	entries, err := os.ReadDir(orElse(dir, "."))
+	entries, err := os.ReadDir(cmp.Or(dir, "."))
 	if err != nil {
 		return nil
 	}

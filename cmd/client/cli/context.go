@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -65,7 +66,7 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 
 // context returns the settings of the context that the user chose; none without a settings file.
 func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
-	chosen := orElse(flags.Lookup("context").Value.String(), s.env.Getenv("VEGA_CONTEXT"))
+	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.env.Getenv("VEGA_CONTEXT"))
 	file, err := s.readSettings()
 	if errors.Is(err, fs.ErrNotExist) && chosen == "" {
 		return nil, nil
@@ -73,7 +74,7 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	if err != nil {
 		return nil, usagef("the client's settings: %v", err)
 	}
-	name := orElse(chosen, file.Context)
+	name := cmp.Or(chosen, file.Context)
 	if name == "" {
 		return nil, nil
 	}

@@ -126,12 +126,10 @@ func (a *app) dumpEntries(
 	ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64,
 ) (int64, error) {
 	var done atomic.Int64
-	line, begin := a.statusLine(), a.env.Now()
-	stop := every(200*time.Millisecond, func() {
+	stop := a.statusLine().update(func(elapsed time.Duration) string {
 		n := done.Load()
-		line.show(progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, a.env.Now().Sub(begin)))
+		return progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, elapsed)
 	})
-	defer line.wipe()
 	defer stop()
 	var options []client.Option
 	if prefix != "" {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -155,7 +156,7 @@ func explain(err error, address string) explanation {
 		return e
 	case errors.As(err, &check):
 		return explanation{Exit: exitCheck, Status: "CHECK_FAILED", Message: check.text,
-			Hint: orElse(check.hint,
+			Hint: cmp.Or(check.hint,
 				"acknowledged data was lost or changed: "+
 					"keep the server's data directory and its log, and report this as a bug")}
 	}

@@ -48,17 +48,10 @@ func (a *app) source(text string, s *sourceFlags) (server redis.Server, err erro
 // redisNode returns how to reach a node of VegaDB with Redis's protocol.
 func (a *app) redisNode() (s redis.Server, err error) {
 	o, err := a.session.options(a.timeout)
-	if err == nil {
-		s = redis.Server{
-			Address:  o.Addresses[0],
-			Username: o.Username,
-			Password: o.Password,
-			TLS:      o.TLS,
-			Timeout:  o.Timeout,
-			Dialer:   o.Dial,
-		}
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	return redisServer(o, o.Addresses[0]), nil
 }
 
 // redisTarget returns how to reach VegaDB with Redis's protocol: in a cluster through a proxy port.
@@ -67,16 +60,11 @@ func (a *app) redisTarget(ctx context.Context) (redis.Server, error) {
 	if err != nil {
 		return s, err
 	}
-	c, err := s.Dial(ctx)
-	if err != nil {
-		return s, err
-	}
-	defer c.Close()
-	info, err := c.Do("INFO", "cluster")
+	info, err := s.Do(ctx, "INFO", "cluster")
 	if err != nil || !strings.Contains(string(info.Bulk), "cluster_enabled:1") {
 		return s, err
 	}
-	proxy, err := c.Do("SENTINEL", "get-master-addr-by-name", "mymaster")
+	proxy, err := s.Do(ctx, "SENTINEL", "get-master-addr-by-name", "mymaster")
 	if err != nil || len(proxy.Elements) != 2 {
 		return s, errors.Join(fmt.Errorf("%s has no proxy port: use the address of a vega-router as --addr", s.Address),
 			err)
@@ -184,10 +172,9 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, Concurrency: 8},
 		Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) },
 	}}
-	stop := every(200*time.Millisecond, func() { line.show(followText(m.Followers())) })
+	stop := line.update(func(time.Duration) string { return followText(m.Followers()) })
 	err = m.Run(ctx, shards)
 	stop()
-	line.wipe()
 	if err == nil {
 		line.println("the switch-over has ended following")
 	}

@@ -161,13 +161,12 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	o.Retry = loader.Retry
 	o.Now = a.env.Now
 	o.OnBad = a.badLines(line, name)
-	stop := every(200*time.Millisecond, func() {
+	stop := line.update(func(elapsed time.Duration) string {
 		share := float64(in.Consumed()) / float64(max(size, 1))
-		line.show(progressText("records", p.Loaded.Load(), share, size > 0, a.env.Now().Sub(begin)))
+		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
 	})
 	err = loader.Load(ctx, in, o, &p)
 	stop()
-	line.wipe()
 	sumErr := a.loadSummary(name, in.Format, &p, a.env.Now().Sub(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)

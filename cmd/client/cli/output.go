@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/base64"
 	"fmt"
 	"unicode/utf8"
 
@@ -34,17 +33,10 @@ func (a *app) printDone(words, bare string, fields map[string]any) error {
 
 // keyFields returns JSON fields with the key, in base64 if necessary.
 func keyFields(key string) map[string]any {
-	name, value := jsonKey(key)
-	return map[string]any{name: value}
-}
-
-// jsonKey returns the name and value of the JSON field for a key. A key that is not valid UTF-8 is written
-// as base64.
-func jsonKey(key string) (name, value string) {
 	if utf8.ValidString(key) {
-		return "key", key
+		return map[string]any{"key": key}
 	}
-	return "key_base64", base64.StdEncoding.EncodeToString([]byte(key))
+	return map[string]any{"key_base64": []byte(key)}
 }
 
 // appendEscaped appends b as a field of a line with tabs. It escapes only control characters, backslashes and

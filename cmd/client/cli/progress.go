@@ -18,11 +18,12 @@ type statusLine struct {
 	w     io.Writer
 	on    bool
 	width func() int
+	now   func() time.Time
 	shown bool // a line is visible; guarded by mu
 }
 
 func (a *app) statusLine() *statusLine {
-	return &statusLine{w: a.env.Err, on: a.env.ErrTerminal && !a.json, width: a.env.Width}
+	return &statusLine{w: a.env.Err, on: a.env.ErrTerminal && !a.json, width: a.env.Width, now: a.env.Now}
 }
 
 func (l *statusLine) show(text string) {
@@ -80,18 +81,32 @@ func withoutBar(text string) string { return strings.TrimLeft(text, "█▏▎�
 func progressText(what string, done int64, share float64, known bool, elapsed time.Duration) string {
 	rate := float64(done) / max(elapsed.Seconds(), 0.001)
 	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), what, status.Thousands(int64(rate)))
-	if !known {
-		return text
+	if known {
+		return withProgress(text, share, elapsed)
 	}
-	left := ""
-	if share > 0.005 && share < 1 {
-		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
-		left = ", " + span(remaining.Round(time.Second)) + " left"
-	}
-	return fmt.Sprintf("%s %3.0f %%  %s%s", bar(share), share*100, text, left)
+	return text
 }
 
-// every calls show at short intervals until stop is called. stop calls show once more.
+// withProgress puts a progress bar before a text, and the remaining time behind it.
+func withProgress(text string, share float64, elapsed time.Duration) string {
+	if share > 0.02 && share < 1 {
+		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
+		text += ", " + span(remaining.Round(time.Second)) + " to go"
+	}
+	return fmt.Sprintf("%s %3.0f %%  %s", bar(share), share*100, text)
+}
+
+// update shows a new text five times a second, until stop is called. stop wipes the line.
+func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func()) {
+	begin := l.now()
+	end := every(200*time.Millisecond, func() { l.show(text(l.now().Sub(begin))) })
+	return func() {
+		end()
+		l.wipe()
+	}
+}
+
+// every calls show at short intervals until stop is called.
 func every(interval time.Duration, show func()) (stop func()) {
 	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -62,10 +62,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration, allData bool)
 	attempts := make(chan attempt)
 	setup := s.setupCommands(allData)
 	try := func(address string) {
-		server := redis.Server{
-			Address: address, Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
-			Dialer: o.Dial,
-		}
+		server := redisServer(o, address)
 		r, err := dialOne(ctx, &server, setup)
 		select {
 		case attempts <- attempt{r, err}:
@@ -94,6 +91,14 @@ func (s *session) dial(ctx context.Context, timeout time.Duration, allData bool)
 		}
 	}
 	return remote{}, &client.Error{Op: "CONNECT", Status: client.Status(wire.Unavailable), Cause: err}
+}
+
+// redisServer returns how to reach an address in Redis's protocol, with the options of the Go client.
+func redisServer(o client.Options, address string) redis.Server {
+	return redis.Server{
+		Address: address, Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
+		Dialer: o.Dial,
+	}
 }
 
 // dialOne connects to one server. ctx limits the dialling; the connection outlives it.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,7 @@ func (s *session) script(ctx context.Context, a *app) error {
 		words, err := splitWords(lines.Text())
 		if err != nil {
 			fmt.Fprintf(s.env.Err, "line %d: %v\n", number, err)
-			code = firstFailure(code, exitUsage)
+			code = cmp.Or(code, exitUsage)
 			continue
 		}
 		if len(words) == 0 {
@@ -98,7 +99,7 @@ func (s *session) script(ctx context.Context, a *app) error {
 		if lineCode != exitOK {
 			fmt.Fprintf(s.env.Err, "  in line %d: %s\n", number, words[0])
 		}
-		code = firstFailure(code, lineCode)
+		code = cmp.Or(code, lineCode)
 		if s.broken {
 			break
 		}
@@ -110,13 +111,6 @@ func (s *session) script(ctx context.Context, a *app) error {
 		return &silentError{code}
 	}
 	return ctx.Err()
-}
-
-func firstFailure(code, next int) int {
-	if code != exitOK {
-		return code
-	}
-	return next
 }
 
 func isQuit(word string) bool {

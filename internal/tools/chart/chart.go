@@ -1,5 +1,5 @@
-// Package chart draws line charts as SVG, for `vega-client bench --plot` and for the measurements
-// in the documentation. A chart is a column of panels, each with its own axes and legend.
+// Package chart draws line charts as SVG, for `vega-client bench --plot`.
+// A chart is a column of panels, each with its own axes and legend.
 package chart
 
 import (
@@ -23,7 +23,6 @@ type Panel struct {
 	XTicks []Tick
 	Log    bool                 // the vertical axis is logarithmic; otherwise it begins at 0
 	Format func(float64) string // labels the vertical axis; nil: [Short]
-	Dots   bool                 // mark each point
 	Lines  []Line
 	Bands  []Band
 }
@@ -41,10 +40,7 @@ type Line struct {
 }
 
 // Point is one measurement. On a logarithmic axis, Y must be above 0.
-type Point struct {
-	X, Y     float64
-	AfterGap bool // not connected to the point before
-}
+type Point struct{ X, Y float64 }
 
 // Band is a grey range of the horizontal axis, with a tooltip.
 type Band struct {
@@ -120,14 +116,10 @@ func (p *Panel) draw(d *drawing, top float64) {
 		var path []byte
 		for j, point := range line.Points {
 			verb := 'L'
-			if j == 0 || point.AfterGap {
+			if j == 0 {
 				verb = 'M'
 			}
 			path = fmt.Appendf(path, "%c%.1f %.1f", verb, x(point.X), y(point.Y))
-			if p.Dots {
-				d.add(`<circle cx="%.1f" cy="%.1f" r="3" fill="%s"><title>%s</title></circle>`,
-					x(point.X), y(point.Y), colour, html.EscapeString(format(point.Y)))
-			}
 		}
 		d.add(`<path d="%s" fill="none" stroke="%s" stroke-width="1.8"/>`, path, colour)
 	}

@@ -2,6 +2,8 @@ package chart
 
 import (
 	"encoding/xml"
+	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -13,18 +15,23 @@ func TestSVG_KeepsEachPointWithinItsPanel(t *testing.T) {
 		"wide range": {{X: 1, Y: 0.002}, {X: 5, Y: 35}, {X: 9, Y: 1_234_567}},
 	} {
 		for _, log := range []bool{false, true} {
-			panel := Panel{Log: log, Dots: true, Lines: []Line{{Name: "<a>", Points: points}}}
+			panel := Panel{Log: log, Lines: []Line{{Name: "<a>", Points: points}}}
 			c := Chart{Title: "A < B", Panels: []Panel{panel}}
 			var parsed struct {
-				Dots []struct {
-					X float64 `xml:"cx,attr"`
-					Y float64 `xml:"cy,attr"`
-				} `xml:"circle"`
+				Paths []struct {
+					D string `xml:"d,attr"`
+				} `xml:"path"`
 			}
-			if err := xml.Unmarshal([]byte(c.SVG()), &parsed); err != nil || len(parsed.Dots) != len(points) {
-				t.Fatalf("%s, log %v: %d dots, %v", name, log, len(parsed.Dots), err)
+			if err := xml.Unmarshal([]byte(c.SVG()), &parsed); err != nil {
+				t.Fatalf("%s, log %v: %v", name, log, err)
 			}
-			for _, d := range parsed.Dots {
+			dots := strings.FieldsFunc(parsed.Paths[len(parsed.Paths)-1].D, func(r rune) bool { return r == 'M' || r == 'L' })
+			if len(dots) != len(points) {
+				t.Fatalf("%s, log %v: %q", name, log, dots)
+			}
+			for _, dot := range dots {
+				var d Point
+				fmt.Sscan(dot, &d.X, &d.Y) // after an error, it is outside
 				inside := d.X >= left && d.X <= right && d.Y >= titleHeight && d.Y <= titleHeight+panelHeight
 				if !inside {
 					t.Errorf("%s, log %v: a dot at %v", name, log, d)

@@ -144,7 +144,7 @@ func (f *Follower) askPlaces(r *request) (places []place, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.SendBytes(append([][]byte{[]byte("COMMAND"), []byte("GETKEYS")}, r.args...)...)
+	c.SendBytes("COMMAND", append([][]byte{[]byte("GETKEYS")}, r.args...)...)
 	answer, err := c.Answer()
 	if err != nil && !isRefusal(err) {
 		f.repairs.disconnect()

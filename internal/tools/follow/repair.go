@@ -260,6 +260,6 @@ func (v *restored) write(c *redis.Conn) {
 		c.Send("DEL", v.key)
 		return
 	}
-	c.SendBytes([]byte("RESTORE"), []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10),
+	c.SendBytes("RESTORE", []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10),
 		v.payload, []byte("REPLACE"), []byte("ABSTTL"))
 }

@@ -101,8 +101,9 @@ func (c *Conn) Send(args ...string) {
 }
 
 // SendBytes is Send for arguments that are bytes.
-func (c *Conn) SendBytes(args ...[]byte) {
-	c.w.Array(len(args))
+func (c *Conn) SendBytes(name string, args ...[]byte) {
+	c.w.Array(1 + len(args))
+	c.w.BulkString(name)
 	for _, arg := range args {
 		c.w.Bulk(arg)
 	}
@@ -133,9 +134,12 @@ func (c *Conn) Do(args ...string) (resp.Value, error) {
 	return c.Answer()
 }
 
+// StartTimeout lets all reads and writes fail after Server.Timeout from now.
+func (c *Conn) StartTimeout() error { return c.SetDeadline(time.Now().Add(c.timeout)) }
+
 // Answer sends the output buffer and reads one reply.
 func (c *Conn) Answer() (v resp.Value, err error) {
-	if err := c.SetDeadline(time.Now().Add(c.timeout)); err != nil {
+	if err := c.StartTimeout(); err != nil {
 		return v, err
 	}
 	if err = c.Flush(); err == nil {

@@ -93,7 +93,7 @@ func subtitle(r *Report) string {
 	if s.Protocol != "" {
 		parts = append(parts, s.Protocol+" protocol")
 	}
-	parts = append(parts, plural(int64(s.Callers), "caller"))
+	parts = append(parts, status.CountOf(s.Callers, "caller"))
 	if s.Batch > 1 {
 		parts = append(parts, fmt.Sprintf("batches of %d", s.Batch))
 	}
@@ -103,14 +103,7 @@ func subtitle(r *Report) string {
 	if s.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("timetable of %s/s", status.Thousands(int64(s.Rate))))
 	}
-	parts = append(parts, plural(s.Records, "record"), s.ValueSize+"-byte values", string(s.Distribution),
+	parts = append(parts, status.CountOf(int(s.Records), "record"), s.ValueSize+"-byte values", string(s.Distribution),
 		fmt.Sprintf("%.0f s", r.Run.Seconds))
 	return strings.Join(parts, " · ")
-}
-
-func plural(n int64, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return status.Thousands(n) + " " + what
 }

@@ -1,47 +1,33 @@
 package workload
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
-	"net"
 	"strconv"
 	"sync"
-	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// RESPOptions configure the connection to a server with RESP: VegaDB, Redis or Valkey.
-type RESPOptions struct {
-	Address  string
-	Username string
-	Password string
-	TLS      *tls.Config   // nil: plain TCP
-	Timeout  time.Duration // for one exchange, including connecting; 0: 5 s
-	// Connections is the number of connections for all callers together. If it is 0 or the number of
-	// callers, each caller has its own connection. With fewer, callers share connections, and their
-	// requests are sent together.
-	Connections int
-}
-
-// RESP is a Target that uses RESP2.
+// RESP is a Target that uses RESP2: VegaDB, Redis or Valkey.
 type RESP struct {
-	options RESPOptions
+	server redis.Server
 
 	mu     sync.Mutex
 	shared []*respShared // guarded by mu
 	opened int           // guarded by mu: number of conns returned
 }
 
-// NewRESP returns the target. callers is the number of times that Conn will be called.
-func NewRESP(o RESPOptions, callers int) *RESP {
-	if o.Timeout == 0 {
-		o.Timeout = 5 * time.Second
-	}
-	r := &RESP{options: o}
-	if o.Connections > 0 && o.Connections < callers {
-		r.shared = make([]*respShared, o.Connections)
+// NewRESP returns the target. callers is the number of times that Conn will be called. If connections
+// is 0 or that number, each caller has its own connection. With fewer, callers share connections, and their
+// requests are sent together.
+func NewRESP(server redis.Server, connections, callers int) *RESP {
+	r := &RESP{server: server}
+	if connections < callers {
+		r.shared = make([]*respShared, connections)
 	}
 	return r
 }
@@ -53,12 +39,12 @@ func (r *RESP) Conn(ctx context.Context) (Conn, error) {
 	i := r.opened
 	r.opened++
 	if len(r.shared) == 0 {
-		conn := &respConn{options: &r.options}
+		conn := &respConn{server: &r.server}
 		return conn, conn.connect(ctx)
 	}
 	slot := &r.shared[i%len(r.shared)]
 	if *slot == nil {
-		conn := &respConn{options: &r.options}
+		conn := &respConn{server: &r.server}
 		if err := conn.connect(ctx); err != nil {
 			return nil, err
 		}
@@ -81,67 +67,28 @@ func (r *RESP) Close() error {
 
 // respConn is one connection, for one goroutine. After an error, the next Do connects again.
 type respConn struct {
-	options *RESPOptions
-	nc      net.Conn // nil: not connected
-	w       resp.Writer
-	r       *resp.ReplyReader
-	cursor  []byte   // where the next scan continues
-	page    [][]byte // keys returned by scans whose values are still to be read
-	single  [1]respJob
+	server *redis.Server
+	conn   *redis.Conn // nil: not connected
+	args   [][]byte    // of a batch
+	cursor []byte      // where the next scan continues
+	page   [][]byte    // keys returned by scans whose values are still to be read
+	single [1]respJob
 }
 
-func (c *respConn) connect(ctx context.Context) error {
-	dialer := net.Dialer{Timeout: c.options.Timeout}
-	nc, err := dialer.DialContext(ctx, "tcp", c.options.Address)
-	if err != nil {
-		return fmt.Errorf("connect: %w", err)
-	}
-	if c.options.TLS != nil {
-		nc = tls.Client(nc, c.options.TLS)
-	}
-	c.nc = nc
-	c.r = resp.NewReplyReader(nc)
+func (c *respConn) connect(ctx context.Context) (err error) {
+	c.conn, err = c.server.Dial(context.WithoutCancel(ctx)) // the connection outlives the phase
 	c.cursor = append(c.cursor[:0], '0')
-	if c.options.Password != "" {
-		if err := c.authenticate(); err != nil {
-			_ = c.Close() // the first error has the cause
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *respConn) authenticate() error {
-	c.w.Buf = c.w.Buf[:0]
-	if c.options.Username != "" {
-		c.command("AUTH", []byte(c.options.Username), []byte(c.options.Password))
-	} else {
-		c.command("AUTH", []byte(c.options.Password))
-	}
-	var reply resp.Reply
-	if err := c.exchange(func() error { return c.r.Read(&reply) }); err != nil {
-		return err
-	}
-	return reply.Err()
+	return err
 }
 
 // Close ends the connection.
 func (c *respConn) Close() error {
-	if c.nc == nil {
+	if c.conn == nil {
 		return nil
 	}
-	err := c.nc.Close()
-	c.nc = nil
+	err := c.conn.Close()
+	c.conn = nil
 	return err
-}
-
-// command appends a command to the output buffer.
-func (c *respConn) command(name string, args ...[]byte) {
-	c.w.Array(1 + len(args))
-	c.w.BulkString(name)
-	for _, arg := range args {
-		c.w.Bulk(arg)
-	}
 }
 
 // Do executes ops; see Conn.
@@ -161,11 +108,11 @@ type respJob struct {
 // callers cannot know which ones were answered before. The next call connects again.
 func (c *respConn) do(ctx context.Context, jobs []respJob) {
 	err := error(nil)
-	if c.nc == nil {
+	if c.conn == nil {
 		err = c.connect(ctx)
 	}
 	if err == nil {
-		c.w.Buf, c.page = c.w.Buf[:0], c.page[:0]
+		c.page = c.page[:0]
 		for i := range jobs {
 			c.request(jobs[i].ops, jobs[i].batch)
 		}
@@ -174,8 +121,8 @@ func (c *respConn) do(ctx context.Context, jobs []respJob) {
 	if err == nil && len(c.page) > 0 {
 		// Read the values of the scanned keys, so that a scan transfers the same data as with the native
 		// protocol.
-		c.command("MGET", c.page...)
-		err = c.exchange(c.r.Skip)
+		c.conn.SendBytes("MGET", c.page...)
+		err = c.exchange(c.conn.Skip)
 	}
 	if err != nil {
 		_ = c.Close() // err already has the cause
@@ -189,26 +136,21 @@ func (c *respConn) do(ctx context.Context, jobs []respJob) {
 // large. Otherwise a server that waits for its replies to be read before it reads more input would block
 // forever.
 func (c *respConn) exchange(read func() error) error {
-	if err := c.nc.SetDeadline(time.Now().Add(c.options.Timeout)); err != nil {
+	if err := c.conn.StartTimeout(); err != nil {
 		return err
 	}
 	const little = 32 << 10
-	out := c.w.Buf
-	c.w.Buf = c.w.Buf[:0]
-	if len(out) <= little {
-		if _, err := c.nc.Write(out); err != nil {
+	if c.conn.Buffered() <= little {
+		if err := c.conn.Flush(); err != nil {
 			return err
 		}
 		return read()
 	}
 	written := make(chan error, 1)
-	go func() {
-		_, err := c.nc.Write(out)
-		written <- err
-	}()
+	go func() { written <- c.conn.Flush() }()
 	err := read()
 	if err != nil {
-		_ = c.nc.Close() // ends the writer
+		_ = c.conn.Close() // ends the writer
 	}
 	if writeErr := <-written; err == nil {
 		err = writeErr
@@ -232,32 +174,27 @@ func (c *respConn) request(ops []Op, batch bool) {
 		op := &ops[i]
 		switch op.Kind {
 		case Read:
-			c.command("GET", op.Key)
+			c.conn.SendBytes("GET", op.Key)
 		case Scan:
-			c.command("SCAN", c.cursor, []byte("COUNT"), strconv.AppendInt(nil, int64(op.Limit), 10))
+			c.conn.SendBytes("SCAN", c.cursor, []byte("COUNT"), strconv.AppendInt(nil, int64(op.Limit), 10))
 		case Delete:
-			c.command("DEL", op.Key)
+			c.conn.SendBytes("DEL", op.Key)
 		default:
-			c.command("SET", op.Key, op.Value)
+			c.conn.SendBytes("SET", op.Key, op.Value)
 		}
 	}
 }
 
 func (c *respConn) batchRequest(ops []Op) {
-	if name := map[Kind]string{Read: "MGET", Delete: "DEL"}[ops[0].Kind]; name != "" {
-		c.w.Array(1 + len(ops))
-		c.w.BulkString(name)
-		for i := range ops {
-			c.w.Bulk(ops[i].Key)
-		}
-		return
-	}
-	c.w.Array(1 + 2*len(ops))
-	c.w.BulkString("MSET")
+	name := cmp.Or(map[Kind]string{Read: "MGET", Delete: "DEL"}[ops[0].Kind], "MSET")
+	c.args = c.args[:0]
 	for i := range ops {
-		c.w.Bulk(ops[i].Key)
-		c.w.Bulk(ops[i].Value)
+		c.args = append(c.args, ops[i].Key)
+		if name == "MSET" {
+			c.args = append(c.args, ops[i].Value)
+		}
 	}
+	c.conn.SendBytes(name, c.args...)
 }
 
 // replies reads the results of jobs. It returns an error of the connection; errors of single ops are in
@@ -279,7 +216,7 @@ func (c *respConn) singleReplies(ops []Op) error {
 	var reply resp.Reply
 	for i := range ops {
 		reply.Bulk = ops[i].Got
-		if err := c.r.Read(&reply); err != nil {
+		if err := c.conn.ReplyReader.Read(&reply); err != nil {
 			return err
 		}
 		if err := c.outcome(&ops[i], &reply); err != nil {
@@ -291,7 +228,7 @@ func (c *respConn) singleReplies(ops []Op) error {
 
 func (c *respConn) batchReply(ops []Op) error {
 	var reply resp.Reply
-	if err := c.r.Read(&reply); err != nil {
+	if err := c.conn.ReplyReader.Read(&reply); err != nil {
 		return err
 	}
 	err := reply.Err()
@@ -304,7 +241,7 @@ func (c *respConn) batchReply(ops []Op) error {
 	}
 	for i := range ops {
 		reply.Bulk = ops[i].Got
-		if err := c.r.Read(&reply); err != nil {
+		if err := c.conn.ReplyReader.Read(&reply); err != nil {
 			return err
 		}
 		ops[i].Got = reply.Bulk
@@ -335,11 +272,11 @@ func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 		return fmt.Errorf("SCAN was answered with %s", outer.Describe())
 	}
 	var part resp.Reply
-	if err := c.r.Read(&part); err != nil {
+	if err := c.conn.ReplyReader.Read(&part); err != nil {
 		return err
 	}
 	c.cursor = append(c.cursor[:0], part.Bulk...)
-	if err := c.r.Read(&part); err != nil {
+	if err := c.conn.ReplyReader.Read(&part); err != nil {
 		return err
 	}
 	if part.Kind != '*' {
@@ -348,7 +285,7 @@ func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 	op.Scanned = int(part.N)
 	for range part.N {
 		var key resp.Reply
-		if err := c.r.Read(&key); err != nil {
+		if err := c.conn.ReplyReader.Read(&key); err != nil {
 			return err
 		}
 		c.page = append(c.page, key.Bulk)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -157,7 +159,7 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 			server := startRESPServer(t)
 			cfg := testConfig(t, c.mix)
 			cfg.Batch, cfg.Pipeline, cfg.Verify, cfg.Callers = c.batch, c.pipe, true, 6
-			target := NewRESP(RESPOptions{Address: server.listener.Addr().String(), Connections: c.connections}, cfg.Callers)
+			target := NewRESP(redis.Server{Address: server.listener.Addr().String()}, c.connections, cfg.Callers)
 			defer target.Close()
 			report, err := Run(context.Background(), target, cfg)
 			if err != nil {
@@ -185,7 +187,7 @@ func cmpOr(n, otherwise int) int {
 func TestRESP_ConnectsAnewAfterAnError(t *testing.T) {
 	for _, connections := range []int{0, 1} {
 		server := startRESPServer(t)
-		target := NewRESP(RESPOptions{Address: server.listener.Addr().String(), Connections: connections}, 2)
+		target := NewRESP(redis.Server{Address: server.listener.Addr().String()}, connections, 2)
 		conn, err := target.Conn(context.Background())
 		if err != nil {
 			t.Fatal(err)
@@ -215,7 +217,7 @@ func TestRESP_Authenticates(t *testing.T) {
 	server := startRESPServer(t)
 	server.password = "right"
 	for password, want := range map[string]string{"right": "", "wrong": "WRONGPASS"} {
-		target := NewRESP(RESPOptions{Address: server.listener.Addr().String(), Username: "u", Password: password}, 1)
+		target := NewRESP(redis.Server{Address: server.listener.Addr().String(), Username: "u", Password: password}, 0, 1)
 		conn, err := target.Conn(context.Background())
 		if want == "" {
 			if err != nil {
@@ -235,7 +237,7 @@ func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
 	// Requests and replies of many MiB at once: whoever only writes, or only
 	// reads, is stuck when the buffers between are full.
 	server := startRESPServer(t)
-	target := NewRESP(RESPOptions{Address: server.listener.Addr().String(), Timeout: 20 * time.Second}, 1)
+	target := NewRESP(redis.Server{Address: server.listener.Addr().String(), Timeout: 20 * time.Second}, 0, 1)
 	conn, err := target.Conn(context.Background())
 	if err != nil {
 		t.Fatal(err)
