@@ -29,7 +29,7 @@ const valueBytes = 64
 func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 	c.numbers = b.scaled(cmp.Or(c.numbers, 1000))
 	if c.fill != "" {
-		fill := commands{text: c.fill, numbers: c.numbers, connections: 1, pipeline: min(c.numbers, 100)}
+		fill := commands{text: c.fill, numbers: c.numbers, connections: 1, pipeline: min(c.numbers, 100), port: c.port}
 		if _, err := fill.send(ctx, b, s, c.numbers, "--sequential"); err != nil {
 			return nil, err
 		}

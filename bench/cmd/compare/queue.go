@@ -44,6 +44,11 @@ type queue struct {
 }
 
 func (q queue) load(ctx context.Context, b *bench, s *side) (round, error) {
+	for _, script := range []string{addJob, takeJob, finishJob} {
+		if _, err := s.do(ctx, "SCRIPT", "LOAD", script); err != nil {
+			return nil, err
+		}
+	}
 	cfg := records(1, 0)
 	cfg.Callers = producers + workers
 	cfg.Duration = b.each

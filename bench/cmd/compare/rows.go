@@ -56,7 +56,7 @@ func oneNodeRows() []row {
 		}}
 	}
 	nativeRow := func(name string, callers, batch int, t targets, headline string) row {
-		work := fmt.Sprintf(", %d goroutines, batches of %d: our client against rueidis on Redis", callers, batch)
+		work := fmt.Sprintf(", %d goroutines, %d per call: our client against rueidis on Redis", callers, batch)
 		return row{name: name, tests: []test{
 			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t, headline},
 			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t, ""},
