@@ -226,6 +226,9 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side) (results []r
 				return nil, fmt.Errorf("%s: %w", sides[i].name, err)
 			}
 			for j, sample := range samples {
+				if sample.value == 0 {
+					return nil, fmt.Errorf("%s has finished nothing in a round: raise --each", sides[i].name)
+				}
 				if j == len(results) {
 					results = append(results, result{t, sample.metric, make([]measured, len(sides))})
 				}
