@@ -44,6 +44,9 @@ type Call struct {
 	// Buffers has a place for each kind, in which its type can keep memory for the next commands.
 	Buffers [store.Kinds]any
 
+	checkpoint Checkpoint // may be nil
+	unchecked  int        // steps since its last call
+
 	used       Usage
 	scratch    int64       // bytes, of this command
 	borrowed   int64       // the part of scratch that Account has paid
@@ -73,35 +76,9 @@ type Call struct {
 
 // Data finds the entries of a command's keys, whose stripes are locked.
 type Data interface {
-	// Find fills e with the entry of key. found is false if key is absent or expired. s and h are always valid.
+	// Find fills e with the entry of key. found is false if key is absent or expired. s and h are its place,
+	// also if it is absent. But s is nil for a read of a store.Pinned entry.
 	Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool)
-}
-
-// unlocker is a Data that can unlock the stripes of a read before the read ends. n is the number
-// of elements that the read will visit.
-type unlocker interface{ Unlock(n int) }
-
-// UnlockAt is the number of elements from which on Unlock has an effect. Fewer are read in less than 100 µs.
-const UnlockAt = 1000
-
-// Unlock lets writers continue while a command reads n elements, if these are many. The command
-// must have opened all its keys. The collections stay as they are now. The elements count as work.
-// For a write, Unlock does nothing else.
-func (c *Call) Unlock(n int) {
-	c.AddWork(n)
-	c.Detach(n)
-}
-
-// Detach is Unlock for a command that counts its work itself.
-func (c *Call) Detach(n int) {
-	data, ok := c.data.(unlocker)
-	if !ok || c.index != 0 || n < UnlockAt {
-		return
-	}
-	for _, k := range c.open[:c.opens] {
-		k.Detach()
-	}
-	data.Unlock(n)
 }
 
 // openKey is a collection that the command has opened.
@@ -136,12 +113,13 @@ func (c *Call) readShort(spec *Spec, args [][]byte, w *resp.Writer, data Data, n
 	c.W, c.data = w, data
 	c.Now = now
 	c.unlimited = true
+	c.index, c.refusal = 0, nil
 	start := len(w.Buf)
-	spec.Do(c)
+	c.do()
 	size := int64(len(w.Buf) - start)
-	if size > c.Limits.Reply && c.Limits.Reply != 0 {
+	if !c.within(size, c.Limits.Reply, ErrReplyLimit) {
 		w.Buf = w.Buf[:start]
-		w.Error(ErrReplyLimit)
+		w.Error(c.refusal)
 		size = 0
 	}
 	c.used = Usage{Reply: size, Work: size / BytesPerStep}
@@ -158,15 +136,10 @@ func (c *Call) ReplyValue(value []byte) {
 		c.W.Bulk(value)
 		return
 	}
-	start := len(c.W.Buf)
-	c.used, c.refusal = Usage{}, nil
+	c.used = Usage{}
 	c.beginReply(true)
 	c.W.Bulk(value)
 	c.endReply(true)
-	if c.refusal != nil {
-		c.W.Buf = c.W.Buf[:start]
-		c.W.Error(c.refusal)
-	}
 }
 
 // Write executes a command that may write. Changed entries get this version.
@@ -258,7 +231,7 @@ func (c *Call) Open(key []byte, kind uint8, others ...uint8) *store.Collection {
 	if k := c.findOpen(key); k != nil {
 		return &k.Collection
 	}
-	if c.opens >= manyKeys && !c.MayBorrow(openKeyBytes) {
+	if c.opens >= manyKeys && !(c.MayBorrow(openKeyBytes) && c.MayWork(openKeySteps)) {
 		return nil
 	}
 	s, h, found := c.data.Find(key, &c.entry)
@@ -270,10 +243,15 @@ func (c *Call) Open(key []byte, kind uint8, others ...uint8) *store.Collection {
 		}
 	}
 	k := c.newKey(key, kind, found)
-	if found {
+	switch {
+	case s == nil && found:
+		k.View(&c.entry)
+	case s == nil:
+		k.View(&store.Entry{Kind: kind})
+	case found:
 		k.expireAt = c.entry.ExpireAt
 		k.Collection.OpenEntry(s, h, key, &c.entry)
-	} else {
+	default:
 		k.Collection.Open(s, h, key, kind, false)
 	}
 	return &k.Collection
@@ -345,11 +323,11 @@ func (c *Call) Blob(key []byte, kind uint8) (value []byte, exists, ok bool) {
 // View opens the collection at key for reading, if it is of this kind. Unlike Open it remembers
 // nothing, so it suits a command that visits any number of keys.
 func (c *Call) View(key []byte, kind uint8, to *store.Collection) bool {
-	s, h, found := c.data.Find(key, &c.entry)
-	if !found || c.entry.Kind != kind {
+	e := c.Entry(key)
+	if e == nil || e.Kind != kind {
 		return false
 	}
-	to.Open(s, h, key, kind, true)
+	to.View(e)
 	return true
 }
 

@@ -52,6 +52,7 @@ const (
 	ElementOverhead = 32  // bytes of an element beside its content, in a reply or in the table
 	MergedBytes     = 128 // scratch memory for a member of a union or an intersection
 	openKeyBytes    = 2048
+	openKeySteps    = 8
 )
 
 // freeScratch is the scratch memory that a command gets without a call of its Account.
@@ -63,9 +64,18 @@ func StepsOf(n int) int { return 1 + n/BytesPerStep }
 // ElementBytes returns the size of an element for Limits.Reply and Limits.Growth.
 func ElementBytes(e store.Element) int { return len(e.Key) + len(e.Value) + ElementOverhead }
 
-// AddWork counts steps that the command has taken or will take in any case. Their number must be
-// bounded by the size of the data. They count against the commands that follow.
-func (c *Call) AddWork(steps int) { c.used.Work += int64(steps) }
+// AddWork counts steps that the command will take in any case. Their number must be bounded by the size
+// of the data. They count against the commands that follow.
+//
+// Count work before it is done, or in small portions: this is how the engine learns that a command is
+// slow. A read may not return from AddWork or from the methods that call it: see Checkpoint.
+func (c *Call) AddWork(steps int) {
+	c.used.Work += int64(steps)
+	c.unchecked += steps
+	if c.unchecked >= CheckpointSteps {
+		c.check()
+	}
+}
 
 // MayWork counts steps that the command wants to take. If MayWork returns false, the command is
 // refused, and must return without a change. Only the collections of Replace may have changed; see
@@ -145,6 +155,9 @@ func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 // Refused reports whether the command has exceeded a limit. It must then return without a change.
 func (c *Call) Refused() bool { return c.refusal != nil }
 
+// Refusal returns the error of the limit that the last command has exceeded; nil: none.
+func (c *Call) Refusal() *resp.Error { return c.refusal }
+
 // within refuses the command if used is above limit. It reports whether the command may continue.
 func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
 	if limit != 0 && used > limit && c.refusal == nil {
@@ -161,7 +174,7 @@ func (c *Call) run(keepReply bool) {
 		c.beginReply(keepReply)
 	}
 	if c.MayWork(0) { // earlier commands of the entry may have used up the limit
-		c.spec.Do(c)
+		c.do()
 	}
 	if limited {
 		c.endReply(keepReply)
@@ -200,7 +213,7 @@ func (c *Call) endReply(keep bool) {
 		return
 	}
 	c.used.Reply += int64(size)
-	c.AddWork(min(size, c.replyLimit.Bytes) / BytesPerStep)
+	c.used.Work += int64(min(size, c.replyLimit.Bytes) / BytesPerStep)
 	switch {
 	case complete, c.refusal != nil:
 	case size > c.replyLimit.Bytes:
@@ -220,6 +233,12 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 		return s.Unbounded(args)
 	}
 	return s.Flags&FlagFast == 0 && s.Wait == nil
+}
+
+// IsLongRead reports whether a command is a read whose work can exceed that of its arguments and its
+// reply, or whose reply can have any number of elements. LRANGE is one, and HMGET is not.
+func (s *Spec) IsLongRead() bool {
+	return s.Kind == KindRead && !s.ShortRead && (s.Flags&FlagFast == 0 || s.Unbounded != nil)
 }
 
 // AlwaysUnbounded is Spec.Unbounded for a fast command that always needs limits.

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -267,14 +269,19 @@ func (c *Conn) locate(r *request.Request) error {
 		return nil
 	}
 	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads()
-	if isRead && !r.AtLeader {
+	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
 		return nil
+	}
+	if n := c.engine.Node; isRead && n.Holds(c.plan.Home) && !n.Leads(c.plan.Home) && !r.AtLeader {
+		return dataset.ErrPatternSlot // it is a job, which a follower can run only in two steps
 	}
 	if err := c.engine.Node.Leader(c.plan.Home); err != node.ErrTransferring {
 		return err
 	}
 	return nil // a write waits for the next leader, because cluster clients do not repeat all refused writes
 }
+
+func hasPatterns(cmd request.Command) bool { return len(cmd.Spec.PatternsOf(cmd.Args)) > 0 }
 
 func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 	spec, slots := cmd.Spec, c.plan.Slots

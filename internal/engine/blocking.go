@@ -100,9 +100,8 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	rd.only = dataset.Place{}
 	rd.addLocks(&w.cmd)
 	rd.locks.Lock()
-	rd.locked = true
-	rd.keepsLocks = true
-	defer rd.release()
+	defer rd.unlock()
+	rd.commandCall().SetCheckpoint(nil)
 
 	w.stopTimer()
 	found, refusal := rd.commandCall().Ready(spec, w.cmd.Args, rd, now, w.observes || w.tried)

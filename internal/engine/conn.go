@@ -38,6 +38,9 @@ type Conn struct {
 	reader    reader
 	lastRead  *pendingRead // the newest read that waits; nil: none
 	readBytes int          // of the copies of waiting reads
+	// longReads counts those that run. waitingReads are the replies of those beyond maxLongReads.
+	longReads    int
+	waitingReads []*request.Reply
 	// takeRefusedRead completes the waiting reads that get no permit; nil: they fail.
 	takeRefusedRead func(*request.Request, *request.Reply)
 	takeRefusedJob  func(*request.Request, *request.Reply) // the same for jobs and transactions
@@ -86,7 +89,7 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	}
 	switch strategy := c.plan.strategy; {
 	case c.plan.oneKey && strategy == strategyRead:
-		c.readOneKey(r, out)
+		pending = c.readOneKey(r, out)
 	case c.plan.oneKey && r.Tracker == nil:
 		c.writeOneKey(r, out)
 	case strategy == strategyRead:
@@ -140,7 +143,7 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 	case r.Frame != nil && r.Frame.OpFlags&wire.CommandAwait != 0:
 		return strategyOther
 	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
-		if !spec.OneKey() && c.plan.spansPartitions(r, cmd) {
+		if !spec.OneKey() && c.plan.needsWorkspace(r, cmd) {
 			return strategyOptimistic
 		}
 		if spec.Kind == command.KindRead {
@@ -156,7 +159,7 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 }
 
 func (c *Conn) chooseForTransaction(r *request.Request) strategy {
-	var reads, writes, publishes bool
+	var reads, longReads, writes, publishes bool
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		switch kind := cmd.Spec.Kind; {
@@ -164,10 +167,11 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 			publishes = true
 		case kind != command.KindRead && kind != command.KindWrite:
 			return strategyOptimistic
-		case !cmd.Spec.OneKey() && c.plan.spansPartitions(r, cmd):
+		case !cmd.Spec.OneKey() && c.plan.needsWorkspace(r, cmd):
 			return strategyOptimistic
 		case kind == command.KindRead:
 			reads = true
+			longReads = longReads || cmd.Spec.IsLongRead()
 		default:
 			writes = true
 		}
@@ -179,6 +183,8 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		return strategyOptimistic // it sends its messages once, however often it is repeated
 	case !writes:
 		return strategyRead
+	case longReads:
+		return strategyOptimistic // in a log entry, they would delay all writes of the partition
 	case repeatable && !c.plan.inOnePartition(r):
 		return strategyOptimistic // it stores the whole reply in one partition
 	case repeatable && !n.KeepsReplies(), reads && !n.MayLogReads():
@@ -187,11 +193,13 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 	return strategyDirect
 }
 
-// spansPartitions reports whether no single partition can execute a command, or a part of it. In a
-// cluster, Admit has refused such commands, except for a SORT in a transaction: the workspace refuses that.
-func (at *plan) spansPartitions(r *request.Request, cmd *request.Command) bool {
+// needsWorkspace reports whether a command must run as a job, mostly because no single partition can
+// execute it.
+func (at *plan) needsWorkspace(r *request.Request, cmd *request.Command) bool {
 	spec, slots := cmd.Spec, at.Slots
 	switch {
+	case spec.Kind == command.KindRead && len(spec.PatternsOf(cmd.Args)) > 0:
+		return true // its keys are not known, so it would have to lock all stripes
 	case slots.Len() == 1:
 		return false
 	case r.Clustered:
@@ -242,7 +250,7 @@ func (c *Conn) mayFollow(r *request.Request) bool {
 	case strategyDirect:
 		return true
 	case strategyRead:
-		return !c.Full()
+		return r.Clustered && !c.Full() // a single node would read at once
 	case strategyScript:
 		return c.jobs.MayFollow(r, c.plan.Location, c.pending)
 	}

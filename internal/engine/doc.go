@@ -35,7 +35,8 @@
 //
 // A stripe is a part of a table with its own lock. The engine locks the stripes of all keys, runs the
 // commands on the tables, and unlocks the stripes (read.go). That is the moment of the request.
-// Nothing is written to the log.
+// Nothing is written to the log. A read that counts more than about a millisecond of work is stopped. It
+// pins its keys, and runs again on a goroutine of its own, without locks (read_long.go).
 //
 // In a cluster, this node may have lost its leadership without knowing it. So the read first gets a
 // permit: a ReadIndex round or a lease (permit.go). After the read, the engine checks that the permit
@@ -53,6 +54,9 @@
 // command) applies an entry with the stripes of all its keys locked. If a check fails, no op is executed.
 // Every replica applies the same entry to the same data. The leader passes each result to the request's
 // sink, a callback that builds the reply (direct_results.go).
+//
+// All writes of the partition wait for an entry. So a transaction with a read that can be long, such as
+// LRANGE, is not encoded: it takes the way of a script.
 //
 // A single node may get one entry for each partition. It appends them to the log together, and applies
 // them under all their locks (soloWriter.writeAll in package node). In a cluster, this strategy is only
@@ -89,10 +93,10 @@
 //
 // Repeating alone is not enough. A script of 30 ms never ends if another client changes one of its
 // keys every 2 ms. So after its second conflict a job reserves the keys that it has used, and after
-// the third their partitions (package reserve). Other writes to them wait, for at most five
-// seconds. Jobs that want the same keys take turns. Reservations only ensure progress; the checks still
-// decide. A job that is slow or waits for a reservation leaves its lane, so it delays only the requests
-// on its own keys.
+// the third their partitions (package reserve). Other writes to them wait, for at most five seconds
+// (partitions: 200 ms). Jobs that want the same keys take turns. Reservations only ensure progress; the
+// checks still decide. A job that is slow, in Lua or in a command, or that waits for a reservation, leaves
+// its lane. So it delays only the requests on its own keys.
 //
 // # Across partitions
 //
@@ -122,7 +126,7 @@
 //
 // A Conn belongs to the goroutine of its connection. The node calls sinks and permits on its own
 // goroutines, perhaps with its locks held, so they only store results and call Reply.Done. Each busy
-// lane has a goroutine, and so has each request that looks through whole partitions (other.go). Close
+// lane has a goroutine, and so has each long read and each request that looks through whole partitions. Close
 // waits for all of them. Stripes are locked in the order of their partitions, and before the lock of
 // the key queues. lane.mu and reserve.Table.mu are never held together, or during a call of the node.
 //

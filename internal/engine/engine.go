@@ -28,7 +28,7 @@ type Engine struct {
 	absences absences
 	// namedAwaits has the *await for each awaitName. It may be withdrawn over any connection.
 	namedAwaits sync.Map
-	// longReads has one element for each long read that runs: see reader.Unlock.
+	// longReads has one element for each long read that has its turn: see read_long.go.
 	longReads chan struct{}
 
 	cancel   context.CancelFunc

@@ -39,7 +39,7 @@ func (p *permit) Failed(err error) {
 	p.read.arrived()
 }
 
-// pendingRead is a read in a cluster. It implements request.Step.
+// pendingRead is a read in a cluster, or a long read that has not begun. It implements request.Step.
 type pendingRead struct {
 	conn    *Conn
 	plan    plan
@@ -58,7 +58,8 @@ type pendingRead struct {
 	waited  bool
 	lockErr error
 
-	at dataset.Place // of the key, if there is only one
+	isLong bool          // see read_long.go
+	at     dataset.Place // of the key, if there is only one
 	// The connection's waiting reads form a list, for prefetching.
 	previous, next *pendingRead
 	prefetched     bool
@@ -76,13 +77,20 @@ func (rd *pendingRead) arrived() {
 	}
 }
 
-// readWithPermit is read for a node in a cluster.
-func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending bool) {
+func (c *Conn) newPendingRead(r *request.Request) *pendingRead {
 	rd := pendingReads.Get().(*pendingRead)
 	rd.conn = c
 	rd.plan = c.plan
 	rd.began = timingStart(r.Frame)
 	rd.since = r.Now
+	rd.isLong = false
+	rd.missing.Store(1)
+	return rd
+}
+
+// readWithPermit is read for a node in a cluster.
+func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending bool) {
+	rd := c.newPendingRead(r)
 	if err := rd.findPartitions(r); err != nil {
 		rd.recycle()
 		out.Err = err
@@ -91,13 +99,19 @@ func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending b
 	waits := rd.requestPermits(r)
 	if !waits && (c.pending == 0 || !r.Ordered()) {
 		rd.run(r, out)
-		if rd.batches == nil {
+		if rd.batches == nil && !rd.isLong {
 			rd.recycle()
 			return false
 		}
 		rd.batches = nil // Resume finds them again
 	}
+	rd.postpone(r)
+	return true
+}
 
+// postpone defers the reply. Resume is called when all permits have arrived.
+func (rd *pendingRead) postpone(r *request.Request) {
+	c := rd.conn
 	rd.request.Set(r)
 	c.readBytes += rd.request.Size()
 	rd.previous = c.lastRead
@@ -110,7 +124,6 @@ func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending b
 	rd.later.Step = rd
 	rd.later.InTurn = true
 	rd.arrived()
-	return true
 }
 
 // errCursor refuses an invalid scan cursor. Never change it.
@@ -162,7 +175,6 @@ func (rd *pendingRead) findPartitions(r *request.Request) error {
 // requestPermits asks the node for all permits, and reports whether the read must wait for any.
 func (rd *pendingRead) requestPermits(r *request.Request) (waits bool) {
 	c := rd.conn
-	rd.missing.Store(1)
 	for i := range rd.permits {
 		p := &rd.permits[i]
 		level, arg := c.levelOf(r, p.partition)
@@ -236,16 +248,24 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	r := &rd.request.Request
 	r.Now = now
 	rd.renewPermits()
-	rd.run(r, out)
+	if !rd.isLong {
+		rd.run(r, out)
+	}
+	if rd.isLong && c.longReads == maxLongReads {
+		c.waitingReads = append(c.waitingReads, out)
+		return false
+	}
+	if rd.isLong && rd.run(r, out) {
+		c.forgetRead(rd) // without recycle, because the long read uses the request
+		return false
+	}
 	if rd.batches != nil {
 		rd.awaitBatches()
 		return false
 	}
 	taken := out.Err != nil && rd.handOver(out)
 	out.Err = dataset.ClientError(out.Err, rd.plan.Slot)
-
 	c.pending--
-	c.readBytes -= rd.request.Size()
 	c.forgetRead(rd)
 	rd.recycle()
 	return !taken
@@ -284,6 +304,7 @@ func (rd *pendingRead) prefetchFollowing() {
 
 // forgetRead takes a finished read out of the connection's list of waiting reads.
 func (c *Conn) forgetRead(rd *pendingRead) {
+	c.readBytes -= rd.request.Size()
 	if rd.previous != nil {
 		rd.previous.next = rd.next
 	}
@@ -306,9 +327,9 @@ func (rd *pendingRead) renewPermits() {
 	}
 }
 
-// run reads, and then checks that the permits were valid all the time. It does nothing if it sets
-// batches.
-func (rd *pendingRead) run(r *request.Request, out *request.Reply) {
+// run reads, and then checks that the permits were valid all the time. It writes no reply if it sets
+// batches or isLong. If started is true, a long read owns out.
+func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	c := rd.conn
 	info := receipt{began: timingStart(r.Frame)}
 	if !rd.began.IsZero() && rd.later != nil {
@@ -316,22 +337,48 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) {
 	}
 	if err := rd.refusal(r); err != nil {
 		out.Err = err
-		return
+		return false
 	}
 	start := len(out.W.Buf)
 	rd.findEarlierBatches(r)
-	if rd.batches == nil {
-		c.runRead(r, &rd.plan, rd.permits, out)
-	}
 	if rd.batches != nil {
-		return
+		return false
+	}
+	c.reader.begin(r, &rd.plan, rd.permits, out)
+	if rd.isLong {
+		var long *longRead
+		long, info.partition = c.pin(r, rd.plan.Home)
+		if !rd.confirm(r, out, &info) {
+			long.release()
+			return false
+		}
+		long.start(r, rd.ownW, info)
+		return true
+	}
+	c.runRead(r, rd.plan.Home)
+	rd.isLong = c.reader.stopped
+	if rd.isLong || !rd.confirm(r, out, &info) {
+		out.W.Buf = out.W.Buf[:start]
+	} else if r.Frame != nil {
+		c.engine.addReceipt(r.Frame, out, info)
+	}
+	return false
+}
+
+// confirm reports whether the client may get the values that were read, and completes their receipt.
+func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *receipt) bool {
+	c := rd.conn
+	if rd.batches != nil {
+		return false
+	}
+	if !r.Clustered && c.engine.Node.Clustered() { // the node has joined a cluster while a long read waited
+		out.Err = dataset.ErrPermitEnded
 	}
 	for i := range rd.permits {
 		p := &rd.permits[i]
 		if err := c.engine.endRead(p, rd.plan.Slots); err != nil {
-			out.W.Buf = out.W.Buf[:start]
 			out.Err = err
-			return
+			return false
 		}
 		info.level = max(info.level, p.grant.Level) // levels are numbered from strong to weak
 	}
@@ -339,9 +386,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) {
 		info.partition = rd.permits[0].partition
 	}
 	c.noteSeen(info.partition)
-	if r.Frame != nil {
-		c.engine.addReceipt(r.Frame, out, info)
-	}
+	return out.Err == nil
 }
 
 // refusal returns an error if no partition may be read, or the client no longer waits.

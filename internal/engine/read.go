@@ -9,15 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // The strategy "read": lock the stripes of all keys, and run the commands on the tables. Nothing is
-// written to the log. In a cluster, permit.go comes first.
+// written to the log. In a cluster, permit.go comes first. A read that takes long is stopped, and begins
+// again without locks: see read_long.go.
 
-// reader runs the reads of one connection. It implements command.Data.
+// reader runs the reads of one connection. It implements command.Data and command.Checkpoint.
 type reader struct {
 	engine  *Engine
 	account request.Client
@@ -36,14 +36,16 @@ type reader struct {
 	// located are the keys of locks. Commands mostly look them up in this order, and next follows them.
 	located []locatedKey
 	next    int
-	locked  bool
 	// version is that of the key that was found last; 0: it was absent.
 	version uint64
 	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
 	counts bool
-	// keepsLocks is set in a transaction: its later commands must see the same moment.
-	keepsLocks bool
-	long       bool // the read has a place in Engine.longReads
+	// missed waits for the end of the read, because the read may begin again.
+	missed     [][]byte
+	shortReply bool // shortReplyBytes replaces output-limit
+	// stopped is set if the read has no reply because it takes too long.
+	stopped bool
+	long    *longRead // nil: the reader uses the tables
 }
 
 type locatedKey struct {
@@ -59,100 +61,130 @@ func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
 	if r.Clustered && (c.plan.Home != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
 		return c.readWithPermit(r, out)
 	}
-	if r.Frame == nil {
-		c.runRead(r, &c.plan, nil, out)
-		return false
-	}
 	began := timingStart(r.Frame)
-	p := c.runRead(r, &c.plan, nil, out)
-	c.engine.addReceipt(r.Frame, out, receipt{partition: p, level: wire.Linearizable, began: began})
+	c.reader.begin(r, &c.plan, nil, out)
+	p := c.runRead(r, c.plan.Home)
+	if c.reader.stopped {
+		rd := c.newPendingRead(r)
+		rd.isLong = true
+		rd.postpone(r)
+		return true
+	}
+	if r.Frame != nil {
+		c.engine.addReceipt(r.Frame, out, receipt{partition: p, began: began})
+	}
 	return false
 }
 
-// runRead reads the tables. permits is nil on a single node. runRead returns the partition of a
-// native request; nil if there were several.
-func (c *Conn) runRead(r *request.Request, p *plan, permits []permit, out *request.Reply) *node.Partition {
-	rd := &c.reader
+// begin prepares for a request. permits is nil on a single node.
+func (rd *reader) begin(r *request.Request, p *plan, permits []permit, out *request.Reply) {
 	rd.out = out
 	rd.now = r.Now
 	rd.slots = p.Slots
 	rd.permits = permits
 	rd.counts = true
-	switch r.Form {
-	case request.Single:
-		return rd.runCommand(r, p.Home)
-	case request.Transaction:
-		rd.runTransaction(r, c.client)
-		return p.Home
-	case request.SingleOp:
-		return rd.get(r, c.client)
-	case request.Batch:
-		return rd.getBatch(r, permits, c.client)
-	}
-	return c.scanPage(r, permits, out)
+	rd.stopped = false
 }
 
-func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Partition {
-	e := rd.engine
-	cmd := &r.Commands[0]
-	w := rd.out.W
-	spec := cmd.Spec
-	if spec.OneKey() {
-		rd.only = e.PlaceOf(rd.slots, home, cmd.Args[1], cmd.Hint)
-		home = rd.only.Partition
-		rd.only.Stripe().Lock()
-	} else {
-		rd.only = dataset.Place{}
-		rd.addLocks(cmd)
-		home = cmp.Or(rd.locks.Only(), home)
-		rd.locks.Lock()
-		rd.prefetch()
-		rd.counts = spec != e.specs.version && !spec.Uncounted
-	}
-	rd.locked = true
-	if rd.permits != nil && rd.meetsLock(r) {
-		rd.release()
-		return nil
-	}
-	rd.version = 0
-	call := rd.commandCall()
-	call.Limits = e.ReadLimits()
-	var seed uint64
-	if !spec.ShortRead {
-		seed = rand.Uint64() | 1
-	}
-	if spec == e.specs.version && isWatch(r) {
-		rd.watch(cmd.Args[2:])
-	} else {
-		call.Read(spec, cmd.Args, w, rd, rd.now, seed)
-	}
-	rd.release()
-	if r.Frame != nil {
-		if keys := spec.KeysOf(cmd.Args); keys.Len() == 1 {
-			rd.out.Head.Version = rd.version
+// runRead reads the tables. It returns the partition of the keys; nil if there were several.
+func (c *Conn) runRead(r *request.Request, home *node.Partition) *node.Partition {
+	rd := &c.reader
+	switch r.Form {
+	case request.SingleOp:
+		home = rd.get(r, c.client)
+	case request.Batch:
+		home = rd.getBatch(r, rd.permits, c.client)
+	case request.FrameOnly:
+		return c.scanPage(r, rd.permits, rd.out)
+	default:
+		home = rd.lock(r, home)
+		if rd.permits == nil || !rd.meetsLock(r) {
+			rd.runCommands(r)
 		}
+		rd.unlock()
+	}
+	if rd.missed != nil {
+		rd.reportMisses()
 	}
 	return home
 }
 
-// runTransaction executes the commands of a transaction at one moment.
-func (rd *reader) runTransaction(r *request.Request, client request.Client) {
-	e, w := rd.engine, rd.out.W
+// lock locks the stripes of a command or transaction, and returns their partition, like runRead.
+func (rd *reader) lock(r *request.Request, home *node.Partition) *node.Partition {
+	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
+		cmd := &r.Commands[0]
+		rd.only = rd.engine.PlaceOf(rd.slots, home, cmd.Args[1], cmd.Hint)
+		rd.only.Stripe().Lock()
+		return rd.only.Partition
+	}
 	rd.only = dataset.Place{}
 	for _, check := range r.Checks {
-		rd.locks.Add(e.PlaceIn(rd.slots, check.Key))
+		rd.locks.Add(rd.engine.PlaceIn(rd.slots, check.Key))
 	}
 	for i := range r.Commands {
 		rd.addLocks(&r.Commands[i])
 	}
 	rd.locks.Lock()
-	rd.locked = true
-	rd.keepsLocks = true
-	defer rd.release()
-	if rd.permits != nil && rd.meetsLock(r) {
-		return
-	}
+	rd.prefetch()
+	return cmp.Or(rd.locks.Only(), home)
+}
 
+// runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
+func (rd *reader) runCommands(r *request.Request) {
+	out, call := rd.out, rd.commandCall()
+	start := len(out.W.Buf)
+	call.SetCheckpoint(rd)
+	call.Limits = rd.engine.ReadLimits()
+	// A plain GET copies one value, which is not worth a second copy.
+	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
+	rd.shortReply = rd.long == nil && !isGet && call.Limits.Reply > shortReplyBytes
+	if rd.shortReply {
+		call.Limits.Reply = shortReplyBytes
+	}
+	if r.Form == request.Single {
+		rd.runSingle(r)
+	} else {
+		rd.runTransaction(r)
+	}
+	if rd.stopped {
+		out.W.Buf = out.W.Buf[:start]
+		out.Hits, out.Misses = 0, 0
+		rd.missed = nil
+	}
+}
+
+func (rd *reader) runSingle(r *request.Request) {
+	cmd := &r.Commands[0]
+	rd.version = 0
+	if cmd.Spec == rd.engine.specs.version && isWatch(r) {
+		rd.counts = false
+		rd.watch(cmd.Args[2:])
+	} else {
+		rd.runCommand(cmd)
+	}
+	if r.Frame != nil {
+		if keys := cmd.Spec.KeysOf(cmd.Args); keys.Len() == 1 {
+			rd.out.Head.Version = rd.version
+		}
+	}
+}
+
+func (rd *reader) runCommand(cmd *request.Command) {
+	spec := cmd.Spec
+	var seed uint64
+	if !spec.ShortRead {
+		seed = rand.Uint64() | 1
+	}
+	rd.counts = spec != rd.engine.specs.version && !spec.Uncounted
+	rd.call.Read(spec, cmd.Args, rd.out.W, rd, rd.now, seed)
+	if rd.shortReply && rd.call.Refusal() == command.ErrReplyLimit {
+		rd.stopped = true
+	}
+}
+
+// runTransaction executes the commands of a transaction, which share the limits.
+func (rd *reader) runTransaction(r *request.Request) {
+	w, limits := rd.out.W, &rd.call.Limits
 	rd.counts = false
 	for _, check := range r.Checks {
 		rd.Find(check.Key, &rd.entry)
@@ -162,18 +194,29 @@ func (rd *reader) runTransaction(r *request.Request, client request.Client) {
 		}
 	}
 	w.Array(len(r.Commands))
-	call := rd.commandCall()
-	limits := e.ReadLimits() // for all commands together
-	for _, cmd := range r.Commands {
+	failed := make([]uint8, 0, 128) // 1 for each error
+	for i := range r.Commands {
 		start := len(w.Buf)
-		call.Limits = limits
-		rd.counts = !cmd.Spec.Uncounted
-		call.Read(cmd.Spec, cmd.Args, w, rd, rd.now, rand.Uint64()|1)
-		used := call.Used()
+		rd.runCommand(&r.Commands[i])
+		if rd.stopped {
+			return
+		}
+		used := rd.call.Used()
 		limits.Reply = max(limits.Reply-used.Reply, minReplyRoom)
 		limits.Work = max(limits.Work-used.Work, 1)
-		client.CountCalls(cmd.Spec, 1, request.CountError(w.Buf[start:]), false)
+		failed = append(failed, uint8(request.CountError(w.Buf[start:])))
 	}
+	for i, n := range failed {
+		rd.account.CountCalls(r.Commands[i].Spec, 1, uint64(n), false)
+	}
+}
+
+// reportMisses sends the events keymiss of a read that has ended.
+func (rd *reader) reportMisses() {
+	for _, key := range rd.missed {
+		rd.engine.Host.KeyMissed(key)
+	}
+	rd.missed = nil
 }
 
 // minReplyRoom is the size up to which a reply in a transaction is never refused, in bytes.
@@ -188,10 +231,6 @@ func (rd *reader) addLocks(cmd *request.Command) {
 		if len(rd.located) < maxLocated {
 			rd.located = append(rd.located, locatedKey{keys.At(i), at})
 		}
-	}
-	if len(cmd.Spec.PatternsOf(cmd.Args)) > 0 { // they stay in one partition: see spansPartitions
-		p := rd.engine.Partitions[rd.slots.Of(keys.At(0))]
-		rd.locks.AddStripes(p, p.Table.AllStripes())
 	}
 }
 
@@ -212,6 +251,8 @@ func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, f
 	at := rd.only
 	switch {
 	case at.Partition != nil:
+	case rd.long != nil:
+		return nil, 0, rd.count(key, e, rd.long.find(key, e))
 	case rd.next < len(rd.located) && bytes.Equal(key, rd.located[rd.next].key):
 		at = rd.located[rd.next].Place
 		rd.next++
@@ -232,59 +273,37 @@ func (rd *reader) lookUp(at dataset.Place, key []byte, e *store.Entry) (found bo
 	} else {
 		out.Position = max(out.Position, at.Partition.Missing())
 	}
-	if found && !command.Expired(e.ExpireAt, rd.now) {
-		rd.version = e.Version
-		if rd.counts {
-			out.Hits++
-		}
-		return true
-	}
-	rd.version = 0
-	if rd.counts {
-		out.Misses++
-		rd.engine.Host.KeyMissed(key)
-	}
-	return false
+	return rd.count(key, e, found && !command.Expired(e.ExpireAt, rd.now))
 }
 
-// longRead is the number of elements from which on reads take turns. They run on goroutines of their
-// own, and many of them would leave no processor for Raft and for short requests.
-const longRead = 50_000
-
-// Unlock lets writers continue while a command reads n elements; see command.Call.Unlock.
-func (rd *reader) Unlock(n int) {
-	if rd.keepsLocks {
-		return
+// count records a hit or a miss, and returns found.
+func (rd *reader) count(key []byte, e *store.Entry, found bool) bool {
+	rd.version = 0
+	if found {
+		rd.version = e.Version
 	}
-	rd.unlock()
-	if n >= longRead && !rd.long {
-		rd.engine.longReads <- struct{}{}
-		rd.long = true
+	switch {
+	case !rd.counts:
+	case found:
+		rd.out.Hits++
+	default:
+		rd.out.Misses++
+		if rd.engine.Host.ReportsMisses() {
+			rd.missed = append(rd.missed, key)
+		}
 	}
+	return found
 }
 
 func (rd *reader) unlock() {
-	switch {
-	case !rd.locked:
-	case rd.only.Partition != nil:
+	if rd.only.Partition != nil {
 		rd.only.Stripe().Unlock()
-	default:
-		rd.locks.Unlock()
-		clear(rd.located)
-		rd.located = rd.located[:0]
-		rd.next = 0
+		return
 	}
-	rd.locked = false
-}
-
-// release ends a read.
-func (rd *reader) release() {
-	rd.unlock()
-	rd.keepsLocks = false
-	if rd.long {
-		<-rd.engine.longReads
-		rd.long = false
-	}
+	rd.locks.Unlock()
+	clear(rd.located)
+	rd.located = rd.located[:0]
+	rd.next = 0
 }
 
 // commandCall returns the reader's Call, and allocates it if necessary.

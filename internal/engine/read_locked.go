@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -26,12 +24,8 @@ func (p *permit) isLocked(r *request.Request) bool {
 }
 
 func readsWrittenKey(r *request.Request, l *node.Locks) bool {
-	hasPatterns := func(cmd request.Command) bool { return len(cmd.Spec.PatternsOf(cmd.Args)) > 0 }
-	switch {
-	case r.Form == request.FrameOnly:
+	if r.Form == request.FrameOnly {
 		return l.WritesAny() && !mutant.On(mutant.ScanPastLock)
-	case slices.ContainsFunc(r.Commands, hasPatterns):
-		return l.WritesAny()
 	}
 	for key := range r.Keys() {
 		if l.Writes(key) {

@@ -36,6 +36,8 @@ type page struct {
 	end     int // buf must not grow beyond it
 	entries int
 	visited int
+	// large are the collections of the present step. They are dumped after it, without a lock.
+	large []*store.Pinned
 
 	full       bool
 	unreadable bool // the client cannot take a value
@@ -70,6 +72,11 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 		} else {
 			next = e.Scan(&only, cursor, min(limit-entries, step), dataset.AllPartitions, p.visit)
 		}
+		for _, pinned := range p.large {
+			p.add(&pinned.Entry)
+			pinned.Release()
+		}
+		p.large = nil
 		if p.unreadable {
 			out.Err = errScanType
 			return nil
@@ -104,7 +111,6 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 
 // visit adds an entry to the page, if the client wants it.
 func (p *page) visit(e *store.Entry) {
-	const head = 24
 	flags := p.request.Frame.OpFlags
 	p.visited++
 	if p.full || !bytes.HasPrefix(e.Key, p.prefix) || !wire.ScanWants(flags, e.Kind) ||
@@ -112,9 +118,21 @@ func (p *page) visit(e *store.Entry) {
 		!request.ScanShows(p.request.Rights(), flags, e.Key, e.Kind != command.KindString) {
 		return
 	}
+	if e.Large() && flags&wire.ScanKeysOnly == 0 {
+		p.large = append(p.large, store.PinCollection(e))
+	} else {
+		p.add(e)
+	}
+}
+
+func (p *page) add(e *store.Entry) {
+	const head = 24
+	flags := p.request.Frame.OpFlags
 	keysOnly, isString := flags&wire.ScanKeysOnly != 0, e.Kind == command.KindString
 	var value []byte
 	switch {
+	case p.full:
+		return
 	case keysOnly:
 	case isString:
 		value = e.Value

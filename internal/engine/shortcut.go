@@ -21,7 +21,7 @@ type shortcut struct {
 }
 
 // readOneKey is read for one key. It answers the GET of a small string itself.
-func (c *Conn) readOneKey(r *request.Request, out *request.Reply) {
+func (c *Conn) readOneKey(r *request.Request, out *request.Reply) (pending bool) {
 	cmd, e := &r.Commands[0], c.engine
 	if cmd.Spec == e.specs.get {
 		key, entry := cmd.Args[1], &c.reader.entry
@@ -38,12 +38,12 @@ func (c *Conn) readOneKey(r *request.Request, out *request.Reply) {
 			out.Position = at.Partition.Found(entry.Version)
 			stripe.Unlock()
 			out.Hits++
-			return
+			return false
 		}
 		stripe.Unlock()
 		cmd.Hint = at.Hint()
 	}
-	c.runRead(r, &c.plan, nil, out)
+	return c.read(r, out)
 }
 
 // writeOneKey is write for one key.

@@ -148,3 +148,9 @@ func (p *Partition) Held() bool {
 	defer p.lockWrites().Unlock()
 	return p.hold != nil
 }
+
+// DelaysWrite is Held for a write that will wait if so. Hold.Wanted is true from then on.
+func (p *Partition) DelaysWrite() bool {
+	defer p.lockWrites().Unlock()
+	return p.hold != nil && p.hold.refuseWrite() != nil
+}

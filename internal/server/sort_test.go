@@ -1,6 +1,9 @@
 package server
 
-import "testing"
+import (
+	"math/rand/v2"
+	"testing"
+)
 
 // Commands with keys in several partitions, and SORT, which finds keys by patterns, work as on a server with one table.
 func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
@@ -45,10 +48,9 @@ func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	if got, want := c.ready(), ":2\r\n+OK\r\n:2\r\n"; got != want {
 		t.Fatalf("%q, want %q", got, want)
 	}
-	c.input("LINDEX {a}to 0\r\nSORT {a}ids BY w_{a}_* GET {a}w_*\r\n")
-	p.grant(1, nil)
-	p.grant(0, nil)
-	if got, want := c.ready(), "$1\r\n2\r\n*2\r\n$1\r\n9\r\n$1\r\n8\r\n"; got != want {
+	p.work(t, rand.New(rand.NewPCG(1, 1)))
+	const reads = "LINDEX {a}to 0\r\nSORT {a}ids BY w_{a}_* GET {a}w_*\r\n"
+	if got, want := c.send(reads), "$1\r\n2\r\n*2\r\n$1\r\n9\r\n$1\r\n8\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

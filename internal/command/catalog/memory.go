@@ -70,20 +70,18 @@ func doMemoryUsage(c *command.Call) {
 		return
 	}
 	all := c.Open(key, typ.Kind)
-	if samples == 0 || samples >= command.UnlockAt {
-		c.Unlock(all.Len())
-	}
 	if side := all.Side(); side != nil { // groups and pending entries
-		size += sampledBytes(side, typ, large, samples)
+		size += sampledBytes(c, side, typ, large, samples)
 	}
-	c.W.Int(size + sampledBytes(all, typ, large, samples))
+	c.W.Int(size + sampledBytes(c, all, typ, large, samples))
 }
 
 // sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
-func sampledBytes(all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
+func sampledBytes(c *command.Call, all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
 	seen, bytes := int64(0), int64(0)
 	for _, e := range all.From(0) {
 		bytes += int64(typ.ElementBytes(&e, large))
+		c.AddWork(1)
 		seen++
 		if seen == samples {
 			break

@@ -52,11 +52,7 @@ type partitionLock struct {
 
 // Add adds the stripe of a key.
 func (l *StripeLocks) Add(at Place) {
-	l.AddStripes(at.Partition, 1<<at.Partition.Table.StripeIndex(at.Hash))
-}
-
-// AddStripes adds stripes of one partition: one bit for each.
-func (l *StripeLocks) AddStripes(p *node.Partition, stripes uint64) {
+	p := at.Partition
 	i := 0
 	for i < len(l.partitions) && l.partitions[i].partition.Number < p.Number {
 		i++
@@ -68,7 +64,7 @@ func (l *StripeLocks) AddStripes(p *node.Partition, stripes uint64) {
 		}
 		l.partitions[i] = partitionLock{partition: p}
 	}
-	l.partitions[i].stripes |= stripes
+	l.partitions[i].stripes |= 1 << p.Table.StripeIndex(at.Hash)
 }
 
 // Only returns the partition of all stripes; nil if there are several.

@@ -26,6 +26,8 @@ const (
 
 	// slowAfter is how long a job may delay the other jobs of its lane.
 	slowAfter = 20 * time.Millisecond
+	// slowSteps is work that takes about as long: see command.Limits.
+	slowSteps = 250_000
 
 	// A job reserves its keys after so many conflicts, and then its partitions.
 	reserveKeysAfter       = 2
@@ -195,6 +197,7 @@ func (b *batch) prepareRetry(jobs []*job) error {
 		return errTooManyConflicts
 	case conflicts >= reservePartitionsAfter:
 		b.releaseKeys()
+		b.running = len(jobs) - 1
 		return b.reservePartitions()
 	case conflicts >= reserveKeysAfter:
 		return b.reserveUsedKeys(jobs[0])
@@ -299,6 +302,21 @@ func (b *batch) stepAside() {
 	b.taken = b.taken[:1:1]
 }
 
+// MayContinue implements command.Checkpoint. It is also called between commands, and for other work of a
+// job. steps may be still to come. After false, the attempt ends without a write.
+func (ws *workspace) MayContinue(steps int) bool {
+	if ws.direct != nil { // only its reads have a Checkpoint
+		return ws.call.Used().Work <= ws.call.Limits.Work
+	}
+	if steps < slowSteps && !ws.runsLong() {
+		return true
+	}
+	return ws.endAttempt(ws.batch.noteSlow()) == nil
+}
+
+// runsLong reports whether the present job has run for longer than slowAfter.
+func (ws *workspace) runsLong() bool { return time.Since(ws.began)-ws.view.excused() > slowAfter }
+
 // noteSlow is called while the present job has run for longer than slowAfter. It returns errPostponed
 // if earlier jobs wait for their commit, or if the job must wait for its turn.
 func (b *batch) noteSlow() error {
@@ -338,7 +356,8 @@ func (b *batch) runJob(j *job) error {
 	}
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
-	ws.jobState = jobState{}
+	ws.jobState = jobState{began: time.Now()}
+	ws.applier.SetCheckpoint(ws)
 	if ws.view != nil {
 		ws.view.beginJob(j)
 		defer ws.view.endJob(j)

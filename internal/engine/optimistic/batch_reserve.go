@@ -2,6 +2,7 @@ package optimistic
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 
@@ -86,8 +87,17 @@ func (b *batch) reservePartitions() (err error) {
 		return nil
 	}
 	b.releasePartitions()
-	ctx := ws.runner.Ctx
-	b.partitions, err = ws.runner.reservations.AddPartitions(ctx, ctx.Done(), ws.home, ws.userMayWrite())
+	ctx, table := ws.runner.Ctx, ws.runner.reservations
+	soon, cancel := context.WithTimeout(ctx, slowAfter)
+	defer cancel()
+	b.partitions, err = table.AddPartitions(ctx, soon.Done(), ws.home)
+	if !errors.Is(err, reserve.ErrNoTurn) {
+		return err
+	}
+	if err := b.noteSlow(); err != nil { // the lane must not wait, too
+		return err
+	}
+	b.partitions, err = table.AddPartitions(ctx, ctx.Done(), ws.home)
 	if errors.Is(err, reserve.ErrNoTurn) {
 		return request.ErrShutdown
 	}

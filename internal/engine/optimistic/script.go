@@ -23,6 +23,9 @@ var (
 	errNoClusterFlag    = &resp.Error{Code: "ERR", Text: "Can not run script on cluster, 'no-cluster' flag is set."}
 )
 
+// compileSteps is the work of compiling one byte of a script.
+const compileSteps = 4
+
 // runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
 // script begins in the database of its keys.
 func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
@@ -59,6 +62,9 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 		}
 	default:
 		s = e.scripts.lua.FindSource(args[1])
+		if s == nil && !ws.MayContinue(compileSteps*len(args[1])) {
+			return ws.broken
+		}
 		if s == nil {
 			s, err = e.scripts.lua.Load(string(args[1]))
 		}

@@ -65,7 +65,7 @@ func (s *scripts) whyStop(ws *workspace, since time.Time) error {
 		return errAbandoned
 	}
 	took, patience := now.Sub(since), time.Duration(s.patience.Load())
-	if took-ws.view.excused() > min(slowAfter, patience) {
+	if ws.runsLong() || took > patience {
 		if err := ws.batch.noteSlow(); err != nil {
 			return err
 		}

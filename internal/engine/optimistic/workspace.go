@@ -87,9 +87,10 @@ type workspace struct {
 
 // jobState is the part of a workspace that each job begins anew.
 type jobState struct {
-	inScript bool // otherwise the command is the job itself, or part of its transaction
-	refused  bool // admit has refused the latest command
-	moving   bool // the present command writes, and has keys in several partitions of a cluster
+	began    time.Time // zero in a direct attempt
+	inScript bool      // otherwise the command is the job itself, or part of its transaction
+	refused  bool      // admit has refused the latest command
+	moving   bool      // the present command writes, and has keys in several partitions of a cluster
 	readOnly bool
 	allowOOM bool          // the command may run although the memory is full
 	spent    command.Usage // by the job's writes

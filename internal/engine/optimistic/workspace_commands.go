@@ -199,7 +199,7 @@ func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) err
 		w.OK()
 		return nil
 	}
-	request.BeginLimit(w, &ws.limit, ws.replyRoom(w), jobAccount{&ws.memory})
+	request.BeginLimit(w, &ws.limit, ws.replyRoom(w), jobAccount{ws})
 	known := e.Host.Answer(w, &ws.caller, cmd, ws.time)
 	request.EndLimit(w, &ws.limit)
 	if !known {
@@ -278,7 +278,8 @@ func (ws *workspace) read(w *resp.Writer, cmd request.Command) error {
 	}
 	ws.finder = finder{ws: ws, cmd: cmd, counts: !cmd.Spec.Uncounted}
 	ws.call.InScript = ws.inScript
-	ws.call.Account = jobAccount{&ws.memory}
+	ws.call.SetCheckpoint(ws)
+	ws.call.Account = jobAccount{ws}
 	ws.call.Limits = ws.runner.ReadLimits()
 	ws.call.Limits.Reply = ws.replyRoom(w)
 	if ws.direct != nil {

@@ -27,7 +27,7 @@ func (l listing) execute(w *resp.Writer, cmd request.Command) error {
 
 	switch cmd.Spec.Name {
 	case "keys":
-		return e.ListKeys(w, cmd.Args, l.newKeyFilter(), l, jobAccount{&ws.memory})
+		return e.ListKeys(w, cmd.Args, l.newKeyFilter(), l, jobAccount{ws})
 	case "scan":
 		return e.ScanKeys(w, cmd.Args, l.newKeyFilter(), l)
 	case "randomkey":
@@ -65,8 +65,7 @@ func (l listing) reserve(cmd request.Command) error {
 	}
 	if !ws.listed {
 		if err := ws.batch.reservePartitions(); err != nil {
-			ws.broken = err
-			return err
+			return ws.endAttempt(err)
 		}
 		ws.listed = true
 	}
@@ -148,6 +147,7 @@ func (l listing) Failure() error {
 	if l.ws.batch.listingExpired() {
 		return reserve.ErrTooLong
 	}
+	l.ws.MayContinue(0)
 	return l.ws.broken
 }
 

@@ -2,6 +2,7 @@ package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -62,9 +63,14 @@ func (m *jobMemory) TakeSpare(n int) bool {
 func (m *jobMemory) Give(n int) { m.account.Give(n) }
 
 // jobAccount is the resp.Account of the replies to a job's reads.
-type jobAccount struct{ *jobMemory }
+type jobAccount struct{ ws *workspace }
 
-func (a jobAccount) Take(n int) bool { return a.jobMemory.Take(n) == nil }
+// Take counts the bytes as work, too: a few elements can make a reply of any size.
+func (a jobAccount) Take(n int) bool {
+	return a.ws.MayContinue(command.StepsOf(n)) && a.ws.memory.Take(n) == nil
+}
+
+func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
 
 // reset returns the memory of all jobs, except so many bytes of batches in flight.
 func (m *jobMemory) reset(inFlight int) {

@@ -113,6 +113,7 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 	}
 	ws.writes++
 	ws.finder = finder{ws: ws, cmd: cmd}
+	ws.call.SetCheckpoint(ws)
 	ws.call.Limits = ws.writeLimits(w)
 	maxValue := ws.runner.Live.Current().MaxValueBytes
 	start := len(w.Buf)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -28,11 +29,16 @@ type Command struct {
 	InScript bool
 	Now      int64
 	Limits   command.Limits
+
+	// slowID is not 0 if the job has left its lane, so that the command may take any time.
+	slowID uint64
 }
 
 // Outcome is the result of a Command.
 type Outcome struct {
 	Used command.Usage
+	// stopped is set if the command needs more than shortSteps and is not slow. It must be sent again.
+	stopped bool
 	// Result.Bytes is the reply of a read.
 	Result       command.Result
 	Hits, Misses uint32
@@ -53,10 +59,18 @@ const (
 	versionAfter  = 2
 )
 
+const (
+	// shortSteps is the work for which a batch can wait.
+	shortSteps = 100_000
+	// slowStepTime is how long a slow job waits for each step that work-limit allows.
+	slowStepTime = time.Microsecond
+)
+
 // send lets the leader execute a command.
 func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	var out exchange.Writer
 	size := 0
+	out.Number(c.slowID)
 	out.Int(len(r.distant))
 	for _, d := range r.distant {
 		out.String(d.key)
@@ -80,12 +94,25 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 
 	o := &Outcome{changed: map[string]*fetchedValue{}}
 	patience := v.patience + exchange.TravelTime(min(size, smallBytes<<4))
+	if c.slowID != 0 {
+		patience += time.Duration(c.Limits.Work) * slowStepTime
+	}
 	requests := map[int]exchange.Writer{r.partition: out}
 	err := v.ask(exchange.Execute, requests, patience, func(_ int, in *exchange.Reader) { o.read(in) })
 	if refusal, ok := errors.AsType[*wire.Error](err); ok && refusal.Status == wire.VersionMismatch {
 		return nil, ErrChanged
 	}
-	return o, err
+	if err != nil || !o.stopped {
+		return o, err
+	}
+	if c.slowID != 0 { // the leader shuts down
+		return nil, v.stall(r.partition)
+	}
+	if err := v.workspace.BeginSlowStep(); err != nil {
+		return nil, err
+	}
+	c.slowID = v.client.lastOwner.Add(1)
+	return v.send(c, r)
 }
 
 func appendList(out *exchange.Writer, list [][]byte) {
@@ -115,6 +142,7 @@ func (o *Outcome) append(out *exchange.Writer) {
 	out.Number(uint64(o.Hits))
 	out.Number(uint64(o.Misses))
 	out.Bool(o.Refused)
+	out.Bool(o.stopped)
 	out.Int(o.Steps.Len())
 	for key, entry := range o.Steps.All() {
 		out.Bytes(key)
@@ -133,7 +161,7 @@ func (o *Outcome) read(in *exchange.Reader) {
 	r.Version = in.Number()
 	r.Bytes = in.Bytes()
 	o.Hits, o.Misses = uint32(in.Number()), uint32(in.Number())
-	o.Refused = in.Bool()
+	o.Refused, o.stopped = in.Bool(), in.Bool()
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		o.Steps.Add(in.Bytes(), in.Bytes())
 	}
@@ -143,16 +171,50 @@ func (o *Outcome) read(in *exchange.Reader) {
 	}
 }
 
-// execution is the leader's side of a Command. It implements command.Data.
+// execution is the leader's side of a Command. It implements command.Data and command.Checkpoint.
 type execution struct {
 	Outcome
 	copies  *store.Table
 	keys    [][]byte
 	applier *command.Applier
 	now     int64
+	ctx     context.Context // of the engine
+	slow    bool            // see Command
+	steps   int
 }
 
+// MayContinue implements command.Checkpoint.
+func (x *execution) MayContinue(steps int) bool {
+	x.steps += steps
+	x.stopped = !x.slow && x.steps > shortSteps || x.ctx.Err() != nil
+	return !x.stopped
+}
+
+// execute runs a slow command only once, although the exchange repeats a request that has no answer yet.
 func (s *Service) execute(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+	id := in.Number()
+	if id == 0 {
+		return s.run(p, false, in, out)
+	}
+	stored, repeated := s.slowCommands.LoadOrStore(id, &slowCommand{done: make(chan struct{})})
+	c := stored.(*slowCommand)
+	if !repeated {
+		c.err = s.run(p, true, in, &c.answer)
+		s.slowCommands.Delete(id)
+		close(c.done)
+	}
+	<-c.done
+	*out = c.answer
+	return c.err
+}
+
+type slowCommand struct {
+	done   chan struct{} // is closed when the other fields are set
+	answer exchange.Writer
+	err    error
+}
+
+func (s *Service) run(p *node.Partition, slow bool, in *exchange.Reader, out *exchange.Writer) error {
 	x := &execution{copies: store.New(store.Options{Stripes: 1}), applier: command.NewApplier(s.data.Commands)}
 	defer x.copies.Close()
 	if err := x.copyKeys(p, in); err != nil {
@@ -160,6 +222,9 @@ func (s *Service) execute(_ context.Context, p *node.Partition, in *exchange.Rea
 	}
 	entry, args := in.Bytes(), readList(in)
 	proto, inScript := in.Int(), in.Bool()
+	x.slow = slow
+	x.ctx = s.data.Ctx
+	x.applier.SetCheckpoint(x)
 	var limits command.Limits
 	for _, n := range []*int64{&x.now, &limits.Reply, &limits.Scratch, &limits.Growth, &limits.Work} {
 		*n = int64(in.Number())
@@ -179,6 +244,7 @@ func (s *Service) execute(_ context.Context, p *node.Partition, in *exchange.Rea
 	}
 	w := resp.Writer{Proto: proto}
 	call := command.Call{InScript: inScript, Limits: limits}
+	call.SetCheckpoint(x)
 	call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
 	if spec.Uncounted {
 		x.Hits, x.Misses = 0, 0

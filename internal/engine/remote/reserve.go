@@ -60,7 +60,7 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 	if w.Slow {
 		lease, patience = reserve.Longest, 2*reserve.Longest
 		if !w.MayWrite && !w.Whole { // for whole partitions, the leader sees whether a write waits
-			lease = reserve.LongestForReader
+			lease = reserve.Brief
 		}
 	}
 	requests := map[int]exchange.Writer{}
@@ -70,7 +70,6 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 		out.Int(int(lease.Milliseconds()))
 		out.Bool(w.Whole)
 		out.Bool(w.Slow)
-		out.Bool(w.MayWrite)
 		for i := 0; i < len(keys) && !w.Whole; i++ {
 			out.String(keys[i])
 		}
@@ -96,7 +95,8 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 		}
 	})
 	if w.Slow {
-		v.slowSince, v.mayWrite = time.Now(), w.MayWrite
+		v.slowSince = time.Now()
+		v.brief = w.Whole || !w.MayWrite
 	}
 	return refused
 }
@@ -131,8 +131,8 @@ func (v *View) keepTurn(turn <-chan struct{}) {
 // conflict says that other writes have wanted its keys.
 func (v *View) Overdue(conflict bool) bool {
 	longest := reserve.Longest
-	if conflict && !v.mayWrite {
-		longest = reserve.LongestForReader
+	if conflict && v.brief {
+		longest = reserve.Brief
 	}
 	return !v.slowSince.IsZero() && time.Since(v.slowSince) > longest
 }
@@ -174,9 +174,9 @@ type lease struct {
 
 // leaseRequest is a decoded request Reserve.
 type leaseRequest struct {
-	duration                 time.Duration
-	whole, patient, mayWrite bool
-	keys                     map[string]struct{}
+	duration       time.Duration
+	whole, patient bool
+	keys           map[string]struct{}
 }
 
 // awaitTurn answers when a partition can be reserved whole.
@@ -198,7 +198,6 @@ func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Read
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
 	r.whole = in.Bool()
 	r.patient = in.Bool()
-	r.mayWrite = in.Bool()
 	for in.More() {
 		r.keys[string(in.Bytes())] = struct{}{}
 	}
@@ -263,13 +262,13 @@ func (s *Service) acquire(
 	turn, cancelTurn := context.WithTimeout(ctx, wait)
 	defer cancelTurn()
 	if r.whole {
-		l.partition, err = s.reservations.AddPartitions(ctx, turn.Done(), p, r.mayWrite)
+		l.partition, err = s.reservations.AddPartitions(ctx, turn.Done(), p)
 		if errors.Is(err, reserve.ErrNoTurn) {
 			return nil, true, nil
 		}
 		return nil, false, err
 	}
-	if p.Held() {
+	if p.DelaysWrite() {
 		return nil, true, nil
 	}
 
@@ -367,7 +366,7 @@ func (s *Service) Prepare(p *node.Partition, owner uint64, propose func(*node.Ho
 	case l != nil && l.isReady() && l.partition != nil && l.partition.Valid():
 		hold = l.partition.Hold
 	case owner == coordinator.Urgent:
-	case p.Held(), owner == coordinator.Unreserved && s.reservations.HasKeysOf(p):
+	case p.DelaysWrite(), owner == coordinator.Unreserved && s.reservations.HasKeysOf(p):
 		return node.ErrCheckFailed // the next attempt asks for a reservation
 	}
 	err := propose(hold)

@@ -24,6 +24,7 @@ type Service struct {
 	data         *dataset.Dataset
 	reservations *reserve.Table
 	redeem       func([]request.Check)
+	slowCommands sync.Map // that run now: see execute
 
 	mu          sync.Mutex
 	leases      map[leaseName]*lease // guarded by mu

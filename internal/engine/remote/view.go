@@ -76,7 +76,7 @@ type View struct {
 
 	owner      uint64    // of the reservations
 	slowSince  time.Time // when a slow job has got its reservation; zero: it has none
-	mayWrite   bool      // its user has that right
+	brief      bool      // reserve.Brief applies to it
 	endTurn    func()    // see keepTurn; nil: the View has no turn
 	movedBytes int       // of the entries of Move since Begin
 }

@@ -10,5 +10,6 @@
 // the log entry still decide. A reservation of partitions also protects a job that lists keys, because no
 // version shows that a key was created.
 //
-// Reservations are in the memory of a partition's leader, and end after five seconds at the latest.
+// Reservations are in the memory of a partition's leader, and end after five seconds at the latest. One of
+// partitions delays writes to other keys, so it ends within 200 ms of the first write that waits.
 package reserve

@@ -13,17 +13,18 @@ import (
 )
 
 const (
-	// Longest is how long a job may let other writes wait.
+	// Longest is how long any reservation may last.
 	Longest = 5 * time.Second
-	// LongestForReader replaces it for a user who may only read, as soon as a write waits.
-	LongestForReader = 200 * time.Millisecond
+	// Brief replaces it for whole partitions, as soon as a write waits. It is also for the keys of a user
+	// who may only read.
+	Brief = 200 * time.Millisecond
 )
 
 // ErrTooLong is the error of a job whose reservation has expired. Never change it.
 var ErrTooLong = resp.Errorf("ERR",
 	"nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
-		"conflicts, so it has to end within %v (%v for a user who may only read)",
-	Longest, LongestForReader)
+		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read)",
+	Longest, Brief)
 
 // Table has reservations. It is safe for concurrent use.
 type Table struct {

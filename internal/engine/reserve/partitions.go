@@ -46,11 +46,9 @@ func (t *Table) AwaitTurn(ctx context.Context, home *node.Partition) {
 	}
 }
 
-// AddPartitions returns when the tables have all earlier writes. mayWrite says whether the job's user may
-// write. If giveUp is closed while another job has the partitions, the error is ErrNoTurn.
-func (t *Table) AddPartitions(
-	ctx context.Context, giveUp <-chan struct{}, home *node.Partition, mayWrite bool,
-) (*Partitions, error) {
+// AddPartitions returns when the tables have all earlier writes. If giveUp is closed while another job
+// has the partitions, the error is ErrNoTurn.
+func (t *Table) AddPartitions(ctx context.Context, giveUp <-chan struct{}, home *node.Partition) (*Partitions, error) {
 	partitions := t.data.Present()
 	if home != nil {
 		partitions = []*node.Partition{home}
@@ -77,11 +75,7 @@ func (t *Table) AddPartitions(
 		// The other writers get at least half of the time.
 		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-turn })
 	})
-	if mayWrite {
-		p.checkAfter(longest)
-	} else {
-		p.checkAfter(min(LongestForReader, longest))
-	}
+	p.checkAfter(min(Brief, longest))
 	return p, nil
 }
 

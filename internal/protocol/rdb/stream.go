@@ -302,7 +302,9 @@ func (g *Group) append(dst []byte, code uint8) []byte {
 	dst = appendLength(appendLength(appendText(dst, g.Name), g.Last.Ms), g.Last.Seq)
 	dst = appendLength(dst, uint64(g.Read))
 	dst = appendLength(dst, uint64(len(g.Pending)))
+	owned := map[int][]StreamID{} // by consumer
 	for _, p := range g.Pending {
+		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
 		dst = appendLength(binary.LittleEndian.AppendUint64(appendID(dst, p.ID), uint64(p.Delivered)), p.Count)
 	}
 	dst = appendLength(dst, uint64(len(g.Consumers)))
@@ -311,15 +313,10 @@ func (g *Group) append(dst []byte, code uint8) []byte {
 		if code >= codeStream3 {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Active))
 		}
-		var own []byte
-		n := uint64(0)
-		for _, p := range g.Pending {
-			if p.Consumer == i {
-				own = appendID(own, p.ID)
-				n++
-			}
+		dst = appendLength(dst, uint64(len(owned[i])))
+		for _, id := range owned[i] {
+			dst = appendID(dst, id)
 		}
-		dst = append(appendLength(dst, n), own...)
 	}
 	if code >= codeStream5 {
 		dst = appendLength(dst, uint64(len(g.Released)))

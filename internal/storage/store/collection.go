@@ -103,6 +103,7 @@ func (c *Collection) View(e *Entry) {
 	if IsBlob(e.Kind) {
 		e = &Entry{Kind: KindList}
 	}
+	c.stripe = nil
 	c.view(e)
 }
 

@@ -28,6 +28,9 @@ const maxSeenKeys, maxSeenBytes = 64, 16 << 10
 
 // NoteExpiredField records that a read has met an expired field of an open hash: see SeenExpired.
 func (c *Collection) NoteExpiredField() {
+	if c.stripe == nil { // a View
+		return
+	}
 	s := &c.stripe.table.fields
 	s.mu.Lock()
 	defer s.mu.Unlock()

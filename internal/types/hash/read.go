@@ -49,7 +49,7 @@ func writeFields(c *command.Call, header func(n int), write func(store.Element))
 	if h == nil {
 		return
 	}
-	c.Unlock(h.Len())
+	c.AddWork(h.Len())
 	header(h.Len() - h.Expired(c.Now))
 	for _, e := range h.From(0) {
 		if !command.Expired(e.ExpireAt, c.Now) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // budget counts what one command uses of its command.Limits, and keeps its first error. Once the
@@ -33,6 +34,9 @@ func (b *budget) work(steps int) bool { return b.call.MayWork(steps) && b.err ==
 
 // scan counts the work of skipping through values with so many bytes.
 func (b *budget) scan(bytes int) bool { return b.work(1 + bytes/32) }
+
+// convert counts the work of parsing a number.
+func (b *budget) convert(number []byte) bool { return b.work(parse.FloatSteps(number)) }
 
 // borrow counts scratch memory. The number must not depend on the capacity of a reused buffer,
 // because all replicas must refuse the same commands.

@@ -197,7 +197,7 @@ func (d *document) equal(a, b value, exactType bool) bool {
 	case !d.work(1), t != b.valueType():
 		return false
 	case t == typeNumber && (!exactType || isFloat(a.body()) && isFloat(b.body())):
-		return compareNumbers(a, b) == 0
+		return d.compareNumbers(a, b) == 0
 	case !a.isContainer():
 		return bytes.Equal(d.text(a), d.text(b))
 	}

@@ -18,8 +18,6 @@ type execution struct {
 
 	depth   int      // of the value that is being changed
 	results []result // see update
-	// severalKeys is set by a read that must keep its locks, and unlocked by one that has left them.
-	severalKeys, unlocked bool
 }
 
 // execute returns Spec.Do for a command. If the command fails, its error replaces its reply.
@@ -60,7 +58,6 @@ func newExecution() *execution {
 func (x *execution) reset() {
 	x.args = nil
 	x.doc.detached = false
-	x.severalKeys, x.unlocked = false, false
 	x.parser.reset()
 	x.printer.reset()
 	x.paths.text = nil
@@ -114,34 +111,13 @@ func (x *execution) openPresent() bool {
 	return x.open(x.args[1]) && (x.doc.root != nil || x.fail(errNoKey))
 }
 
-// unlockAtBytes is the size of a document that can take more than 100 µs to read.
-const unlockAtBytes = 16 << 10
-
-// unlock lets writers continue during a read that may take long. Only views into a tree stay valid.
-func (x *execution) unlock() {
-	if x.severalKeys || x.unlocked {
-		return
-	}
-	x.unlocked = true
-	x.call.Detach(command.UnlockAt)
-	x.doc.load(x.doc.records)
-}
-
 // eachMatch calls found for the values that x.path selects, for a read.
 func (x *execution) eachMatch(found func(v value) bool) {
 	if !x.path.singular() {
-		x.unlock()
 		x.selection.eachInDocument(&x.path, found)
-		return
+	} else if v := x.doc.find(x.doc.root, x.path.steps); v != nil {
+		found(v)
 	}
-	v := x.doc.find(x.doc.root, x.path.steps)
-	if v == nil {
-		return
-	}
-	if x.doc.size >= unlockAtBytes && v.isContainer() { // the records are a tree, so v stays valid
-		x.unlock()
-	}
-	found(v)
 }
 
 // firstMatch returns the first value that x.path selects, or nil.

@@ -1,10 +1,6 @@
 package json
 
-import (
-	"bytes"
-	"regexp"
-	"regexp/syntax"
-)
+import "bytes"
 
 // condition is a filter, or a part of one. Example: @.price < 10 && @.isbn.
 type condition struct {
@@ -73,7 +69,7 @@ func (p *pathParser) test(to *condition) bool {
 	for i, token := range [...]string{"==", "!=", "<=", ">=", "<", ">", "=~"} {
 		if p.accept(token) {
 			to.op = opEqual + operator(i)
-			return p.term(&to.right)
+			return p.term(&to.right) && p.literalPattern(to)
 		}
 	}
 	to.op = opExists
@@ -99,6 +95,7 @@ func (p *pathParser) term(to *term) bool {
 	}
 	n, integer, ok := scanNumber(rest)
 	if ok {
+		p.convert(rest[:n])
 		to.literal, ok = appendNumber(nil, rest[:n], integer)
 	}
 	if !ok {
@@ -161,7 +158,7 @@ func (s *selection) compare(c *condition, a, b value) bool {
 		d.scan(len(a) + len(b))
 		order = bytes.Compare(unescape(d.text(a)), unescape(d.text(b)))
 	case a.is(typeNumber) && b.is(typeNumber):
-		order = compareNumbers(a, b)
+		order = d.compareNumbers(a, b)
 	default:
 		return (c.op == opAtMost || c.op == opAtLeast) && d.equal(a, b, false)
 	}
@@ -174,75 +171,4 @@ func (s *selection) compare(c *condition, a, b value) bool {
 		return order > 0
 	}
 	return order >= 0
-}
-
-// pattern is a regular expression, with the syntax of RE2.
-type pattern struct {
-	text    []byte
-	regexp  *regexp.Regexp // nil: it is invalid, and matches nothing, as in Redis
-	states  int
-	scratch int // bytes that it has borrowed
-}
-
-// The limits of a pattern. A match visits each state at most once for each byte.
-const (
-	maxPatternBytes = 4 << 10
-	maxStates       = 10_000
-)
-
-// matches reports whether a pattern matches a part of a string. Both are in the stored form.
-func (s *selection) matches(c *condition, text, patternText []byte) bool {
-	if c.pattern == nil || !bytes.Equal(c.pattern.text, patternText) {
-		if c.pattern != nil {
-			s.doc.release(c.pattern.scratch)
-		}
-		c.pattern = compile(s.doc.budget, patternText)
-	}
-	p := c.pattern
-	steps := int(min(int64(len(text)+1)*int64(p.states)/4, 1<<30))
-	return p.regexp != nil && s.doc.work(steps) && p.regexp.Match(unescape(text))
-}
-
-func compile(b *budget, text []byte) *pattern {
-	// A few bytes can name a class with thousands of characters, such as \pL.
-	const stepsPerByte, scratchPerByte, stepsPerState, scratchPerState = 256, 4 << 10, 8, 128
-	p := &pattern{text: bytes.Clone(text)}
-	if len(text) > maxPatternBytes {
-		b.fail(errLongPattern)
-		return p
-	}
-	p.scratch = scratchPerByte * len(text)
-	if !b.borrow(p.scratch) || !b.work(stepsPerByte*len(text)) {
-		return p
-	}
-	expression := string(unescape(text))
-	tree, err := syntax.Parse(expression, syntax.Perl)
-	if err != nil {
-		return p
-	}
-	p.states = statesOf(tree)
-	if p.states > maxStates {
-		b.fail(errLongPattern)
-		return p
-	}
-	p.scratch += scratchPerState * p.states
-	if b.borrow(scratchPerState*p.states) && b.work(stepsPerState*p.states) {
-		p.regexp, _ = regexp.Compile(expression) // it has been parsed
-	}
-	return p
-}
-
-// statesOf estimates the size of a compiled pattern.
-func statesOf(tree *syntax.Regexp) int {
-	n := 1
-	if tree.Op == syntax.OpLiteral {
-		n = len(tree.Rune)
-	}
-	for _, sub := range tree.Sub {
-		n += statesOf(sub)
-	}
-	if tree.Op == syntax.OpRepeat {
-		n *= max(tree.Min, tree.Max, 1)
-	}
-	return min(n, maxStates+1)
 }

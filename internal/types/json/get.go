@@ -89,7 +89,6 @@ func (x *execution) printMatches(onlyFirst bool) (found bool) {
 // printSeveral prints an object with a member for each path. If one path is not a legacy path, all
 // get an array of their values.
 func (x *execution) printSeveral(paths [][]byte) {
-	x.unlock()
 	legacy := true
 	for _, text := range paths {
 		legacy = legacy && isLegacy(text)
@@ -117,7 +116,6 @@ func doMGet(x *execution) {
 	if !x.pathArg(len(x.args) - 1) {
 		return
 	}
-	x.severalKeys = true
 	records := new(store.Collection)
 	w.Array(len(keys))
 	x.printer.printReply(func() {

@@ -1,6 +1,7 @@
 package json_test
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strconv"
@@ -374,6 +375,31 @@ func TestPower_AgreesWithTheStandardLibrary(t *testing.T) {
 			got, want := json.Power(x, y), math.Pow(x, y)
 			if got != want && math.IsNaN(got) != math.IsNaN(want) || math.Abs(got/want-1) > 1e-13 {
 				t.Errorf("%v^%v = %v, want %v", x, y, got, want)
+			}
+		}
+	}
+}
+
+func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	run := func(line string) string { return x.Run(bytes.Fields([]byte(line))) }
+	for pattern, refused := range map[string]bool{
+		`^(?i)[а-я]+$`:                       false,
+		`^\\pL+$|x`:                          false,
+		strings.Repeat("[一-龥]?", 4):          false,
+		"(?i)" + strings.Repeat("[一-龥]?", 4): true,
+		`(?si:[\\x{30000}-\\x{30001}])`:      true,
+		strings.Repeat(`\\p{Greek}`, 70):     true,
+	} {
+		for _, right := range []string{`"` + pattern + `"`, "$.pattern"} {
+			run(`JSON.SET d $ {"texts":["Да"],"pattern":"` + pattern + `"}`)
+			before := x.Index
+			reply := run("JSON.DEL d $.texts[?@=~" + right + "]")
+			if refused && !strings.Contains(reply, "too large") || !refused && reply != ":1\r\n" {
+				t.Errorf("%s with %s: %q", right, pattern, reply)
+			}
+			if refused && right != "$.pattern" && x.Index != before {
+				t.Errorf("%s has reached the log", pattern)
 			}
 		}
 	}

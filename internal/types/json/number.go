@@ -125,12 +125,14 @@ func bigIntOf(v value) *big.Int {
 }
 
 // compareNumbers compares exactly, also integers that no float64 can hold.
-func compareNumbers(a, b value) int {
+func (d *document) compareNumbers(a, b value) int {
 	x, xIsInt := intOf(a)
 	y, yIsInt := intOf(b)
 	if xIsInt && yIsInt {
 		return cmp.Compare(x, y)
 	}
+	d.convert(a.body())
+	d.convert(b.body())
 	f, g := floatOf(a), floatOf(b)
 	if f != g || math.Abs(f) < 1<<53 {
 		return cmp.Compare(f, g)

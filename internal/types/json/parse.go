@@ -125,6 +125,9 @@ func (p *parser) number() bool {
 		p.at += n
 		return p.failAt("invalid number")
 	}
+	if !integer && !p.convert(p.text[p.at:p.at+n]) {
+		return false
+	}
 	p.out, ok = appendNumber(p.out, p.text[p.at:p.at+n], integer)
 	if !ok {
 		return p.failAt("number out of range")

@@ -199,6 +199,7 @@ func (x *execution) replyAsResp(v value) {
 	case typeBoolean:
 		w.Simple(string(v.body()))
 	case typeNumber:
+		x.convert(v.body())
 		replyNumber(w, v)
 	case typeString:
 		w.Bulk(unescape(d.text(v)))

@@ -127,6 +127,7 @@ func writes() []*command.Spec {
 	}
 	for _, s := range specs {
 		s.KeyFlags, s.Since = "RW access update", since // a filter can reveal values
+		s.Check = checkPatterns
 		if s.Flags&command.FlagDenyOOM != 0 {
 			s.Growth = growth
 		}
@@ -151,13 +152,17 @@ func requestBytes(args [][]byte) (n int64) {
 	return n
 }
 
+// endOfPaths returns the place behind the paths of a write, which are at the places 2, 5 and so on.
+func endOfPaths(args [][]byte) int {
+	if len(args) < 3 || resp.EqualFold(args[0], "json.mset") {
+		return len(args)
+	}
+	return 3
+}
+
 // growth is Spec.Growth. A path with several matches can fill its document with copies of a value.
 func growth(s *command.Sizes, args [][]byte) (least, most int64) {
-	pathsEnd := 3
-	if resp.EqualFold(args[0], "json.mset") {
-		pathsEnd = len(args)
-	}
-	for at := 2; at < pathsEnd; at += 3 {
+	for at := 2; at < endOfPaths(args); at += 3 {
 		if !surelySingular(args[at]) {
 			most += s.MaxValue
 		}

@@ -23,6 +23,8 @@ func calculate(op operation) func(x *execution) {
 		}
 		change := func(old value, r *result) value {
 			start := len(x.parser.out)
+			x.convert(old.body())
+			x.convert(operand.body())
 			out, err := op.apply(x.parser.out, old, operand)
 			if err != nil {
 				x.fail(err)

@@ -44,9 +44,9 @@ func doDump(c *command.Call) {
 	size := 0
 	command.EachSize(e, func(bytes int) bool {
 		size += bytes
-		return true
+		return c.MayWork(command.StepsOf(bytes))
 	})
-	if c.MayWork(command.StepsOf(size)) && c.MayBorrow(2*size) { // the elements, and the payload
+	if c.MayBorrow(2 * size) { // the elements, and the payload
 		c.W.Bulk(c.Table().Dump(e))
 	}
 }

@@ -213,9 +213,6 @@ func (r *sortRequest) items(c *command.Call, col *store.Collection, kind uint8) 
 	if !c.MayWork(sortSteps * len(items)) {
 		return nil, nil
 	}
-	if len(r.get) == 0 { // no key is looked up any more
-		c.Detach(len(items))
-	}
 	slices.SortStableFunc(items, func(a, b sortItem) int {
 		if r.desc {
 			a, b = b, a
@@ -262,6 +259,7 @@ func (r *sortRequest) weigh(c *command.Call, item *sortItem) *resp.Error {
 		}
 		return nil
 	}
+	c.AddWork(parse.FloatSteps(by))
 	var ok bool
 	item.weight, ok = parse.Double(command.CString(by, len(by)))
 	if !ok {

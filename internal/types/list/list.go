@@ -81,7 +81,7 @@ func doLRange(c *command.Call) {
 	if list == nil {
 		return
 	}
-	c.Unlock(to - from)
+	c.AddWork(to - from)
 	c.W.Array(to - from)
 	for e := range collection.Range(list, from, to, false) {
 		c.W.Bulk(e.Value)

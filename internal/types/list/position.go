@@ -67,9 +67,7 @@ func doLPos(c *command.Call) {
 	if list == nil {
 		return
 	}
-	c.Detach(list.Len())
-	found, compared := p.find(list, c.Args[2])
-	c.AddWork(int(compared) * command.StepsOf(len(c.Args[2])))
+	found := p.find(c, list, c.Args[2])
 	if p.many {
 		c.W.Array(len(found))
 	} else if len(found) == 0 {
@@ -80,12 +78,14 @@ func doLPos(c *command.Call) {
 	}
 }
 
-func (p position) find(list *store.Collection, element []byte) (found []int, compared int64) {
+func (p position) find(c *command.Call, list *store.Collection, element []byte) (found []int) {
+	var compared int64
 	search, skip := list.From(0), p.rank-1
 	if p.rank < 0 {
 		search, skip = list.Back(list.Len()-1), -p.rank-1
 	}
 	for i, e := range search {
+		c.AddWork(command.StepsOf(len(element)))
 		compared++
 		if bytes.Equal(e.Value, element) {
 			skip--
@@ -100,5 +100,5 @@ func (p position) find(list *store.Collection, element []byte) (found []int, com
 			break
 		}
 	}
-	return found, compared
+	return found
 }

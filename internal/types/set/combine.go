@@ -159,7 +159,6 @@ func replyCombination(c *command.Call, combine combination) {
 	if sets == nil {
 		return
 	}
-	c.Detach(sizeOfAll(sets))
 	collection.ReplyCounted(c.W, c.W.Set, func() (n int) {
 		combine(c, sets, func(member []byte) bool {
 			c.W.Bulk(member)
@@ -217,19 +216,10 @@ func countCombination(c *command.Call, combine combination, approx bool) {
 	if sets == nil {
 		return
 	}
-	c.Detach(sizeOfAll(sets))
 	n := int64(0)
 	combine(c, sets, func([]byte) bool {
 		n++
 		return n != limit
 	})
 	c.W.Int(n)
-}
-
-// sizeOfAll returns the number of members in all sets. A set that is named twice counts twice.
-func sizeOfAll(sets []*store.Collection) (n int) {
-	for _, s := range sets {
-		n += s.Len()
-	}
-	return n
 }

@@ -211,7 +211,7 @@ func doSMembers(c *command.Call) {
 	if s == nil {
 		return
 	}
-	c.Unlock(s.Len())
+	c.AddWork(s.Len())
 	c.W.Set(s.Len())
 	for _, e := range s.From(0) {
 		c.W.Bulk(e.Key)

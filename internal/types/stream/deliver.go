@@ -39,7 +39,10 @@ func (v *survey) add(bytes int) {
 	v.quota.entries--
 	v.quota.bytes -= int64(bytes)
 	if v.charges {
+		v.c.AddWork(recordSteps)
 		v.c.MayReply(bytes)
+	} else {
+		v.c.AddWork(command.StepsOf(bytes))
 	}
 }
 
@@ -68,7 +71,6 @@ func (v *survey) visit(r *streamRead, x *streamSource, skip int) (fresh int) {
 	from, to := x.stream.between(first, maxStreamID)
 	from = min(from+skip, to)
 	to = endOf(from, endOf(from, to, v.left), v.quota.entries)
-	v.c.Detach(to - from)
 	for e := range collection.Range(x.stream.Collection, from, to, false) {
 		if !v.wantsMore() {
 			break
@@ -171,7 +173,7 @@ func (r *streamRead) write(c *command.Call, x *streamSource) bool {
 		reader = readingConsumer(c, x.key, x.group, r.consumer)
 	}
 	if x.claims {
-		c.AddWork(x.group.index())
+		x.group.addWork(x.group.index())
 	}
 	count := r.countFor(c, x)
 	if c.RecordsSteps() {

@@ -65,6 +65,7 @@ func (s *stream) group(name []byte) *group {
 // groups returns all groups in the order of their names.
 func (s *stream) groups() (all []*group) {
 	from, to := s.span([]byte{sideGroup})
+	s.addWork(to - from)
 	for e := range collection.Range(s.side, from, to, false) {
 		all = append(all, groupOf(s, e.Key[1:], e.Value))
 	}
@@ -119,6 +120,7 @@ func (g *group) consumer(name []byte) *consumer {
 // consumers returns all consumers in the order of their names.
 func (g *group) consumers() (all []*consumer) {
 	from, to := g.span(g.key(sideConsumer, g.number))
+	g.addWork(to - from)
 	for e := range collection.Range(g.side, from, to, false) {
 		all = append(all, consumerOf(g, e.Key[5:], e.Value))
 	}

@@ -175,6 +175,9 @@ func doXGroupDelConsumer(c *command.Call) {
 		pending := int64(0)
 		if leaving := g.consumer(c.Args[4]); leaving != nil {
 			pending = leaving.pending()
+			if !c.MayWork(recordSteps * int(pending)) {
+				return
+			}
 			leaving.remove()
 		}
 		c.W.Int(pending)
@@ -339,6 +342,7 @@ func (g *group) writeConsumers(w *resp.Writer, count int64) {
 func (g *group) writePending(w *resp.Writer, owner *consumer, count int64) {
 	from, to := g.places(owner, streamID{}, maxStreamID)
 	to = endOf(from, to, count)
+	g.addWork(to - from)
 	w.Array(to - from)
 	for i := from; i < to; i++ {
 		if p := g.pendingAt(i); owner == nil {

@@ -91,7 +91,7 @@ func doXPending(c *command.Call) {
 	collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
 		for i, to := g.places(owner, first, last); i < to && int64(n) < count; i++ {
 			p := g.pendingAt(i)
-			c.AddWork(1)
+			g.addWork(1)
 			if !p.idleFor(idle, c.Now) {
 				continue
 			}
@@ -144,6 +144,7 @@ type claim struct {
 
 // mayClaim is MayReply for an entry that may be claimed.
 func (t *claim) mayClaim(c *command.Call, id streamID) bool {
+	c.AddWork(recordSteps)
 	if t.justID || c.Limits.Reply == 0 {
 		return c.MayReply(2 * command.ElementOverhead)
 	}

@@ -166,7 +166,7 @@ func (p *producers) info(c *command.Call) []any {
 // writeRequests writes the reply of XINFO STREAM REQUESTS: producer, key and ID of each request.
 func (p *producers) writeRequests(c *command.Call) {
 	from, to := p.live()
-	c.Unlock(to - from)
+	c.AddWork(to - from)
 	c.W.Array(to - from)
 	for i := from; i < to && !c.W.Exceeded(); i++ {
 		key := p.side.At(i).Key

@@ -203,7 +203,7 @@ func doXNack(c *command.Call) {
 		if !found && !(r.force && g.has(id)) {
 			continue
 		}
-		c.AddWork(g.index())
+		g.addWork(g.index())
 		p.id, p.times = id, r.deliveries(p.times)
 		g.release(p)
 		n++

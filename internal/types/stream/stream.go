@@ -49,6 +49,7 @@ const streamBytes = 44
 type stream struct {
 	*store.Collection
 	side      *store.Collection
+	call      *command.Call // nil outside of a command
 	exists    bool
 	last      streamID              // generated or set last
 	deleted   streamID              // the greatest one that XDEL has deleted
@@ -78,7 +79,19 @@ func openStream(c *command.Call, key []byte) *stream {
 		s = new(stream)
 		*state = s
 	}
-	return s.open(col)
+	s.open(col)
+	s.call = c
+	return s
+}
+
+// recordSteps is the work on one group, consumer or pending entry, which takes several lookups.
+const recordSteps = 8
+
+// addWork counts the work on so many of them.
+func (s *stream) addWork(records int) {
+	if s.call != nil {
+		s.call.AddWork(recordSteps * records)
+	}
 }
 
 // streamOf returns the stream in a collection.
@@ -228,9 +241,12 @@ func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64,
 	} else {
 		to = from + n
 	}
-	c.Unlock(to - from)
+	c.AddWork(to - from)
 	c.W.Array(to - from)
 	for e := range collection.Range(s.Collection, from, to, backwards) {
+		if c.W.Exceeded() {
+			break
+		}
 		s.writeEntry(c.W, e)
 	}
 	return to - from

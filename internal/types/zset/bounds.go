@@ -115,7 +115,7 @@ func replyRange(c *command.Call, r sortedRange, choose bool) {
 	}
 	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
 		from, to := r.in(z)
-		c.Unlock(to - from)
+		c.AddWork(to - from)
 		scoresFor(c.W, r.withScores).writeRange(c.W, z, from, to, r.reverse)
 	}
 }
@@ -165,7 +165,7 @@ func countRange(c *command.Call, unit rangeUnit) {
 }
 
 func removeRange(c *command.Call, unit rangeUnit) {
-	if z, from, to := openRange(c, unit); z != nil {
+	if z, from, to := openRange(c, unit); z != nil && c.MayWork(to-from) {
 		z.Cut(from, to)
 		c.W.Int(int64(to - from))
 	}

@@ -254,14 +254,6 @@ func (m *sortedMerge) result(c *command.Call) (found []scored) {
 	return found
 }
 
-// size returns the number of members in all sources. A source that is named twice counts twice.
-func (m *sortedMerge) size() (n int) {
-	for i := range m.sources {
-		n += m.sources[i].Len()
-	}
-	return n
-}
-
 func (m *sortedMerge) union(c *command.Call) (found []scored) {
 	place := map[string]int{}
 	for i := range m.sources {
@@ -332,7 +324,6 @@ func replyCombined(c *command.Call, op setOperation) {
 	if !m.read(c, 1, mergeReturns) {
 		return
 	}
-	c.Detach(m.size())
 	found := m.result(c)
 	form := scoresFor(c.W, m.withScores)
 	c.W.Array(len(found) * form.width())
@@ -370,7 +361,6 @@ func doZInterCard(c *command.Call) {
 	if !m.read(c, 1, mergeCounts) {
 		return
 	}
-	c.Detach(m.size())
 	n := int64(0)
 	m.intersection(c, func([]byte, float64) bool {
 		n++

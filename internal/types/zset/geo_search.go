@@ -166,6 +166,9 @@ func (f geoForm) do(c *command.Call) {
 // edgesPerStep is how many edges of a polygon are tested in one step of command.Limits.
 const edgesPerStep = 16
 
+// placeSteps is the work on one member: its distance, and its place in the order.
+const placeSteps = 4
+
 // search returns the members in the area.
 func (g *geoSearch) search(c *command.Call, z *store.Collection) (found []geoPoint) {
 	ranges := g.area.Ranges()
@@ -174,7 +177,7 @@ func (g *geoSearch) search(c *command.Call, z *store.Collection) (found []geoPoi
 		places[i] = [2]int{z.BelowScore(float64(r.First), false), z.BelowScore(float64(r.After), false)}
 		near += places[i][1] - places[i][0]
 	}
-	c.Unlock(near)
+	c.AddWork(placeSteps * near)
 	if edges := len(g.area.Vertices); edges > 0 && !c.MayWork(near*(edges/edgesPerStep)) {
 		return nil
 	}

@@ -114,10 +114,6 @@ func Random(c *command.Call, kind uint8, option string, writeValue func(store.El
 // writeValue is not nil, each element is a pair. Pairs are arrays in RESP3.
 func replyRandom(c *command.Call, s *store.Collection, count int64, writeValue func(store.Element)) {
 	pairs := writeValue != nil
-	if count <= -command.UnlockAt || count >= command.UnlockAt {
-		// a reply may have millions of elements, even those of a small collection
-		c.Detach(command.UnlockAt)
-	}
 	size, at := unexpired(c, s)
 	start := len(c.W.Buf)
 	header := func(n int) {
@@ -127,6 +123,7 @@ func replyRandom(c *command.Call, s *store.Collection, count int64, writeValue f
 		c.W.Array(n)
 	}
 	add := func(e store.Element) {
+		c.AddWork(1)
 		if pairs && c.W.Proto >= 3 {
 			c.W.Array(2)
 		}

@@ -14,6 +14,9 @@ import (
 // maxScanCount limits the work of one SSCAN, HSCAN or ZSCAN, even if COUNT is higher.
 const maxScanCount = 10_000
 
+// patternSteps is the work of compiling one byte of a pattern.
+const patternSteps = 8
+
 // Scan executes SSCAN, HSCAN and ZSCAN.
 func Scan(c *command.Call, kind uint8) {
 	cursor, bad := strconv.ParseUint(string(c.Args[2]), 10, 64)
@@ -27,7 +30,7 @@ func Scan(c *command.Call, kind uint8) {
 	}
 	o := scanOptions{count: 10, values: kind != store.KindSet}
 	if s.Len() > 0 { // Redis ignores all options if the key is absent
-		if err := o.parse(c.Args[3:], kind); err != nil {
+		if err := o.parse(c, kind); err != nil {
 			c.W.Error(err)
 			return
 		}
@@ -57,8 +60,8 @@ type scanOptions struct {
 	values  bool // with the values of fields, or scores of members
 }
 
-func (o *scanOptions) parse(args [][]byte, kind uint8) (err *resp.Error) {
-	for len(args) > 0 {
+func (o *scanOptions) parse(c *command.Call, kind uint8) (err *resp.Error) {
+	for args := c.Args[3:]; len(args) > 0; {
 		noValues, noScores := resp.EqualFold(args[0], "novalues"), resp.EqualFold(args[0], "noscores")
 		switch {
 		case noValues && kind != store.KindHash:
@@ -79,6 +82,9 @@ func (o *scanOptions) parse(args [][]byte, kind uint8) (err *resp.Error) {
 			}
 			o.count = int(min(n, maxScanCount))
 		case resp.EqualFold(args[0], "match"):
+			if !c.MayWork(patternSteps*len(args[1])) || !c.MayBorrow(glob.PatternBytes(args[1])) {
+				return c.Refusal()
+			}
 			o.pattern, err = glob.Compile(args[1])
 			if err != nil {
 				return err

@@ -53,6 +53,9 @@ func LargestFloat() *big.Float {
 
 // FloatText returns a finite number in the form of AddFloats.
 func FloatText(x *big.Float) []byte {
+	if x.MantExp(nil) < -longMantissa { // Append would compute thousands of digits, and round all away
+		return []byte("0")
+	}
 	text := x.Append(nil, 'f', floatDecimals)
 	if text = bytes.TrimRight(text, "0"); text[len(text)-1] == '.' {
 		text = text[:len(text)-1]
@@ -94,6 +97,21 @@ func LongFloat(b []byte) (*big.Float, bool) {
 	}
 	exponent := f.MantExp(nil)
 	return f, exponent <= longMaxExponent && exponent >= longMinExponent
+}
+
+// FloatSteps returns the extra work of parsing a number. With many digits or a large exponent, that needs
+// arithmetic on long numbers.
+func FloatSteps(text []byte) int {
+	const usualBytes, longSteps = 24, 256
+	if len(text) > usualBytes {
+		return longSteps + len(text)
+	}
+	for _, b := range text[:max(len(text)-len("100"), 0)] {
+		if b >= 'A' {
+			return longSteps
+		}
+	}
+	return 0
 }
 
 // Double accepts what C's strtod accepts, but for NaN. Nothing is 0.

@@ -1,0 +1,150 @@
+package engine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A stripe has many keys, and a writer that waits for it keeps the other writers of its partition
+// waiting. So a read may hold its stripes only for command.CheckpointSteps of work and shortReplyBytes of
+// reply. Then it is stopped, and begins again as a long read:
+//
+//  1. In its turn, it locks its stripes again, pins its keys, and unlocks. That is its moment.
+//  2. A goroutine of its own runs the commands on the pinned entries. The connection's goroutine could
+//     not: a native connection carries the requests of many clients.
+//
+// A long read delays no write, not even one to its own keys. See docs/decisions/0080.
+
+const (
+	shortReplyBytes = 4 << 20
+	// maxLongReads limits those of one connection, because their replies are in memory at the same time.
+	maxLongReads = 8
+	// After freeSteps, long reads take turns of turnSteps. Many of them at once would leave no processor
+	// for Raft and for short requests.
+	freeSteps = 50_000
+	turnSteps = 1_000_000
+	// pinnedKeyBytes is the memory of a pinned key, beside store.Pinned.Copied.
+	pinnedKeyBytes = 192
+	// pinChargeBytes is the unit in which that memory is charged. The first unit is free.
+	pinChargeBytes = 64 << 10
+)
+
+// longRead is the state of a long read from its first step on. It implements request.Step.
+type longRead struct {
+	reader
+	conn      *Conn
+	entries   map[string]*store.Pinned // of the keys that exist
+	charged   int                      // bytes
+	stepsLeft int                      // until it waits for its next turn
+	hasTurn   bool                     // it has a place in Engine.longReads
+}
+
+// pin is runRead for the first step of a long read. Call start or release next.
+func (c *Conn) pin(r *request.Request, home *node.Partition) (*longRead, *node.Partition) {
+	rd, e := &c.reader, &c.reader.entry
+	l := &longRead{conn: c, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
+	l.reader = reader{engine: c.engine, account: c.client, out: rd.out, now: rd.now, long: l}
+	home = rd.lock(r, home)
+	defer rd.unlock()
+	if rd.meetsLock(r) {
+		return l, home
+	}
+	rd.counts = false
+	bytes := 0
+	for key := range r.Keys() {
+		at := c.engine.PlaceIn(rd.slots, key)
+		if l.entries[string(key)] != nil || !rd.lookUp(at, key, e) {
+			continue
+		}
+		pinned := at.Partition.Table.Pin(e)
+		l.entries[string(key)] = pinned
+		bytes += pinnedKeyBytes + len(key) + pinned.Copied
+		if bytes-l.charged < pinChargeBytes {
+			continue
+		}
+		if !c.client.Take(bytes - l.charged) {
+			rd.out.Err = command.ErrBufferLimit
+			break
+		}
+		l.charged = bytes
+	}
+	return l, home
+}
+
+func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
+	pinned := l.entries[string(key)]
+	if pinned != nil {
+		*e = pinned.Entry
+	}
+	return pinned != nil
+}
+
+// start is the second step. The reply goes to w, because the output belongs to the connection's goroutine.
+func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
+	out := l.out
+	out.W, out.InTurn = w, false
+	out.Step = l
+	l.conn.longReads++
+	l.engine.Background.Go(func() {
+		l.runCommands(r)
+		l.release()
+		l.reportMisses()
+		if l.stopped {
+			out.Err = dataset.ErrShuttingDown // or the client has left
+		}
+		if r.Frame != nil {
+			l.engine.addReceipt(r.Frame, out, info)
+		}
+		out.Charge(l.account)
+		out.Done()
+	})
+}
+
+// MayContinue implements command.Checkpoint.
+func (rd *reader) MayContinue(steps int) bool {
+	l := rd.long
+	if l == nil || rd.engine.Ctx.Err() != nil || rd.account.State().Closed.Load() {
+		rd.stopped = true
+		return false
+	}
+	l.stepsLeft -= steps
+	if l.stepsLeft < 0 {
+		l.endTurn()
+		rd.engine.longReads <- struct{}{}
+		l.hasTurn = true
+		l.stepsLeft = turnSteps
+	}
+	return true
+}
+
+func (l *longRead) endTurn() {
+	if l.hasTurn {
+		<-l.engine.longReads
+		l.hasTurn = false
+	}
+}
+
+func (l *longRead) release() {
+	l.endTurn()
+	for _, pinned := range l.entries {
+		pinned.Release()
+	}
+	l.entries = nil
+	l.account.Give(l.charged)
+}
+
+// Resume implements request.Step. It wakes all waiting reads, because any of them may end without a start.
+func (l *longRead) Resume(*request.Reply, int64) (complete bool) {
+	c := l.conn
+	c.pending--
+	c.longReads--
+	for _, waiting := range c.waitingReads {
+		waiting.Done()
+	}
+	c.waitingReads = nil
+	return true
+}

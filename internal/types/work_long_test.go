@@ -1,0 +1,217 @@
+//go:build long && (linux || darwin)
+
+package types_test
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// largeValues returns a large value of each type. Their keys begin with "original:".
+func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
+	x = commandtest.New(t, types.Table(), 2)
+	do := func(format string, args ...any) {
+		if reply := x.Run(words(fmt.Sprintf(format, args...))); reply[0] == '-' {
+			t.Fatalf("%s: %s", format, reply)
+		}
+	}
+	do(`JSON.SET json $ {"a":[]}`)
+	do(`JSON.SET patterns $ {"plain":[],"folded":[],"named":[],"anchored":[]}`)
+	do("BF.RESERVE bloom 0.0001 1000 EXPANSION 1")
+	for i := 1; i <= 100_000; i++ {
+		do("HSET hash %d 1", i)
+		do("HSETEX expired PX %d FIELDS 1 %d v", 1+i/100_000*5000, i)
+		do("RPUSH list %d same", i)
+		do("SADD set %d", i)
+		do("ZADD sorted %d.1 %[1]d", i)
+		do("GEOADD places 13.%d 52.%d %[1]d", i, i*7919%1000)
+		do("XADD stream %d f v", i)
+	}
+	do("XGROUP CREATE stream g 0")
+	do("XREADGROUP GROUP g alice STREAMS stream >")
+	for i := range 30_000 {
+		do("XGROUP CREATE stream g%d 0", i)
+		do("XGROUP CREATECONSUMER stream g c%d", i)
+		do(`JSON.ARRAPPEND json $.a {"n":%d.5,"s":"some-text","b":true,"l":[1,2]}`, i)
+		do("BF.ADD bloom %d", i)
+		do("PFADD sketch %d", i)
+	}
+	for i := range 100 {
+		do("SADD wide %d%s", i, strings.Repeat("w", 100_000))
+		do(`JSON.ARRAPPEND patterns $.plain "(?i)(\\w+|a[b-z]){3}%d"`, i)
+		do(`JSON.ARRAPPEND patterns $.folded "(?i)[a-ÿ一-龥]%d"`, i)
+		do(`JSON.ARRAPPEND patterns $.named "(?i)[\\p{Lu}\\p{Ll}]%d"`, i)
+		do(`JSON.ARRAPPEND patterns $.anchored "^\\pL{1,64}%d$"`, i)
+	}
+	do("SETRANGE text 8000000 x")
+	do("SET short %s", strings.Repeat("abcdefg", 400))
+	x.Advance(time.Second)
+	keys = strings.Fields("json patterns bloom hash expired list set sorted places stream sketch wide text short")
+	for _, key := range keys {
+		do("RENAME %s original:%[1]s", key)
+	}
+	return x, keys
+}
+
+// workRequests returns the requests of testdata/work.txt.
+func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
+	text, err := os.ReadFile("testdata/work.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	repeat := func(part string) string {
+		var b strings.Builder
+		for i := range 20_000 {
+			b.WriteString(" " + strings.ReplaceAll(strings.Trim(part, " <>"), "%", fmt.Sprint(i+1)))
+		}
+		return b.String()
+	}
+	for line := range strings.Lines(regexp.MustCompile(` <.*>`).ReplaceAllStringFunc(string(text), repeat)) {
+		names, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if names == "" || names == "#" {
+			continue
+		}
+		for name := range strings.SplitSeq(names, ",") {
+			args := words(name + " " + rest)
+			if _, key, ok := strings.Cut(rest, "payload:"); ok {
+				_, payload, _ := strings.Cut(x.Line("DUMP original:"+key), "\r\n")
+				args[3] = []byte(strings.TrimSuffix(payload, "\r\n"))
+			}
+			all = append(all, args)
+		}
+	}
+	return all
+}
+
+// threadTime is the CPU time of the calling thread. Other programs on the machine hardly change it.
+func threadTime() time.Duration {
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now); err != nil {
+		panic(err)
+	}
+	return time.Duration(now.Nano())
+}
+
+// cost is what one command has used. It implements command.Checkpoint.
+type cost struct {
+	began, total time.Duration
+	unnoticed    time.Duration // before the first checkpoint
+	work         int
+	reply        []byte
+}
+
+func (c *cost) MayContinue(int) bool {
+	c.unnoticed = cmp.Or(c.unnoticed, threadTime()-c.began)
+	return true
+}
+
+func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args [][]byte) (c cost) {
+	x.Line("DEL new number")
+	for _, key := range keys {
+		if slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == key }) {
+			x.Line("COPY original:" + key + " " + key + " REPLACE")
+		}
+	}
+	x.Data.Sweep(0, 1000)
+	limits := command.Limits{Reply: 1 << 30, Scratch: 1 << 30, Growth: 1 << 30, Work: 1 << 30}
+	var used command.Usage
+	runtime.GC()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	c.began = threadTime()
+	switch {
+	case spec.Kind == command.KindRead:
+		call := command.Call{Limits: limits}
+		call.SetCheckpoint(&c)
+		x.W.Buf = x.W.Buf[:0]
+		call.Read(spec, args, &x.W, x, x.Now, 1)
+		used = call.Used()
+	case spec.Do != nil:
+		call := command.Call{Limits: limits}
+		x.W.Buf = x.W.Buf[:0]
+		x.Index++
+		call.Write(spec, args, &x.W, x, x.Now, command.MaxValueBytes, x.Index)
+		used = call.Used()
+	default: // an op of the log, which copies at most one value
+		x.Run(args)
+		used.Work = x.Data.ValueBytes(append([]byte("original:"), args[1]...)) / command.BytesPerStep
+	}
+	c.total = threadTime() - c.began
+	c.unnoticed = cmp.Or(c.unnoticed, c.total)
+	c.work, c.reply = int(used.Work), x.W.Buf
+	return c
+}
+
+// Both work-limit and the engine's treatment of slow commands depend on the work that commands count. The
+// unit of time is a step of SINTERCARD, measured beside each command, so the machine's speed does not count.
+func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
+	const (
+		factor        = 16 // by which a step may be slower than that unit
+		samples       = 5  // noise only adds time, so the fastest one counts
+		freeSteps     = 1000
+		argumentSteps = 4 // the size of a request has limits of its own
+	)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	x, keys := largeValues(t)
+	table := types.Table()
+	// The first is always refused, and the front end turns the second into VEGA MOVE.
+	tested := map[string]bool{"object|freq": true, "move": true}
+	for _, args := range workRequests(t, x) {
+		name := fmt.Sprintf("%.30q", args[:min(len(args), 7)])
+		spec, err := table.Resolve(args)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		tested[spec.FullName()] = true
+		given := freeSteps
+		for _, arg := range args {
+			given += argumentSteps * command.StepsOf(len(arg))
+		}
+		var c cost
+		ratio, ratioUnnoticed := math.Inf(1), math.Inf(1)
+		for n := 0; n < samples && max(ratio, ratioUnnoticed) > factor; n++ {
+			reference := measure(x, keys, table.Find("sintercard"), words("SINTERCARD 2 set set"))
+			unit := float64(reference.total) / float64(reference.work)
+			c = measure(x, keys, spec, args)
+			ratio = min(ratio, float64(c.total)/unit/float64(given+c.work))
+			if spec.Kind == command.KindWrite {
+				c.unnoticed = 0 // nothing can stop it
+			}
+			before := given + command.CheckpointSteps + command.StepsOf(len(c.reply))
+			ratioUnnoticed = min(ratioUnnoticed, float64(c.unnoticed)/unit/float64(before))
+		}
+		t.Logf("%5.1f units for each of %d steps, %v: %s", ratio, c.work, c.total, name)
+		switch isRead := spec.Kind == command.KindRead; {
+		case c.reply[0] == '-':
+			t.Errorf("%s: %s", name, c.reply)
+		case ratio > factor:
+			t.Errorf("%s counts too little work: a step takes %.0f units", name, ratio)
+		case ratioUnnoticed > factor:
+			t.Errorf("%s counts its work too late: after %v", name, c.unnoticed)
+		case isRead && !spec.IsLongRead() && c.work > given+command.StepsOf(len(c.reply)):
+			t.Errorf("%s has %d steps, but a transaction would execute it in the log", name, c.work)
+		}
+	}
+	for id := range table.MaxID() + 1 {
+		spec := table.ByID(uint16(id))
+		if (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) && !tested[spec.FullName()] {
+			t.Errorf("testdata/work.txt has no request for %s", spec.FullName())
+		}
+	}
+}

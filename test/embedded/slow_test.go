@@ -1,0 +1,300 @@
+package embedded
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/reserve"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// slowKey makes each read of a key slow: the command counts much work, and then waits for the test.
+// TestWork_BoundsTheTimeOfEveryCommand shows that commands which are really slow count their work, too.
+type slowKey struct {
+	name             string
+	reached, release chan struct{}
+	runs             atomic.Int32
+}
+
+var (
+	slowKeys     sync.Map // by name
+	slowKeyCount atomic.Int64
+	// allReads have the hook before any server starts.
+	allReads = hookReads()
+)
+
+func hookReads() (reads []*command.Spec) {
+	table := types.Table()
+	for id := range table.MaxID() + 1 {
+		named := table.ByID(uint16(id))
+		spec := cmp.Or(named.Variant, named)
+		if spec.Kind != command.KindRead {
+			continue
+		}
+		reads = append(reads, named)
+		do := spec.Do
+		spec.Do = func(c *command.Call) {
+			if keys := spec.KeysOf(c.Args); keys.Len() > 0 {
+				if k, ok := slowKeys.Load(string(keys.At(0))); ok {
+					k.(*slowKey).delay(c)
+				}
+			}
+			do(c)
+		}
+	}
+	return reads
+}
+
+func newSlowKey(tag string) *slowKey {
+	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1))}
+	k.reached, k.release = make(chan struct{}), make(chan struct{})
+	slowKeys.Store(k.name, k)
+	return k
+}
+
+func (k *slowKey) delay(c *command.Call) {
+	c.AddWork(1_000_000)
+	if k.runs.Add(1) == 1 {
+		close(k.reached)
+	}
+	<-k.release
+}
+
+// during sends lines, and calls meanwhile while they read the key. It returns the last reply.
+func (k *slowKey) during(t *testing.T, c *pushClient, lines string, meanwhile func()) (reply string) {
+	t.Helper()
+	all := strings.Split(lines, ";")
+	for _, line := range all {
+		c.conn.Send(line)
+	}
+	func() {
+		defer close(k.release)
+		select {
+		case <-k.reached:
+		case <-time.After(time.Minute):
+			t.Fatalf("%s was not executed", lines)
+		}
+		meanwhile()
+	}()
+	for range all {
+		reply = wordsOf(c.conn.Receive())
+	}
+	return reply
+}
+
+// readOf returns a request with a key. Its other arguments may be invalid, because the hook comes first.
+func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
+	for _, start := range []string{key, "1 " + key, "STREAMS " + key} {
+		args := bytes.Fields([]byte(strings.ReplaceAll(named.FullName(), "|", " ") + " " + start))
+		for len(args) < max(named.Arity, -named.Arity) {
+			args = append(args, []byte(key))
+		}
+		if spec, err := types.Table().Resolve(args); err == nil {
+			if keys := spec.KeysOf(args); keys.Len() > 0 && string(keys.At(0)) == key {
+				return string(bytes.Join(args, []byte(" "))), spec
+			}
+		}
+	}
+	t.Fatalf("no request for %s", named.FullName())
+	return "", nil
+}
+
+// slowForms returns the ways to send a read. $r is the read. $a and $b are the tags of two partitions.
+func slowForms() []string {
+	const callArgs = `"for _, k in ipairs(KEYS) do redis.call('%s', k) end return redis.pcall(unpack(ARGV))"`
+	reading, writing := fmt.Sprintf(callArgs, "GET"), fmt.Sprintf(callArgs, "INCR")
+	return []string{
+		"$r",
+		"MULTI;GET $aown;$r;EXEC",
+		"MULTI;GET $bown;$r;EXEC",
+		"MULTI;INCR $aown;$r;EXEC",
+		"MULTI;INCR $aown;COPY $aown $bown;$r;EXEC",
+		"EVAL_RO " + reading + " 1 $aown $r",
+		"EVAL_RO " + reading + " 2 $aown $bown $r",
+		"EVAL " + writing + " 1 $aown $r",
+		"EVAL " + writing + " 2 $aown $bown $r",
+	}
+}
+
+// otherWrites returns a function that writes other keys: in all stripes, in the lane of the tag a, and
+// across partitions.
+func otherWrites(c *pushClient, a, b string) func() {
+	del := "DEL"
+	for i := range 200 {
+		del += fmt.Sprint(" ", a, i)
+	}
+	return func() {
+		began := time.Now()
+		c.expect(del, "0")
+		c.expect(`EVAL "return redis.call('SET', KEYS[1], 1)" 1 `+a+"other", "OK")
+		c.expect("MSET "+a+"other 1 "+b+"other 1", "OK")
+		if took := time.Since(began); took >= reserve.Brief {
+			c.t.Errorf("the writes took %v", took)
+		}
+	}
+}
+
+// startPort starts a node or a cluster, and returns the address of one kind of port.
+func startPort(t *testing.T, kind, key string) string {
+	switch kind {
+	case "one partition":
+		return vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 1 }).Addr()
+	case "many partitions":
+		return vegadbtest.Start(t).Addr()
+	}
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+	keepLeadersSpread(t, cluster)
+	leader := slices.IndexFunc(cluster.Addrs(), func(addr string) bool {
+		return dialRESP3(t, addr).ask("EXISTS "+key) == "0"
+	})
+	switch kind {
+	case "data port":
+		return cluster.Addrs()[leader]
+	case "own proxy port":
+		return cluster.Nodes()[leader].ProxyAddr()
+	case "other proxy port":
+		return cluster.Nodes()[(leader+1)%3].ProxyAddr()
+	}
+	return inprocess.StartRouter(t, cluster.Addrs()).Addr()
+}
+
+// If a read keeps its stripe, this test hangs: a writer that waits for a mutex stops the simulated clock.
+func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
+	t.Parallel()
+	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
+	kinds := []string{"data port", "own proxy port", "other proxy port", "router", "one partition", "many partitions"}
+	const ofClusters = 4 // these share the commands in the quick form
+	for n, kind := range kinds {
+		bubble.Run(t, kind, func(t *testing.T) {
+			addr := startPort(t, kind, a)
+			slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+			for i, named := range allReads {
+				if n >= ofClusters || i%ofClusters == n || suite.Long {
+					testSlowRead(t, slow, named, a, b, otherWrites(other, a, b))
+				}
+			}
+			testMomentOfLongRead(t, slow, other, a)
+			testSlowListing(t, slow, other, a, b)
+		})
+	}
+}
+
+// The reads that share a connection to the node are more than it runs at once.
+func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
+		key := newSlowKey("")
+		var readers sync.WaitGroup
+		for range 200 {
+			readers.Go(func() {
+				reply, err := db.DoRaw(t.Context(), bytes.Fields([]byte("LLEN "+key.name)), true, 2)
+				if string(reply) != ":0\r\n" {
+					t.Errorf("LLEN: %q, %v", reply, err)
+				}
+			})
+		}
+		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
+		if _, err := db.DoRaw(t.Context(), bytes.Fields([]byte("GET other")), true, 2); err != nil {
+			t.Error(err)
+		}
+		close(key.release)
+		readers.Wait()
+	})
+}
+
+func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string, write func()) {
+	for _, form := range slowForms() {
+		key := newSlowKey(a)
+		read, spec := readOf(t, named, key.name)
+		if strings.HasPrefix(form, "EVAL") && spec.Flags&command.FlagNoScript != 0 {
+			continue
+		}
+		// A read such as HGET stays in the log entry of a transaction. TestWork_BoundsTheTimeOfEveryCommand
+		// shows that it cannot be slow.
+		if strings.HasPrefix(form, "MULTI;INCR") && !spec.IsLongRead() {
+			read += ";LRANGE $alist 0 -1"
+		}
+		lines := strings.NewReplacer("$a", a, "$b", b).Replace(strings.ReplaceAll(form, "$r", read))
+		if reply := key.during(t, c, lines, write); strings.Contains(reply, "work-limit") {
+			t.Errorf("%s: %s", lines, reply)
+		}
+	}
+}
+
+// A long read shows the values of its start, and later commands of its connection wait for it.
+func testMomentOfLongRead(t *testing.T, slow, other *pushClient, a string) {
+	key := newSlowKey(a)
+	with := strings.NewReplacer("$a", a, "$k", key.name).Replace
+	other.expect(with("SETRANGE $along 100000 old"), "100003")
+	other.expect(with("RPUSH $atree")+strings.Repeat(" old", 1000), "1000")
+	other.expect(with("HSET $apacked f old"), "1")
+	const reads = "MULTI;EXISTS $k;GETRANGE $along -3 -1;LINDEX $atree 500;HGET $apacked f;LLEN $anew;EXEC"
+	got := key.during(t, slow, with(reads), func() {
+		slow.conn.Send(with("LLEN $anew"))
+		other.expect(with("SETRANGE $along 100000 new"), "100003")
+		other.expect(with("LSET $atree 500 new"), "OK")
+		other.expect(with("HSET $apacked f new"), "0")
+		other.expect("FLUSHALL", "OK")
+		other.expect(with("RPUSH $anew x"), "1")
+	})
+	got += " " + wordsOf(slow.conn.Receive())
+	if want := "0 old old old 0 1"; got != want {
+		t.Errorf("the long read and the next one: %q, want %q", got, want)
+	}
+	other.expect(with("DEL $anew"), "1")
+}
+
+// A script that has used all keys is refused soon after any kind of write has begun to wait for it.
+func testSlowListing(t *testing.T, slow, other *pushClient, a, b string) {
+	for _, write := range []string{"SET " + a + "x 1", "MSET " + a + "x 1 " + b + "x 1"} {
+		key := newSlowKey(a)
+		script := `EVAL_RO "redis.call('DBSIZE') return redis.call('GET', KEYS[1])" 1 ` + key.name
+		reply := key.during(t, slow, script, func() {
+			began := time.Now()
+			other.expect(write, "OK")
+			if took := time.Since(began); took > 3*reserve.Brief {
+				t.Errorf("%s has waited for %v", write, took)
+			}
+		})
+		// In a cluster, the script may also run again.
+		if strings.Contains(reply, "ERR") && !strings.Contains(reply, "nothing was written") {
+			t.Errorf("beside %s: %s", write, reply)
+		}
+	}
+}
+
+func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startSharded(t, 2)
+		addr := c.Nodes()[c.coordinator].ProxyAddr()
+		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+		key := newSlowKey(c.tag(1))
+		other.expect("SETRANGE "+key.name+" 900000 x", "900001") // too large to travel
+		lines := "MULTI;INCR " + c.tag(0) + "own;BITCOUNT " + key.name + ";EXEC"
+		got := key.during(t, slow, lines, func() {
+			for range 20 { // meanwhile the coordinator repeats its request
+				otherWrites(other, c.tag(1), c.tag(0))()
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+		if runs := key.runs.Load(); got != "1 4" || runs != 1 {
+			t.Errorf("EXEC: %q after %d runs", got, runs)
+		}
+	})
+}
