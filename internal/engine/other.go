@@ -121,7 +121,6 @@ func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending b
 // list is executeListing without the wait. It may run on any goroutine.
 func (c *Conn) list(r *request.Request, out *request.Reply) error {
 	e, cmd := c.engine, &r.Commands[0]
-	filter := &dataset.KeyFilter{Commands: e.Commands, Now: r.Now, Database: r.Database, User: r.Rights()}
 	listing := e.NewListing(r.Clustered, r.FromReplicas, true)
 	defer func() { out.Position = e.LatestPosition() }()
 	switch cmd.Spec.Name {
@@ -132,18 +131,16 @@ func (c *Conn) list(r *request.Request, out *request.Reply) error {
 		}
 		out.W.Int(n)
 		return nil
-	case "randomkey":
-		return e.RandomKey(out.W, filter, listing)
-	case "scan":
-		return e.ScanKeys(out.W, cmd.Args, filter, listing)
-	case "keys":
-		return e.ListKeys(out.W, cmd.Args, filter, listing, c.client)
-	case "clusterscan":
-		return e.ScanCluster(out.W, cmd.Args, filter, listing)
 	case "slot-stats":
-		return e.SlotStats(out.W, cmd.Args, filter, listing)
+		return e.SlotStats(out.W, cmd.Args, &r.Caller, listing)
+	case "clusterscan":
+		listing.Redirects = true
+	case "countkeysinslot", "getkeysinslot": // as far as this node has the slot
+		listing = e.NewListing(r.Clustered, true, false)
 	}
-	return e.ListSlot(out.W, cmd.Args, filter, c.client)
+	lister := e.NewLister(listing, r.Caller, c.client)
+	err := lister.Execute(out.W, *cmd)
+	return dataset.ClientError(err, lister.Args.Slot)
 }
 
 // inBackground completes a deferred reply on a goroutine of its own. After an error, the reply is dropped.

@@ -62,7 +62,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 
 	// The scan takes small steps. A step that does not fit into the page is undone.
 	cursor := scan.Cursor
-	step := dataset.KeyStep
+	step := request.KeyStep
 	limit := int(scan.Limit)
 	for done := false; !done; {
 		size, entries := len(p.buf), p.entries
@@ -83,7 +83,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 		}
 		if !p.full {
 			leftPartition := permits != nil && request.CursorPartition(next) != request.CursorPartition(cursor)
-			tooLong := p.visited >= max(limit, maxVisits) || only.Skipped > dataset.MaxSkippedInPage
+			tooLong := p.visited >= max(limit, maxVisits) || only.Skipped > request.MaxSkippedInPage
 			large := len(p.buf)-start > request.ScanPageBytes
 			done = next == 0 || leftPartition || tooLong || large || p.entries >= limit
 			cursor = next

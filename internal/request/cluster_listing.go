@@ -93,9 +93,6 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 	return nil
 }
 
-// Includes reports whether the slot of a client's key is part of the scan.
-func (s *ClusterScan) Includes(key []byte) bool { return !s.OneSlot || SlotOfKey(key) == s.Slot }
-
 // WriteReply writes the next cursor and the keys. next is the native cursor after them.
 func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slots *ring.Table) {
 	w.Array(2)

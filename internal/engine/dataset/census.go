@@ -25,7 +25,7 @@ func (d *Dataset) visitAll(p *node.Partition, now int64, visit func(*store.Entry
 		}
 	}
 	for cursor, more := uint64(0), true; more && d.Node.Holds(p); more = cursor != 0 {
-		cursor = p.Table.Scan(cursor, KeyStep, live)
+		cursor = p.Table.Scan(cursor, request.KeyStep, live)
 		if d.Ctx.Err() != nil {
 			return request.ErrShutdown
 		}
@@ -62,14 +62,14 @@ func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 }
 
 // SlotStats executes CLUSTER SLOT-STATS for the slots of a listing.
-func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, f *KeyFilter, l *Listing) error {
+func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, caller *request.Caller, l *Listing) error {
 	stats, invalid := request.ParseSlotStats(args)
 	if invalid != nil {
 		return invalid
 	}
 	keys, table := make([]int64, ring.Slots), d.Slots.Load()
 	count := func(entry *store.Entry) {
-		if f.sees(entry) {
+		if caller.Sees(entry) {
 			keys[ring.Slot(entry.Key)]++
 		}
 	}
@@ -81,7 +81,7 @@ func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, f *KeyFilter, l *List
 			slot = int(last) + 1
 			continue
 		}
-		if err := d.visitAll(p, f.Now, count); err != nil {
+		if err := d.visitAll(p, caller.Now, count); err != nil {
 			return err
 		}
 		for ; slot <= int(min(last, stats.Last)); slot++ {

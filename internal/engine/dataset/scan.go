@@ -51,7 +51,11 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 	if at == 0 {
 		return d.cursorAfter(number)
 	}
-	return uint64(number)<<request.CursorBits | tagOf(table)<<placeBits | at>>tagBits
+	return cursorAt(d.Partitions[number], at>>tagBits)
+}
+
+func cursorAt(p *node.Partition, place uint64) uint64 {
+	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<placeBits | place
 }
 
 // cursorAfter returns the start of the partition after this one; 0 after the last.

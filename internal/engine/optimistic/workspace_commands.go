@@ -189,7 +189,7 @@ func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) err
 		if e.Node.Clustered() && e.Node.MayCoordinate() && e.Slots.Load().Len() > 1 {
 			return ws.endAttempt(request.ErrNeedsCoordinator)
 		}
-		return e.RandomKey(w, listing{ws}.newKeyFilter(), e.NewListing(e.Node.Clustered(), false, false))
+		return ws.list(w, cmd, e.NewListing(e.Node.Clustered(), false, false))
 	case spec.Name == "select": // for the rest of the script or transaction
 		db, err := request.ParseDatabase(cmd.Args[1])
 		if err != nil {

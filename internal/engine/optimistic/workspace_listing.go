@@ -5,7 +5,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -26,12 +25,8 @@ func (l listing) execute(w *resp.Writer, cmd request.Command) error {
 	defer func() { ws.position = max(ws.position, e.LatestPosition()) }()
 
 	switch cmd.Spec.Name {
-	case "keys":
-		return e.ListKeys(w, cmd.Args, l.newKeyFilter(), l, jobAccount{ws})
-	case "scan":
-		return e.ScanKeys(w, cmd.Args, l.newKeyFilter(), l)
-	case "randomkey":
-		return e.RandomKeyOf(w, l.newKeyFilter(), l)
+	case "keys", "scan", "randomkey":
+		return ws.list(w, cmd, l)
 	case "dbsize":
 		w.Int(l.countKeys())
 		return ws.broken
@@ -72,23 +67,31 @@ func (l listing) reserve(cmd request.Command) error {
 	return nil
 }
 
-func (l listing) newKeyFilter() *dataset.KeyFilter {
-	ws := l.ws
-	return &dataset.KeyFilter{
-		Commands: ws.runner.Commands,
-		Now:      ws.now,
-		Database: ws.Database,
-		User:     ws.caller.Rights(),
-	}
+func (ws *workspace) list(w *resp.Writer, cmd request.Command, from request.KeySource) error {
+	caller := request.Caller{User: ws.caller.User, Database: ws.Database, Now: ws.now}
+	return ws.runner.NewLister(checkedSource{from, ws}, caller, jobAccount{ws}).Execute(w, cmd)
 }
 
-// listing has all keys as the present job of a workspace sees them. It implements dataset.KeySource.
+// checkedSource lets a job leave its lane while it lists keys.
+type checkedSource struct {
+	request.KeySource
+	ws *workspace
+}
+
+func (s checkedSource) Failure() error {
+	if !s.ws.MayContinue(0) {
+		return s.ws.broken
+	}
+	return s.KeySource.Failure()
+}
+
+// listing has all keys as the present job of a workspace sees them. It implements request.KeySource.
 type listing struct{ ws *workspace }
 
 // reaches reports whether the job can use the keys of a partition.
 func (l listing) reaches(p *node.Partition) bool { return l.ws.home == nil || p == l.ws.home }
 
-// Walk implements dataset.KeySource. The entries that jobs have created come at the end.
+// Walk implements request.KeySource. The entries that jobs have created come at the end.
 func (l listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ws := l.ws
 	visitCopy := func(key []byte) {
@@ -116,6 +119,9 @@ func (l listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*
 	return next
 }
 
+// RandomCursor implements request.KeySource.
+func (l listing) RandomCursor(int) uint64 { return request.RandomPartition(l.ws.runner.Slots.Load()) }
+
 // scan visits the entries of the partitions, without the changes of the jobs.
 func (l listing) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ws := l.ws
@@ -142,12 +148,11 @@ func (l listing) count() int64 {
 	return n
 }
 
-// Failure implements dataset.KeySource.
+// Failure implements request.KeySource.
 func (l listing) Failure() error {
 	if l.ws.batch.listingExpired() {
 		return reserve.ErrTooLong
 	}
-	l.ws.MayContinue(0)
 	return l.ws.broken
 }
 
@@ -181,7 +186,7 @@ func (l listing) flush(w *resp.Writer, db int) error {
 	del := request.Command{Spec: ws.runner.del}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		del.Args = append(del.Args[:0], []byte("del"))
-		cursor = l.Walk(&store.Filter{Database: db}, cursor, dataset.KeyStep, func(e *store.Entry) {
+		cursor = l.Walk(&store.Filter{Database: db}, cursor, request.KeyStep, func(e *store.Entry) {
 			if its, _ := database.Split(e.Key); its == db || db == database.All {
 				del.Args = append(del.Args, bytes.Clone(e.Key))
 			}
@@ -192,7 +197,7 @@ func (l listing) flush(w *resp.Writer, db int) error {
 				return err
 			}
 		}
-		if err := l.Failure(); err != nil {
+		if err := (checkedSource{l, ws}).Failure(); err != nil {
 			return err
 		}
 	}

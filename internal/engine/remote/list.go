@@ -5,7 +5,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -51,7 +50,7 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 // list is the leader's side.
 func (s *Service) list(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
-	cursor, limit := in.Number(), min(in.Int(), dataset.KeyStep)
+	cursor, limit := in.Number(), min(in.Int(), request.KeyStep)
 	if err != nil || request.CursorPartition(cursor) != p.Number {
 		return exchange.ErrDamaged
 	}

@@ -45,7 +45,7 @@ var mayImport = map[string]string{
 	"server/session": belowSessions + "server/netloop",
 	"server/redis":   belowSessions + "server/session server/redis/...",
 	"server/native":  belowSessions + "server/session",
-	"server/proxy":   "auth request retry script client cluster/ring command/...",
+	"server/proxy":   "auth request retry script client storage/store cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 	"server/router":  "auth request server/... client command/... types",
