@@ -9,11 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
-	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // In a cluster, a job with keys of several partitions runs like any other: on copies, in a batch. Only the
@@ -68,115 +64,48 @@ type acrossState struct {
 	impatient bool // see pauses
 }
 
-// executeAcross is execute for jobs across partitions.
-func (b *batch) executeAcross() (ended int) {
-	ws := b.ws
-	if ws.spareView == nil {
-		ws.spareView = newClusterView(ws)
+// commitAcross is commitHere for jobs across partitions. For TwoStep jobs, confirmEach must follow.
+func (b *batch) commitAcross(again bool) error {
+	ws, n := b.ws, len(b.jobs)
+	ws.position = 0       // the leaders confirm what the replies depend on
+	if n < len(b.taken) { // that job may have met a partition that does not answer
+		b.taken[n].pauseFor(ws.view)
 	}
-	ws.view = ws.spareView
-	b.adoptReservation(b.taken[0])
-	if ended := b.endWaitingInVain(); ended > 0 {
-		return ended
+	switch {
+	case again, !ws.view.Intact():
+		return errRunAgain
+	case b.jobs[0].scope == TwoStep:
+		return nil
+	case n == 1 && ws.memory.bytes > 4*batchBytes: // its commit delays only the jobs of its partitions
+		b.stepAside()
 	}
-	for most := min(len(b.taken), batchJobs); most > 0; {
-		most = b.prepareAttempt(most)
-		if most == 0 {
-			return 0
-		}
-		began, waited := time.Now(), ws.view.Waited
-		n, again := b.attempt(most)
-		tookLong := time.Since(began)-(ws.view.Waited-waited) > slowAfter
-		most = n
-		b.jobs = b.taken[:n]
-		b.outcomes = nil
-		if n < len(b.taken) { // that job may have met a partition that does not answer
-			b.taken[n].pauseFor(ws.view)
-		}
-		if again || !ws.view.Intact() {
-			continue
-		}
-		if b.jobs[0].scope == TwoStep {
-			return b.confirmEach()
-		}
-		if n == 1 && ws.memory.bytes > 4*batchBytes { // its commit delays only the jobs of its partitions
-			b.stepAside()
-		}
-		again, err := b.lookUpSessions()
-		if again {
-			continue
-		}
-		if err == nil {
-			err = b.commit()
-		}
-		switch {
-		case errors.Is(err, remote.ErrStalled):
-			ws.runner.noteConflict() // a reservation finds all silent partitions at once
-			continue
-		case errors.Is(err, coordinator.ErrMoved): // this node learns of the split in a moment
-			return b.pauseAll()
-		case errors.Is(err, errConflict):
-			err = b.prepareRetryAcross(tookLong)
-			if errors.Is(err, errPostponed) {
-				return 0
-			}
-			if err == nil {
-				continue
-			}
-		case n > 1 && isRefusal(err):
-			most = n / 2 // only the jobs that are its cause get the error
-			continue
-		}
-		ws.runner.endJobs(b.jobs, b.outcomes, 0, err)
-		return n
+	err := b.lookUpSessions()
+	if err == nil {
+		err = b.commit()
 	}
-	return 0
-}
-
-// isRefusal reports whether a leader has refused a batch for its content, or for its own state.
-func isRefusal(err error) bool {
-	_, coded := errors.AsType[*wire.Error](err)
-	return coded || errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) ||
-		errors.Is(err, node.ErrMemoryLimit) || errors.Is(err, remote.ErrValueTooLarge)
+	switch {
+	case errors.Is(err, remote.ErrStalled):
+		ws.runner.noteConflict() // a reservation finds all silent partitions at once
+		return errRunAgain
+	case errors.Is(err, coordinator.ErrMoved): // this node learns of the split in a moment
+		return b.pauseAll()
+	}
+	return err
 }
 
 func (e *Runner) noteConflict() { e.reserveUntil.Store(time.Now().Add(reserveTime).UnixNano()) }
 
-// prepareRetryAcross handles a conflict. It returns nil if the jobs can run again at once.
-func (b *batch) prepareRetryAcross(tookLong bool) error {
-	ws, first := b.ws, b.jobs[0]
-	ws.runner.noteConflict()
-	if b.reservationExpired() || ws.view.Overdue(true) {
-		return reserve.ErrTooLong
-	}
-	for _, j := range b.jobs {
-		j.conflicts++
-		if j.conflicts >= maxConflicts {
-			return errTooManyConflicts
-		}
-	}
-	if len(b.jobs) == 1 && tookLong {
-		b.stepAside()
-	}
-	if first.slow { // the other jobs of the coordinator must leave its keys alone, too
-		ws.view.End()
-		return b.reserveUsedKeys(first)
-	}
-	return nil
-}
-
-// pauseAll lets the jobs of the attempt run again in a moment. It returns how many have ended instead.
-func (b *batch) pauseAll() (ended int) {
+// pauseAll lets the jobs of the attempt run again in a moment.
+func (b *batch) pauseAll() error {
 	pause := b.ws.runner.remote.PauseFor(retryPause)
 	for _, j := range b.jobs {
 		j.refusals++
 		j.pause = pause
 		if j.refusals > maxConflicts {
-			b.ws.runner.endJobs(b.jobs, nil, 0, errSplitMeanwhile)
-			return len(b.jobs)
+			return errSplitMeanwhile
 		}
 	}
-	return 0
+	return errPostponed
 }
 
 // moveToFront moves those of the first n taken jobs for which chosen is true to the front, and returns
@@ -195,8 +124,8 @@ func (b *batch) moveToFront(n int, chosen func(*job) bool) (count int) {
 	return count
 }
 
-// endWaitingInVain lets the jobs fail whose partition has not answered during their pause.
-func (b *batch) endWaitingInVain() (ended int) {
+// failUnreachable lets the jobs fail whose partition has not answered during their pause.
+func (b *batch) failUnreachable() (ended int) {
 	return b.moveToFront(len(b.taken), func(j *job) bool {
 		pause := j.pause
 		j.pause = nil
@@ -223,10 +152,13 @@ func (j *job) pauses() bool {
 // prepareAttempt begins an attempt of the first jobs, and returns how many of them can run.
 func (b *batch) prepareAttempt(most int) (runnable int) {
 	ws, first := b.ws, b.taken[0]
-	if first.slow && !b.goOnSlowly() {
+	if most == 0 || first.slow && !b.goOnSlowly() {
 		return 0
 	}
 	most = min(most, len(b.taken))
+	if ws.view == nil {
+		return most
+	}
 	if alone := slices.IndexFunc(b.taken[:most], (*job).runsAlone); alone >= 0 {
 		most = max(alone, 1)
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lookUpSessions answers the jobs that were executed before, and those whose replies have no room. If
-// again is true, the other jobs must run again.
-func (b *batch) lookUpSessions() (again bool, err error) {
+// lookUpSessions answers the jobs that were executed before, and those whose replies have no room. The
+// error is errRunAgain then.
+func (b *batch) lookUpSessions() (err error) {
 	var lookups []remote.Lookup
 	var asking []*job
 	for i, j := range b.jobs {
@@ -25,18 +25,18 @@ func (b *batch) lookUpSessions() (again bool, err error) {
 		}
 	}
 	if err := b.ws.view.LookUp(lookups); err != nil {
-		return false, err
+		return err
 	}
 	for i, j := range asking {
 		switch l := &lookups[i]; {
 		case !l.New:
 			j.answerWith(&l.Result)
-			again = true
+			err = errRunAgain
 		case !l.HasRoom && j.lacksRoom():
-			again = true
+			err = errRunAgain
 		}
 	}
-	return again, nil
+	return err
 }
 
 // prepareEntries commits the entries of the jobs by two-phase commit.

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -43,6 +45,8 @@ var (
 	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
 	// errPostponed ends the attempt of a job that goes back to its lane.
 	errPostponed = errors.New("the job runs later")
+	// errRunAgain ends an attempt whose jobs run again at once.
+	errRunAgain = errors.New("the jobs run again")
 
 	errTooManyConflicts = &resp.Error{Code: "TRYAGAIN", Text: "other clients change the script's keys too often"}
 )
@@ -74,66 +78,80 @@ func (b *batch) execute() (ended int) {
 	if len(b.taken) == 0 || !b.mayFollowFlights() && !ws.pipeline.drain() {
 		return 0
 	}
-	if b.taken[0].scope != OnePartition {
-		return b.executeAcross()
-	}
 	b.adoptReservation(b.taken[0])
-	for most := min(len(b.taken), batchJobs); most > 0; {
-		began := time.Now()
+	commit := b.commitHere
+	if b.taken[0].scope != OnePartition {
+		ws.view = ws.spareView
+		commit = b.commitAcross
+		if ended := b.failUnreachable(); ended > 0 {
+			return ended
+		}
+	}
+	for most := b.prepareAttempt(batchJobs); most > 0; most = b.prepareAttempt(most) {
+		began := ws.view.ownTime()
 		n, again := b.attempt(most)
+		tookLong := ws.view.ownTime().Sub(began) > slowAfter
 		most = n
-		jobs := b.taken[:n]
-		b.jobs = jobs
+		b.jobs = b.taken[:n]
 		b.outcomes = nil
-		again = again || b.refuseWithoutRoom()
-		tookLong := time.Since(began) > slowAfter
-		if !again && b.mayBeInFlight() && ws.pipeline.propose(b) {
-			b.taken = b.taken[n:]
-			return 0
-		}
-		if !again && mutant.On(mutant.UncommittedRead) && !ws.pipeline.empty() && !b.needsEntry() {
-			b.answerEarly(n) // bug: the writes that these jobs have seen may still fail
-			return 0
-		}
-		// A new attempt needs that, too: this one may have changed the copies of batches in flight.
-		if !ws.pipeline.drain() {
-			return 0
-		}
-		if again {
-			continue
-		}
-		err := b.commit()
-		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !ws.runner.Node.Clustered() {
-			jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
-			err = b.commit()
-		}
+		err := commit(again)
 		switch {
 		case errors.Is(err, errConflict):
-			if n == 1 && tookLong {
-				b.stepAside()
+			err = b.prepareRetry(err, tookLong)
+			if !ws.inCluster() { // on a single node, a shorter batch gives others less time to interfere
+				most = (n + 1) / 2
 			}
-			if j := jobs[0]; j.slow && errors.Is(err, errKeyReserved) { // another attempt would be wasted
-				j.conflicts = max(j.conflicts, reserveKeysAfter-1)
-			}
-			err = b.prepareRetry(jobs)
-			if errors.Is(err, errPostponed) {
-				return 0
-			}
-			if err == nil {
-				if ws.home == nil { // on a single node, a shorter batch gives others less time to interfere
-					most = (n + 1) / 2
-				}
-				continue
-			}
-		case n > 1 && (errors.Is(err, wal.ErrTooLarge) || errors.Is(err, node.ErrMemoryLimit)),
-			n > 1 && errors.Is(err, node.ErrReadOnly):
+		case n > 1 && b.isRefusal(err):
 			most = n / 2 // only the jobs that are its cause get the error
 			continue
+		case err == nil && b.jobs[0].scope == TwoStep:
+			return b.confirmEach()
 		}
-		ws.runner.endJobs(jobs, b.outcomes, ws.position, err)
-		return n
+		if errors.Is(err, errPostponed) {
+			return 0
+		}
+		if !errors.Is(err, errRunAgain) {
+			ws.runner.endJobs(b.jobs, b.outcomes, ws.position, err)
+			return n
+		}
 	}
 	return 0
+}
+
+// commitHere ends an attempt in one partition, or on a single node. again is the result of attempt. The
+// error is errPostponed also if the pipeline has taken the jobs.
+func (b *batch) commitHere(again bool) error {
+	ws, n := b.ws, len(b.jobs)
+	again = again || b.refuseWithoutRoom()
+	if !again && b.mayBeInFlight() && ws.pipeline.propose(b) {
+		b.taken = b.taken[n:]
+		return errPostponed
+	}
+	if !again && mutant.On(mutant.UncommittedRead) && !ws.pipeline.empty() && !b.needsEntry() {
+		b.answerEarly(n) // bug: the writes that these jobs have seen may still fail
+		return errPostponed
+	}
+	// A new attempt needs that, too: this one may have changed the copies of batches in flight.
+	if !ws.pipeline.drain() {
+		return errPostponed
+	}
+	if again {
+		return errRunAgain
+	}
+	err := b.commit()
+	if errors.Is(err, wal.ErrTooLarge) && n == 1 && b.jobs[0].needsReply && !ws.runner.Node.Clustered() {
+		b.jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
+		return b.commit()
+	}
+	return err
+}
+
+// isRefusal reports whether a leader has refused a batch for its content, or for its own state.
+func (b *batch) isRefusal(err error) bool {
+	_, coded := errors.AsType[*wire.Error](err)
+	return coded && b.ws.view != nil && err != errSplitMeanwhile ||
+		errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrReadOnly) ||
+		errors.Is(err, node.ErrMemoryLimit) || errors.Is(err, remote.ErrValueTooLarge)
 }
 
 // mayFollowFlights reports whether the first job can run while earlier batches are in flight.
@@ -178,31 +196,44 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 	}
 }
 
-// prepareRetry handles a conflict. It returns nil if the jobs can run again at once.
-func (b *batch) prepareRetry(jobs []*job) error {
-	ws := b.ws
-	if ws.runner.answerRepeated(jobs) { // that was the conflict
-		return nil
+// prepareRetry handles a conflict. It returns errRunAgain, errPostponed, or the error of the jobs.
+func (b *batch) prepareRetry(conflict error, tookLong bool) (err error) {
+	ws, first := b.ws, b.jobs[0]
+	across := ws.view != nil
+	if len(b.jobs) == 1 && tookLong {
+		b.stepAside()
 	}
-	if b.reservationExpired() {
+	switch {
+	case across:
+		ws.runner.noteConflict()
+	case ws.runner.answerRepeated(b.jobs): // that was the conflict
+		return errRunAgain
+	case first.slow && errors.Is(conflict, errKeyReserved): // another attempt would be wasted
+		first.conflicts = max(first.conflicts, reserveKeysAfter-1)
+	}
+	if b.reservationExpired() || across && ws.view.Overdue(true) {
 		return reserve.ErrTooLong
 	}
 	conflicts := 0
-	for _, j := range jobs {
+	for _, j := range b.jobs {
 		j.conflicts++
 		conflicts = max(conflicts, j.conflicts)
 	}
 	switch {
 	case conflicts >= maxConflicts:
-		return errTooManyConflicts
+		err = errTooManyConflicts
+	case across && first.slow: // the other jobs of the coordinator must leave its keys alone, too
+		ws.view.End()
+		err = b.reserveUsedKeys(first)
+	case across: // prepareAttempt asks the leaders for the reservations
 	case conflicts >= reservePartitionsAfter:
 		b.releaseKeys()
-		b.running = len(jobs) - 1
-		return b.reservePartitions()
+		b.running = len(b.jobs) - 1
+		err = b.reservePartitions()
 	case conflicts >= reserveKeysAfter:
-		return b.reserveUsedKeys(jobs[0])
+		err = b.reserveUsedKeys(first)
 	}
-	return nil
+	return cmp.Or(err, errRunAgain)
 }
 
 // answerRepeated answers the jobs that were executed before, and reports whether there are any.

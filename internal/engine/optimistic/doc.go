@@ -9,7 +9,7 @@
 //	batch_*.go     its log entry, and its reservations
 //	pipeline.go    in a cluster, batches that run while earlier ones are being committed
 //	workspace*.go  the copies of the keys, and the commands on them
-//	across*.go     in a cluster, the loop and the commit for jobs with keys of several partitions
+//	across*.go     in a cluster, the reservations and the commit for jobs with keys of several partitions
 //	script*.go     Lua, and ending a script
 //	replay.go      on a standby, the job that applies the writes of its source
 //	direct.go      on a single node, the attempt on the tables themselves that comes before a job

@@ -116,6 +116,8 @@ func newWorkspace(e *Runner) *workspace {
 	ws := &workspace{runner: e, usedAt: map[string]int{}, applier: command.NewApplier(e.Commands)}
 	ws.partial = map[string]*partialCopy{}
 	ws.pipeline.init(e)
+	ws.spareView = &clusterView{ws: ws}
+	ws.spareView.View = e.remote.NewView(ws.spareView)
 	ws.copies = ws.newCopies()
 	ws.scriptInput = ws.newScriptInput()
 	ws.memory.runner = e

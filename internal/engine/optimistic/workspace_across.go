@@ -21,12 +21,6 @@ type clusterView struct {
 	waitedBefore time.Duration // View.Waited at the start of the present job
 }
 
-func newClusterView(ws *workspace) *clusterView {
-	v := &clusterView{ws: ws}
-	v.View = ws.runner.remote.NewView(v)
-	return v
-}
-
 // endsAttempt reports whether an error is never part of a reply, whatever a script does with it.
 func endsAttempt(err error) bool {
 	return errors.Is(err, errPostponed) || errors.Is(err, request.ErrNeedsCoordinator) ||
@@ -70,6 +64,14 @@ func (v *clusterView) endJob(j *job) {
 	if j.recorder == nil {
 		j.recorder = v.ws.runner.Partitions[0]
 	}
+}
+
+// ownTime is a clock that stands still while the attempt waits for other nodes. v may be nil.
+func (v *clusterView) ownTime() time.Time {
+	if v == nil {
+		return time.Now()
+	}
+	return time.Now().Add(-v.Waited)
 }
 
 // excused returns the time that does not count when the present job is judged to be slow. A short wait for
