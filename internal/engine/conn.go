@@ -303,7 +303,7 @@ func (c *Conn) OnRefusedJob(take func(*request.Request, *request.Reply)) {
 }
 
 // mayHandOver reports whether takeRefusedJob gets a request that is no job, if its leader changes.
-func mayHandOver(c *Conn, r *request.Request) bool {
+func (c *Conn) mayHandOver(r *request.Request) bool {
 	return r.Form == request.Transaction && c.takeRefusedJob != nil && r.Clustered && r.Ordered()
 }
 

@@ -182,7 +182,7 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 	}
 	switch {
 	case w.proposed:
-		if mayHandOver(c, r) {
+		if c.mayHandOver(r) {
 			w.keep(r)
 		}
 		w.partDone()

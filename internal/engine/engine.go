@@ -75,10 +75,10 @@ func (e *Engine) ScriptOverdue(anywhere bool) bool {
 // UndoneAttempts returns how many requests have become jobs after a direct attempt on the tables.
 func (e *Engine) UndoneAttempts() uint64 { return e.runner.UndoneAttempts() }
 
-// KillScript executes SCRIPT KILL or FUNCTION KILL: see running.Scripts.Kill.
+// KillScript executes SCRIPT KILL or FUNCTION KILL: see optimistic.Scripts.Kill.
 func (e *Engine) KillScript(function bool) error { return e.runner.Running.Kill(function) }
 
-// LargestScript returns the script that holds the most memory: see running.Scripts.Largest.
+// LargestScript returns the script that holds the most memory: see optimistic.Scripts.Largest.
 func (e *Engine) LargestScript() (evict func(), most, ending int64) {
 	return e.runner.Running.Largest()
 }

@@ -32,7 +32,7 @@ type historyReader struct {
 }
 
 // readHistory executes a native HISTORY.
-func readHistory(c *Conn, r *request.Request) (pending bool, err error) {
+func (c *Conn) readHistory(r *request.Request) (pending bool, err error) {
 	e := c.engine
 	body, err := r.DecodeHistory()
 	if err != nil {

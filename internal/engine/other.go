@@ -36,7 +36,7 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 		return c.readFeed(r, out)
 	}
 	if r.Frame.Op == wire.OpHistory {
-		return readHistory(c, r)
+		return c.readHistory(r)
 	}
 	if r.Frame.Op == wire.OpCount {
 		return c.afterBatches(r, out, c.count)

@@ -278,7 +278,7 @@ func (rd *pendingRead) handOver(out *request.Reply) (taken bool) {
 	case r.Direct && c.takeRefusedRead != nil:
 		out.Err = nil
 		c.takeRefusedRead(r, out)
-	case mayHandOver(c, r) && dataset.LeaderChanged(out.Err):
+	case c.mayHandOver(r) && dataset.LeaderChanged(out.Err):
 		out.Err, out.Step = nil, nil
 		out.W, out.InTurn = rd.ownW, false
 		out.Hits, out.Misses = 0, 0

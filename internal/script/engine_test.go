@@ -116,9 +116,7 @@ func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		s := load(t, e, source)
 		go func() { done <- e.Run(&w, s, Input{Call: echo, Control: control}) }()
-		if err := control.Kill(ErrKilled); err != nil {
-			t.Fatal(err)
-		}
+		control.Stop(ErrKilled)
 		select {
 		case err := <-done:
 			if !errors.Is(err, ErrKilled) || !strings.HasPrefix(string(w.Buf), "-ERR Script killed by user with SCRIPT KILL... script: ") {
@@ -127,31 +125,6 @@ func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
 		case <-time.After(30 * time.Second):
 			t.Fatalf("%s: still running", source)
 		}
-	}
-}
-
-func TestRun_ScriptThatHasWrittenIsNotKilled(t *testing.T) {
-	var c Control
-	for range 2 {
-		if !c.BeginWrite() {
-			t.Error("a write was refused")
-		}
-	}
-	if err := c.Kill(ErrKilled); err != ErrUnkillable {
-		t.Errorf("Kill: %v", err)
-	}
-	if c.Cause() != nil {
-		t.Error("stopped")
-	}
-	c = Control{}
-	if err := c.Kill(ErrKilled); err != nil {
-		t.Error(err)
-	}
-	if c.BeginWrite() || c.Wrote() {
-		t.Error("a killed script may write")
-	}
-	if err := c.Kill(ErrKilled); err != nil {
-		t.Errorf("killed twice: %v", err)
 	}
 }
 

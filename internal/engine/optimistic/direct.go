@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
-	"github.com/prakashpandey/vegadb/internal/engine/running"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -51,7 +50,7 @@ func newDirectRun(e *Runner) *directRun {
 	ws.job = &d.job
 	ws.memory.mayNotWait = true
 	ws.scriptInput = script.Input{
-		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elapsed: e.scripts.elapsed,
+		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elapsed: e.Running.elapsed,
 		Log:   func(int, string) { d.fail(inplace.ErrUnsuitable) }, // a line in the log cannot be undone
 		Quota: &d.quota,
 	}
@@ -257,22 +256,22 @@ func (d *directRun) executed(reply []byte) {
 
 // runLua is workspace.runLua without the means to stop a script from outside: the quota ends it first.
 func (d *directRun) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
-	e, id := d.ws.runner, running.IDOf(s)
-	backoff := e.backoffs.Of(id)
-	if backoff.Skip(id) {
+	e, id := d.ws.runner, scriptID(s)
+	backoff := &e.backoffs[id%uint64(len(e.backoffs))]
+	if backoff.skip(id) {
 		return d.fail(inplace.ErrUnsuitable)
 	}
 	in.Seed = rand.Int32()
-	err := e.scripts.lua.Run(w, s, in)
+	err := e.Scripts.Run(w, s, in)
 	// A script that fails by itself keeps its writes.
 	if _, stopped := err.(*script.StopError); stopped || err == script.ErrQuota {
 		d.fail(inplace.ErrUnsuitable)
 	}
 	switch d.failure {
 	case nil:
-		backoff.Succeeded(id)
+		backoff.succeeded(id)
 	case inplace.ErrUnsuitable:
-		backoff.Failed(id)
+		backoff.failed(id)
 	}
 	return d.failure
 }

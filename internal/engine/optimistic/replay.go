@@ -3,13 +3,34 @@ package optimistic
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/replay"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
+
+// VEGA REPLAY applies the writes of another cluster on a standby, as one transaction. They are ops of the
+// history (command.Effects), and have no conditions. So most go straight into the log entries. But the keys of
+// a command such as RENAME may be in different partitions here. All ops on the keys of such commands run on
+// copies, like those of a script.
+//
+//   - Each op judges expiry by the time that it has had at its source.
+//   - No op reaches an entry unless every replica can apply it.
+
+// replay is the state of one attempt.
+type replay struct {
+	ws       *workspace
+	commands *command.Table
+	effect   command.Effect // the present op
+	spec     *command.Spec  // of effect; nil: it is no call
+	copied   map[string]bool
+	allKeys  bool
+	entry    []byte // buffer
+}
 
 // runReplay is job.run for VEGA REPLAY key expected ops. The reply is 1, or 0 if the key has another value.
 func runReplay(ws *workspace, j *job) error {
@@ -30,39 +51,112 @@ func runReplay(ws *workspace, j *job) error {
 		return nil
 	}
 	j.w.Int(1)
-	return replay.Run(replayTarget{ws}, ws.runner.Commands, ops)
+	r := replay{ws: ws, commands: ws.runner.Commands, copied: map[string]bool{}}
+	if err := r.each(ops, r.prepare); err != nil {
+		return err
+	}
+	ws.writes++
+	if r.allKeys {
+		if err := (listing{ws}).reserve(request.Command{}); err != nil {
+			return err
+		}
+	} else if ws.runner.Node.AboveMemoryCeiling() { // its source may be at the same limit, and delete keys next
+		return request.ErrOutOfMemory
+	}
+	return r.each(ops, r.apply)
 }
 
-// replayTarget implements replay.Target.
-type replayTarget struct{ ws *workspace }
+func errReplay(format string, args ...any) error {
+	return resp.Errorf("ERR", "cannot replay "+format, args...)
+}
 
-func (t replayTarget) Copy(key []byte) error { return t.ws.copy(key) }
-func (t replayTarget) SetTime(now int64)     { t.ws.now = now }
-func (t replayTarget) Log(key, op []byte)    { t.ws.logs.AddAt(t.ws.runner.Partition(key), op, t.ws.now) }
-
-func (t replayTarget) Begin(allKeys bool) error {
-	t.ws.writes++
-	if allKeys {
-		return listing(t).reserve(request.Command{})
-	}
-	if t.ws.runner.Node.AboveMemoryCeiling() { // its source may be at the same limit, and delete keys next
-		return request.ErrOutOfMemory
+// each decodes every op, and calls f with its bytes.
+func (r *replay) each(ops []byte, f func(op []byte) error) error {
+	for len(ops) > 0 {
+		rest, err := r.effect.Decode(ops)
+		r.spec = nil
+		if err == nil && r.effect.Name == "call" {
+			r.spec, err = r.commands.Resolve(r.effect.Args)
+		}
+		if err != nil {
+			return errReplay("a write: %s", err)
+		}
+		if err := f(ops[:len(ops)-len(rest)]); err != nil {
+			return err
+		}
+		ops = rest
 	}
 	return nil
 }
 
-func (t replayTarget) LogEverywhere(op []byte) {
-	for _, p := range t.ws.runner.Present() {
-		t.ws.logs.AddAt(p, op, t.ws.now)
+func (r *replay) changesAllKeys() bool { return r.effect.Name == "flush" || r.effect.Name == "swap" }
+
+// prepare checks an op, and copies its keys if it has several.
+func (r *replay) prepare(op []byte) error {
+	r.allKeys = r.allKeys || r.changesAllKeys()
+	if r.spec == nil {
+		return nil
 	}
+	keys := r.spec.KeysOf(r.effect.Args)
+	r.entry = append(command.Begin(r.entry[:0]), op...)
+	switch {
+	case keys.Len() == 0, len(r.spec.PatternsOf(r.effect.Args)) > 0, r.commands.Validate(r.entry) != nil:
+		return errReplay("this form of %s", r.spec.FullName())
+	case keys.Len() == 1:
+		return nil
+	case r.allKeys:
+		return errReplay("%s after a flush or a swap", r.spec.FullName())
+	}
+	for i := range keys.Len() {
+		r.copied[string(keys.At(i))] = true
+		if err := r.ws.copy(keys.At(i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (t replayTarget) Execute(w *resp.Writer, db int, c request.Command) error {
-	ws := t.ws
-	ws.Database = db
-	ws.StoreKeys(c.Spec, c.Args)
-	defer ws.Release()
-	ws.spent = command.Usage{} // the limits are for each of the source's writes
-	err := ws.dispatch(w, c)
-	return cmp.Or(ws.broken, err)
+// apply adds an op to the writes.
+func (r *replay) apply(op []byte) error {
+	ws, key := r.ws, r.effect.Key
+	if r.spec != nil {
+		keys := r.spec.KeysOf(r.effect.Args)
+		key = keys.At(0)
+	}
+	switch {
+	case r.effect.Name == "time":
+		ws.now = r.effect.At
+	case r.changesAllKeys():
+		for _, p := range ws.runner.Present() {
+			ws.logs.AddAt(p, op, ws.now)
+		}
+		clear(r.copied) // the copies are out of date
+	case r.copied[string(key)]:
+		return r.execute(op)
+	default:
+		ws.logs.AddAt(ws.runner.Partition(key), op, ws.now)
+	}
+	return nil
+}
+
+// execute executes an op as a command. It has succeeded at its source, so an error reply is a failure.
+func (r *replay) execute(op []byte) (failure error) {
+	ws := r.ws
+	err := redo.EachCommand(r.commands, &history.Record{Ops: slices.Clone(op)}, func(c *history.Command) {
+		reply := resp.Writer{Proto: 2}
+		spec, err := r.commands.Resolve(c.Args)
+		if err == nil {
+			ws.Database = c.Database
+			ws.StoreKeys(spec, c.Args)
+			defer ws.Release()
+			ws.spent = command.Usage{} // the limits are for each of the source's writes
+			err = ws.dispatch(&reply, request.Command{Spec: spec, Args: c.Args})
+			err = cmp.Or(ws.broken, err)
+		}
+		if text, failed := bytes.CutPrefix(reply.Buf, []byte("-")); failed && err == nil {
+			err = errReplay("%s: %s", spec.FullName(), bytes.TrimSpace(text))
+		}
+		failure = err
+	})
+	return cmp.Or(err, failure)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/engine/running"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -21,12 +20,11 @@ type Runner struct {
 	// Functions are the libraries that FCALL uses.
 	Functions *functions.Libraries
 	// Running has the scripts that run as jobs now.
-	Running *running.Scripts
+	Running *Scripts
 
 	reservations *reserve.Table // of the partitions that this node leads
 	lanes        *lanes
 	jobs         sync.Pool // of *job
-	scripts      *scripts
 	del, move    *command.Spec
 
 	// For jobs across partitions.
@@ -37,7 +35,7 @@ type Runner struct {
 	reserveUntil atomic.Int64 // unix ns: see reserveTime
 
 	directRuns sync.Pool // of *directRun
-	backoffs   running.Backoffs
+	backoffs   backoffs
 	undone     atomic.Uint64 // see UndoneAttempts
 }
 
@@ -55,8 +53,7 @@ func New(data *dataset.Dataset, redeem func([]request.Check)) *Runner {
 	}
 	e.jobs.New = func() any { return new(job) }
 	e.directRuns.New = func() any { return newDirectRun(e) }
-	e.Running = running.New(data)
-	e.scripts = newScripts(e, data.Scripts)
+	e.Running = newScripts(e)
 	e.Functions = functions.New(functions.Options{
 		Store: data.Node, Scripts: data.Scripts, Buffers: data.Buffers, Logger: data.Logger,
 		Running: e.Running.Function,

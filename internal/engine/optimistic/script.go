@@ -49,24 +49,24 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	case invalid != nil:
 	case strings.HasPrefix(cmd.Spec.Name, "evalsha"):
 		// It is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
-		s = e.scripts.lua.Find(args[1])
+		s = e.Scripts.Find(args[1])
 		if s == nil {
 			return ws.answerUnknownScript(w)
 		}
 	case ws.direct != nil: // a job compiles a new script
 		if len(args[1]) <= directBytes {
-			s = e.scripts.lua.FindSource(args[1])
+			s = e.Scripts.FindSource(args[1])
 		}
 		if s == nil {
 			return ws.direct.fail(inplace.ErrUnsuitable)
 		}
 	default:
-		s = e.scripts.lua.FindSource(args[1])
+		s = e.Scripts.FindSource(args[1])
 		if s == nil && !ws.MayContinue(compileSteps*len(args[1])) {
 			return ws.broken
 		}
 		if s == nil {
-			s, err = e.scripts.lua.Load(string(args[1]))
+			s, err = e.Scripts.Load(string(args[1]))
 		}
 		if err != nil {
 			err = request.ScriptError(err)
@@ -158,11 +158,10 @@ func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 // runLua runs a script once. A script that fails keeps its earlier writes, as in Redis. A script that
 // is killed does not.
 func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
-	scripts, m := ws.runner.scripts, &ws.memory
+	e, m := ws.runner, &ws.memory
 	run, control := &ws.scriptRun, &ws.scriptRun.Control
 	run.Account = &m.account
-	ws.runner.Running.Begin(run)
-	defer ws.runner.Running.End(run)
+	e.Running.begin(run)
 	m.control = control
 	m.before = m.bytes
 	m.largest = 0
@@ -173,7 +172,8 @@ func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) e
 
 	in.Seed = ws.keyless.seed(ws.job)
 	in.Control = control
-	err := scripts.lua.Run(w, s, in)
+	err := e.Scripts.Run(w, s, in)
+	e.Running.end(run)
 
 	stop, stopped := err.(*script.StopError)
 	switch {
@@ -181,7 +181,7 @@ func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) e
 		return stop.Cause
 	case stopped:
 		return errEnded
-	case control.BeginWrite():
+	case control.Cause() == nil:
 		return nil
 	case endsAttempt(control.Cause()):
 		return control.Cause()
@@ -191,7 +191,7 @@ func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) e
 
 // newScriptInput returns the part of a script's input that is the same for all scripts of a workspace.
 func (ws *workspace) newScriptInput() script.Input {
-	scripts := ws.runner.scripts
+	scripts := ws.runner.Running
 	return script.Input{
 		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elsewhere: ws.memory.outsideLua,
 		Log: scripts.log,

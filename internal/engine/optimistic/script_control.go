@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
@@ -31,33 +30,17 @@ var (
 		"because it ran for too long while other requests waited for it")
 )
 
-// scripts decides when the scripts of an engine have run for too long. It is safe for concurrent use.
-type scripts struct {
-	runner  *Runner
-	lua     *script.Engine
-	started time.Time
-
-	patience    atomic.Int64 // scriptPatience; tests change it
-	strictUntil atomic.Int64 // unix ns; until then shortPatience applies
-}
-
-func newScripts(e *Runner, lua *script.Engine) *scripts {
-	s := &scripts{runner: e, lua: lua, started: e.Clock()}
-	s.patience.Store(int64(scriptPatience))
-	return s
-}
-
 // SetPatience changes how long a script may keep other requests waiting, and how long a reservation
 // may last. It is for tests, and must be called before the first request.
 func (e *Runner) SetPatience(script, reservation time.Duration) {
-	e.scripts.patience.Store(int64(cmp.Or(script, scriptPatience)))
+	e.Running.patience.Store(int64(cmp.Or(script, scriptPatience)))
 	e.reservations.SetLongest(cmp.Or(reservation, reserve.Longest))
 	e.acrossKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
 }
 
 // whyStop returns the reason to end the script of a workspace now, or nil. The script's goroutine calls
 // it now and then.
-func (s *scripts) whyStop(ws *workspace, since time.Time) error {
+func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 	j, now := ws.job, time.Now()
 	client := j.conn.client.State()
 	late := !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit
@@ -85,7 +68,7 @@ func (s *scripts) whyStop(ws *workspace, since time.Time) error {
 
 // othersWait reports whether the job of another client waits for a slow job, or for its workspace. A
 // native connection can carry the requests of many clients.
-func (s *scripts) othersWait(j *job) bool {
+func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server reads no more input of the client, it would not notice that the client has left.
 	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.slowTurns.wanted() {
@@ -102,10 +85,10 @@ func (s *scripts) othersWait(j *job) bool {
 }
 
 // elapsed is the time since the start of the engine, for os.clock.
-func (s *scripts) elapsed() time.Duration { return s.runner.Clock().Sub(s.started) }
+func (s *Scripts) elapsed() time.Duration { return s.runner.Clock().Sub(s.started) }
 
 // log passes the texts of redis.log to the server's log.
-func (s *scripts) log(level int, text string) {
+func (s *Scripts) log(level int, text string) {
 	levels := [...]slog.Level{
 		script.LogDebug: slog.LevelDebug, script.LogVerbose: slog.LevelDebug,
 		script.LogNotice: slog.LevelInfo, script.LogWarning: slog.LevelWarn,

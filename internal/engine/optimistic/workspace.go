@@ -6,7 +6,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/engine/running"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -71,7 +70,7 @@ type workspace struct {
 
 	scriptInput script.Input
 	scriptKeys  [][]byte // buffer
-	scriptRun   running.Run
+	scriptRun   scriptRun
 
 	// Buffers.
 	entry   store.Entry

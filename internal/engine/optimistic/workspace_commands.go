@@ -130,7 +130,7 @@ func (ws *workspace) admit(cmd request.Command) error {
 	}
 	err := ws.caller.CheckIn(ws.Database, cmd.Spec, cmd.Args, e.Live.Current().MaxValueBytes)
 	if denial, ok := err.(*auth.Denial); ok {
-		return deny(ws, denial)
+		return ws.deny(denial)
 	}
 	if err != nil || cmd.Spec.OneKey() || ws.view != nil || !e.Node.Clustered() {
 		return err
@@ -142,7 +142,7 @@ func (ws *workspace) admit(cmd request.Command) error {
 }
 
 // deny records a command that the user may not run, and returns its reply.
-func deny(ws *workspace, denial *auth.Denial) error {
+func (ws *workspace) deny(denial *auth.Denial) error {
 	if ws.direct != nil {
 		return inplace.ErrUnsuitable // the attempt has locks, and may be repeated
 	}

@@ -1,4 +1,4 @@
-package running
+package optimistic
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -21,20 +20,24 @@ const killAfter = 100 * time.Millisecond
 
 var errNotBusy = &resp.Error{Code: "NOTBUSY", Text: "No scripts in execution right now."}
 
-// Scripts has the running scripts of an engine. It is safe for concurrent use.
+// Scripts has the running scripts of an engine, so that SCRIPT KILL, a shutdown or a client that needs their
+// memory can end them. It is safe for concurrent use.
 type Scripts struct {
-	data    *dataset.Dataset
-	overdue atomic.Int32 // scripts that have exceeded the setting busy-reply-threshold
+	runner      *Runner
+	started     time.Time
+	patience    atomic.Int64 // scriptPatience; tests change it
+	strictUntil atomic.Int64 // unix ns; until then shortPatience applies
+	overdue     atomic.Int32 // scripts that have exceeded the setting busy-reply-threshold
 
 	mu      sync.Mutex
-	running []*Run // guarded by mu; the oldest first
-	stopped bool   // guarded by mu
+	running []*scriptRun // guarded by mu; the oldest first
+	stopped bool         // guarded by mu
 }
 
-// New returns an empty Scripts. The end of data.Ctx ends all scripts.
-func New(data *dataset.Dataset) *Scripts {
-	s := &Scripts{data: data}
-	context.AfterFunc(data.Ctx, s.stopAll)
+func newScripts(e *Runner) *Scripts {
+	s := &Scripts{runner: e, started: e.Clock()}
+	s.patience.Store(int64(scriptPatience))
+	context.AfterFunc(e.Ctx, s.stopAll)
 	return s
 }
 
@@ -43,7 +46,7 @@ func (s *Scripts) Overdue() bool { return s.overdue.Load() > 0 }
 
 func (s *Scripts) countOverdue(delta int32) {
 	s.overdue.Add(delta)
-	s.data.Node.CountOverdueScripts(delta)
+	s.runner.Node.CountOverdueScripts(delta)
 }
 
 // Len returns the number of scripts and functions that run now.
@@ -53,9 +56,9 @@ func (s *Scripts) Len() int {
 	return len(s.running)
 }
 
-// Run describes the script or function that runs in a workspace. Each run uses it again. Other
+// scriptRun describes the script or function that runs in a workspace. Each run uses it again. Other
 // goroutines use it only under Scripts.mu, and while it is in Scripts.running.
-type Run struct {
+type scriptRun struct {
 	Control  script.Control
 	number   uint64 // tells the runs apart
 	Since    time.Time
@@ -67,11 +70,11 @@ type Run struct {
 	armed bool
 }
 
-// Begin registers a run. Its Function, Account and Command are set.
-func (s *Scripts) Begin(run *Run) {
+// begin registers a run. Its Function, Account and Command are set.
+func (s *Scripts) begin(run *scriptRun) {
 	run.Control = script.Control{}
 	run.Since = time.Now()
-	busyAfter := time.Duration(s.data.Live.Current().BusyAfter) * time.Millisecond
+	busyAfter := time.Duration(s.runner.Live.Current().BusyAfter) * time.Millisecond
 	run.armed = busyAfter > 0
 	switch {
 	case run.armed && run.alarm == nil:
@@ -88,8 +91,8 @@ func (s *Scripts) Begin(run *Run) {
 	}
 }
 
-// End must follow Begin.
-func (s *Scripts) End(run *Run) {
+// end must follow begin. Afterwards, no other goroutine stops the run.
+func (s *Scripts) end(run *scriptRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if run.armed && !run.alarm.Stop() {
@@ -112,7 +115,7 @@ func (s *Scripts) stopAll() {
 }
 
 // oldest returns the function, or the script, that has run for the longest time; nil: none. mu is held.
-func (s *Scripts) oldest(function bool) *Run {
+func (s *Scripts) oldest(function bool) *scriptRun {
 	for _, run := range s.running {
 		if (run.Function != "") == function {
 			return run
@@ -138,7 +141,7 @@ func (s *Scripts) Kill(function bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run := s.oldest(function)
-	if run != nil && s.data.Node.Clustered() {
+	if run != nil && s.runner.Node.Clustered() {
 		number, wait := run.number, killAfter-time.Since(run.Since)
 		s.mu.Unlock()
 		time.Sleep(wait)
@@ -158,9 +161,7 @@ func (s *Scripts) Kill(function bool) error {
 	if function {
 		cause = script.ErrFunctionKilled
 	}
-	if err := run.Control.Kill(cause); err != nil { // the script has ended, and only builds its reply
-		return &resp.Error{Code: "UNKILLABLE", Text: err.Error()}
-	}
+	run.Control.Stop(cause)
 	return nil
 }
 
@@ -183,7 +184,7 @@ func (s *Scripts) Largest() (evict func(), most, ending int64) {
 }
 
 // evict ends a run, unless it has ended already.
-func (s *Scripts) evict(run *Run, number uint64) {
+func (s *Scripts) evict(run *scriptRun, number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if run.number == number {
