@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -206,17 +207,18 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 }
 
 func testManyClients(t *testing.T, routers []*testRouter) {
+	each := suite.Size(100, 300)
 	var wg sync.WaitGroup
 	for i := range 8 {
 		c := routers[i%2].dial()
 		wg.Go(func() {
 			var sent bytes.Buffer
-			for j := range 300 {
+			for j := range each {
 				fmt.Fprintf(&sent, "INCR shared\r\nSET own:%d %d\r\nGET own:%d\r\n", i, j, i)
 			}
 			go io.Copy(c, &sent)
 			last := ""
-			for j := range 300 {
+			for j := range each {
 				n, ok, own := c.reply(), c.reply(), c.reply()
 				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || len(n) == len(last) && n <= last {
 					t.Errorf("client %d: INCR %s behind %s, SET %s, GET %s", i, n, last, ok, own)
@@ -227,5 +229,5 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 		})
 	}
 	wg.Wait()
-	routers[0].dial().ask("GET shared", "2400")
+	routers[0].dial().ask("GET shared", fmt.Sprint(8*each))
 }

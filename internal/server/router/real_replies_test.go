@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -91,7 +92,7 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		c.reply()
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
-	for round := 0; round < 60 && !t.Failed(); round++ {
+	for round := 0; round < suite.Size(15, 60) && !t.Failed(); round++ {
 		var commands [][]string
 		var pipeline []byte
 		for range 1 + rnd.IntN(60) {
