@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write docs/metrics.md anew")
 // Pages, alerts and dashboards may only name metrics that exist.
 func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 	metrics := get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String()
-	backup, err := os.ReadFile(filepath.Join("..", "..", "tools", "backup", "testdata", "metrics.prom")) // node_exporter has these
+	backup, err := os.ReadFile(filepath.Join("..", "..", "..", "test", "tools", "testdata", "metrics.prom")) // node_exporter has these
 	if err != nil {
 		t.Fatal(err)
 	}
