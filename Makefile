@@ -87,8 +87,8 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 test-upgrade: ## a rolling upgrade from the build of another commit, under load (FROM=HEAD~1; a tag or a commit)
 	@dir="$$(mktemp -d)"; trap 'git worktree remove --force "$$dir/source"; rm -rf "$$dir"' EXIT; \
 	git worktree add --quiet --detach "$$dir/source" $(FROM) && \
-	(cd "$$dir/source" && CGO_ENABLED=0 $(GO) build -o "$$dir/" ./cmd/server ./cmd/router) && \
-	$(GO) test -tags long -count=1 -v ./test -run RollingUpgrade -older "$$dir/server" -older-router "$$dir/router" -seed $(SEED)
+	(cd "$$dir/source" && CGO_ENABLED=0 $(GO) build -o "$$dir/" ./cmd/server) && \
+	$(GO) test -tags long -count=1 -v ./test -run RollingUpgrade -older "$$dir/server" -seed $(SEED)
 
 .PHONY: test-browser
 test-browser: ## the console and the laboratory in Chromium, every experiment to its verdict; it installs Chromium on Debian (root) if there is none

@@ -146,14 +146,10 @@ func (c *Client) describe(cl *call, name string, words []string, places []int) {
 }
 
 func (c *Client) doNatively(
-	ctx context.Context, name string, given []string, places []int, opts []Option,
+	ctx context.Context, name string, words []string, places []int, opts []Option,
 ) (any, error) {
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)
-	words := given
-	if c.prefix != "" {
-		words = slices.Clone(given)
-	}
 	for _, place := range places {
 		words[place] = c.stored(words[place])
 	}
@@ -176,9 +172,6 @@ func (c *Client) doNatively(
 	}
 	c.describe(cl, name, words, places)
 	if err := c.do(ctx, cl); err != nil {
-		if cl.spans && len(opts) == 0 && cl.refusedByOldNodes() {
-			return c.doInRESP(ctx, name, given) // the node divides MSET and the like by partition
-		}
 		return nil, err
 	}
 	reply, rest := goValue(cl.dst)

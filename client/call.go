@@ -54,12 +54,11 @@ type call struct {
 	cause          error
 
 	// Kept between attempts.
-	hint          *node         // next node to ask if the routes do not cover the call
-	followedMoved bool          // see followMoved
-	turn          uint32        // for choosing among replicas in turn
-	session       *session      // session of a write; nil: none, or the outcome is known
-	noSession     bool          // send without a session
-	unanswered    []sentAttempt // earlier attempts in a session that may still be answered
+	hint       *node         // next node to ask if the routes do not cover the call
+	turn       uint32        // for choosing among replicas in turn
+	session    *session      // session of a write; nil: none, or the outcome is known
+	noSession  bool          // send without a session
+	unanswered []sentAttempt // earlier attempts in a session that may still be answered
 
 	// Position of the call. Guarded by the connection's mu.
 	state         callState
@@ -118,7 +117,6 @@ func (cl *call) reset() {
 	cl.pin = nil
 	cl.singleAttempt = false
 	cl.hint = nil
-	cl.followedMoved = false
 	cl.session = nil
 	cl.noSession = false
 	cl.unanswered = nil

@@ -32,9 +32,6 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 		return nil
 	}
 	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, listPartitions, add)
-	if errors.Is(err, ErrUnsupported) { // a node of an older version counts all that it leads
-		err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, nil, add)
-	}
 	return total, err
 }
 
@@ -42,7 +39,6 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 type DatabaseCount = wire.DatabaseCount
 
 // CountByDatabase is Count for each database. The index of the result is the number of the database.
-// It fails if a leader has an older version.
 func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]DatabaseCount, error) {
 	sums := make([]DatabaseCount, database.Count)
 	prepare := func(cl *call, leaders []*node) {

@@ -65,10 +65,3 @@ func (c *Client) noteKeys(cl *call, keys []string) {
 		cl.req.Consistency = wire.Linearizable // a request has room for the token of one partition
 	}
 }
-
-// refusedByOldNodes reports whether a call on several partitions may have been refused because the
-// cluster has no coordinator yet. It was not executed then.
-func (cl *call) refusedByOldNodes() bool {
-	return cl.try.Outcome == retry.Replied && !cl.try.Doubt &&
-		(cl.try.Status == wire.Unsupported || cl.try.Status == wire.InvalidArgument)
-}

@@ -132,9 +132,6 @@ func (c *Client) succeeded(cl *call) bool {
 	if seen := c.tokens.Load(); seen != nil {
 		cl.recordIndex(seen)
 	}
-	if cl.keyless() && cl.try.Status == wire.OK {
-		c.followMoved(cl)
-	}
 	if cl.try.Status != wire.OK {
 		return false
 	}

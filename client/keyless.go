@@ -3,8 +3,6 @@ package client
 import (
 	"bytes"
 	"math/rand/v2"
-	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -27,23 +25,6 @@ func (cl *call) markRetry() {
 	hasKey := cl.tag != nil || cl.raw && cl.partition != AnyPartition
 	if cl.try.Doubt && cl.req.Op == wire.OpCommand && cl.req.Writes() && !hasKey {
 		cl.req.OpFlags |= wire.CommandRetry
-	}
-}
-
-// followMoved changes a reply MOVED to a keyless call into NOT_LEADER. Nodes below version 11 of the
-// peer protocol redirect that way. A script can return the same text, so only a node of the cluster is
-// followed, only once, and only with a session: the second attempt then gets the stored reply.
-func (c *Client) followMoved(cl *call) {
-	rest, moved := bytes.CutPrefix(cl.dst, []byte("-MOVED "))
-	r := c.routes.Load()
-	if !moved || cl.followedMoved || r == nil || cl.req.Flags&wire.FlagSession == 0 {
-		return
-	}
-	_, address, _ := strings.Cut(strings.TrimSpace(string(rest)), " ")
-	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n != nil && n.address == c.mapped(address) }) {
-		cl.followedMoved = true
-		cl.try.Status = wire.NotLeader
-		cl.leader = address
 	}
 }
 

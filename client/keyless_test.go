@@ -43,26 +43,6 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 	})
 }
 
-// Older nodes redirect with MOVED. If a script returns that itself, the client must get it in the end.
-func TestEval_WithoutKeysFollowsMovedOnce(t *testing.T) {
-	for _, want := range []string{"+OK\r\n", "-MOVED 1 node-0:1\r\n"} {
-		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
-				if r.Op != wire.OpCommand {
-					return false
-				}
-				reply := []string{"-MOVED 1 node-2:1\r\n", "-ERR wrong node\r\n", want}[node]
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte(reply))
-				return true
-			}, nil)
-			got, err := c.DoRaw(t.Context(), bytes.Fields([]byte("EVAL script 0")), false, 2)
-			if string(got) != want || err != nil {
-				t.Errorf("%q, %v; want %q", got, err, want)
-			}
-		})
-	}
-}
-
 func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 	for name, fail := range map[string]func(*fakeCluster){
 		"killed": func(fc *fakeCluster) { fc.kill(1) },

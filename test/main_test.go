@@ -23,10 +23,9 @@ import (
 )
 
 var (
-	lasting     = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: for a few faults")
-	older       = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
-	olderRouter = flag.String("older-router", "", "path of the vega-router of the same commit as -older")
-	seedSet     = flag.Uint64("seed", 0, "seed of every random choice; 0: that of suite.Seed")
+	lasting = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: for a few faults")
+	older   = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
+	seedSet = flag.Uint64("seed", 0, "seed of every random choice; 0: that of suite.Seed")
 )
 
 func TestMain(m *testing.M) {

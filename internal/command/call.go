@@ -32,9 +32,6 @@ type Call struct {
 	W   *resp.Writer
 	// MaxValue is the largest string that the command may build, in bytes.
 	MaxValue int64
-	// PeerVersion is what Spec.PeerVersionOf has returned when the write was logged. It is 0 in the
-	// entries of versions without that function, which must have the results that they had then.
-	PeerVersion int
 	// InScript is set for the reads of a script.
 	InScript bool
 	// Limits are for each call of Read or Write. Account pays for the reply and the scratch memory
@@ -148,7 +145,6 @@ func (c *Call) Write(
 ) (changed bool) {
 	c.begin(spec, args, w, data, now, version)
 	c.MaxValue = maxValue
-	c.PeerVersion = spec.peerVersionOf(args)
 	c.used = Usage{}
 	c.run(true)
 	return c.end()

@@ -36,7 +36,7 @@
 // Little-endian.
 //
 //	offset  size
-//	0       1    encoding version, 1; 2 if the session has a predecessor
+//	0       1    encoding version, 1; plus 128 if the session has a predecessor
 //	1       1    flags: bit 0, a session follows the header;
 //	             bit 1, the log time goes back to the stamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;
@@ -44,7 +44,7 @@
 //	             bit 4, the entry may refer to sideloaded values (ops lend and take);
 //	             bit 5, the log time leaps ahead (MarkLeap);
 //	             bit 6, limits follow the ops (AppendLimits);
-//	             bit 7, sessions store replies of any size (KeepReplies)
+//	             bit 7, the stamp includes a Room (SetRoom)
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops
@@ -52,7 +52,7 @@
 //	             46 bits, and the upper 18 are the Room (room.go)
 //	16      16   session id        (only with flag bit 0)
 //	32      8    session sequence  (only with flag bit 0)
-//	40      8    session acked     (only with flag bit 0); in version 2 instead:
+//	40      8    session acked     (only with flag bit 0); with a predecessor instead:
 //	40      4      sequence - acked
 //	44      4      sequence - that of the predecessor (Session.After)
 //	...          ops
@@ -78,11 +78,10 @@
 //	9 clock         no key; carries the entry's stamp and changes nothing
 //	10 check        if version u64: flag 4
 //	11 call         no key of its own; number of arguments uvarint, each after its length: a command of Spec.Do
-//	                The flags are 0 or a version of the peer protocol: see version.go
 //	12 time         no key; unix ms i64: the time for the ops after it
 //	13 store        [expire at i64: flag 32] kind u8 | length uvarint, value
 //	14 once         no key; session id, sequence, acked as in the header; length uvarint, reply
-//	                Flag 1: the reply is left out. Flag 2: the session has the form of version 2
+//	                Flag 1: the reply is left out. Flag 2: the session has a predecessor
 //	15 watch        [flag 1: all keys that begin with key] expire at i64
 //	16 swap         no key; must be the only op of its entry. The flags are two databases, four bits each
 //	17 split        no key; new partition << 16 | its first slot, i64; flag 1: watches of prefixes go on

@@ -43,7 +43,7 @@ func (t *Table) AppendRestore(dst, key, payload []byte, at int64, replace bool) 
 	if !replace {
 		n--
 	}
-	return t.Lookup(args[0]).AppendCall(dst, args[:n])
+	return AppendCall(dst, args[:n])
 }
 
 // partBytes is the scratch memory for a decoded string of a payload, in which it may have far less
@@ -69,12 +69,6 @@ func (c *Call) Restore(key, payload []byte, at int64) error {
 	typ, err := c.Table().typeOfValue(v)
 	if err != nil {
 		return err
-	}
-	if typ.PeerVersion > c.PeerVersion { // the version that has logged the entry has refused it
-		return rdb.ErrUnknownModule
-	}
-	if v.Stream != nil && !c.Knows(VersionOfRedis8) {
-		v.Stream.MakePlain()
 	}
 	if Expired(at, c.Now) {
 		c.Delete(key)

@@ -139,7 +139,7 @@ func EffectIsValue(c *Call, key []byte) { c.valueKey = key }
 func EffectIsCommand(c *Call, name string, key []byte, n int) {
 	if e := c.effects; e != nil {
 		e.at(c.Now)
-		e.Ops = binary.AppendUvarint(append(e.Ops, opCall, byte(c.PeerVersion)), uint64(2+n))
+		e.Ops = binary.AppendUvarint(append(e.Ops, opCall, 0), uint64(2+n))
 		e.Ops = AppendBytes(append(append(e.Ops, byte(len(name))), name...), key)
 		c.recorded = true
 	}

@@ -16,9 +16,8 @@ import (
 // EncodingVersion is the version of the entry encoding that this package writes.
 const EncodingVersion = 1
 
-// encodingAfter is the version of an entry whose header has a session with a predecessor. Versions of the
-// program that would ignore the predecessor refuse such an entry and halt.
-const encodingAfter = 2
+// encodingAfter is EncodingVersion with a flag: the session in the header has a predecessor.
+const encodingAfter = EncodingVersion | 0x80
 
 const (
 	// HeaderBytes is the size of an entry's header without a session.
@@ -32,7 +31,7 @@ const (
 	entrySideload   = 16
 	entryLeaps      = 32
 	entryLimits     = 64
-	entryKeeps      = 128 // the last free bit: a further flag needs a new EncodingVersion
+	entryRoom       = 128 // the last free bit: a further flag needs a new EncodingVersion
 
 	offFlags = 1
 	offLimit = 2
@@ -133,8 +132,7 @@ func SetStamp(entry []byte, stamp int64) {
 }
 
 // StepBack is SetStamp for an entry that also sets the log time back to stamp, after a clock that
-// was ahead has been corrected. Versions without StepBack refuse such an entry and halt: see
-// "Versions" in package transport.
+// was ahead has been corrected.
 func StepBack(entry []byte, stamp int64) {
 	SetStamp(entry, stamp)
 	entry[offFlags] |= entryStepsBack
@@ -146,7 +144,7 @@ func StepsBack(entry []byte) bool {
 }
 
 // MarkLeap marks a stamped entry whose stamp is minutes after the previous one, so the clock may be
-// wrong. Versions without MarkLeap refuse such an entry and halt.
+// wrong.
 func MarkLeap(entry []byte) { entry[offFlags] |= entryLeaps }
 
 // Leaps reports whether the entry has the mark of MarkLeap.
@@ -155,7 +153,7 @@ func Leaps(entry []byte) bool { return len(entry) >= HeaderBytes && entry[offFla
 // Stamp returns the entry's log time. The entry must hold a header.
 func Stamp(entry []byte) int64 {
 	stamp := int64(binary.LittleEndian.Uint64(entry[offStamp:]))
-	if entry[offFlags]&entryKeeps != 0 {
+	if entry[offFlags]&entryRoom != 0 {
 		return stamp & (1<<stampBits - 1) // see SetRoom
 	}
 	return stamp
@@ -176,20 +174,12 @@ func SetProto(entry []byte, proto int) {
 	}
 }
 
-// SmallReplyBytes is the size up to which a group stores a reply without KeepReplies.
+// SmallReplyBytes is the size up to which a stored reply counts as small: see Room.
 const SmallReplyBytes = 4 << 10
 
-// KeepReplies marks an entry with sessions, so that its group stores replies of any size. Other
-// entries stay unchanged. Versions without KeepReplies refuse a marked entry and halt.
-func KeepReplies(entry []byte) {
-	if HasSessions(entry) {
-		entry[offFlags] |= entryKeeps
-	}
-}
-
-// KeepsReplies reports whether the entry has the mark of KeepReplies.
-func KeepsReplies(entry []byte) bool {
-	return len(entry) >= HeaderBytes && entry[offFlags]&entryKeeps != 0
+// HasRoom reports whether SetRoom was called for the entry.
+func HasRoom(entry []byte) bool {
+	return len(entry) >= HeaderBytes && entry[offFlags]&entryRoom != 0
 }
 
 // HasSessions reports whether an entry with a header belongs to a session or contains AppendOnce.
@@ -305,7 +295,7 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 	if entry[0] != EncodingVersion && entry[0] != encodingAfter {
 		return nil, fmt.Errorf(
 			"entry has encoding version %d, this program knows %d: run the version that wrote it, or a newer one",
-			entry[0], encodingAfter)
+			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
 	ops = entry[HeaderBytes:]

@@ -4,10 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Op codes are part of the log's format: the meaning of a number never changes.
@@ -66,15 +64,8 @@ const (
 	onceAfter OpFlags = 2 // the session has a predecessor
 )
 
-// storeCompact is the option of store: the value may be a compact stream. Versions that would
-// misread it refuse the flag.
-const storeCompact OpFlags = 1
-
 // watchPrefix is the option of watch: all keys that begin with the key.
 const watchPrefix OpFlags = 1
-
-// splitWatches is the option of split: watches of prefixes go on in both partitions.
-const splitWatches OpFlags = 1
 
 // Option of flush.
 const (
@@ -118,13 +109,13 @@ var formats = [...]struct {
 	opFlush:   {flushBits, 0},
 	opClock:   {0, 0},
 	opCheck:   {IfVersion, hasKey | mayCompare},
-	opCall:    {math.MaxUint8, hasArgs}, // the flags are Call.PeerVersion
+	opCall:    {0, hasArgs},
 	opTime:    {0, hasTime},
-	opStore:   {hasExpiry | storeCompact, hasKey | mayExpire | hasKind | hasValue},
+	opStore:   {hasExpiry, hasKey | mayExpire | hasKind | hasValue},
 	opOnce:    {onceCut | onceAfter, hasSession | hasValue},
 	opWatch:   {watchPrefix, hasKey | hasTime},
 	opSwap:    {swapBits, 0},
-	opSplit:   {splitWatches, hasDelta},
+	opSplit:   {0, hasDelta},
 	opLend:    {0, hasKey | hasDelta},
 	opTake:    {hasExpiry, hasKey | mayExpire | hasKind | hasDelta},
 
@@ -207,7 +198,7 @@ func AppendFlush(dst []byte, db int) []byte {
 	return append(dst, opFlush, byte(flushOne)|byte(db))
 }
 
-// AppendFlushed appends an op that changes nothing, and sets Effects.Flushed. It needs peer protocol 15.
+// AppendFlushed appends an op that changes nothing, and sets Effects.Flushed.
 func AppendFlushed(dst []byte, dbs uint16) []byte {
 	return appendNumber(append(dst, opFlushed, 0), int64(dbs))
 }
@@ -239,6 +230,11 @@ func AppendCall(dst []byte, args [][]byte) []byte {
 	return dst
 }
 
+// encodeCall is Spec.Encode for the commands with Do.
+func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return AppendCall(dst, args), nil
+}
+
 // AppendTime appends an op that changes nothing. The ops after it are executed as if the time was
 // now, in unix ms, which only on a standby may be after the entry's stamp. A script uses it, because its
 // commands have had their results before their entry gets a stamp.
@@ -254,11 +250,7 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 
 // AppendStoreHead appends what AppendStore puts before a value with this many bytes.
 func AppendStoreHead(dst, key []byte, kind uint8, valueBytes int, expireAt int64) []byte {
-	flags := expiryFlag(expireAt)
-	if kind == store.KindStream {
-		flags |= storeCompact
-	}
-	dst = appendKey(dst, opStore, flags, key)
+	dst = appendKey(dst, opStore, expiryFlag(expireAt), key)
 	dst = append(appendExpiry(dst, expireAt), kind)
 	return binary.AppendUvarint(dst, uint64(valueBytes))
 }
@@ -422,7 +414,7 @@ func (o *op) decodeArgs(b []byte) (rest []byte, err error) {
 		return b, nil
 	}
 	o.spec, err = o.commands.Resolve(o.args)
-	if err != nil || o.spec.Do == nil || int(o.flags) > o.commands.newest {
+	if err != nil || o.spec.Do == nil {
 		return nil, fmt.Errorf("the command %.32q is unknown to this version: %s", o.args[0], runNewer)
 	}
 	return b, nil

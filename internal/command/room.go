@@ -21,7 +21,7 @@ type Room struct {
 // NoRoom in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
 const NoRoom = -1
 
-// An entry with the mark of KeepReplies has its Room in the upper bits of its stamp. So the leader
+// An entry with the flag entryRoom has its Room in the upper bits of its stamp. So the leader
 // can add it to any entry, without an allocation.
 const (
 	stampBits        = 46 // enough until the year 4199
@@ -31,10 +31,10 @@ const (
 	offLargeRoom     = offStamp + 7
 )
 
-// SetRoom stores r in an entry, and sets the mark of KeepReplies. Sizes are rounded up by at most
+// SetRoom stores r in an entry. Sizes are rounded up by at most
 // an eighth. SetStamp resets r to the zero Room.
 func SetRoom(entry []byte, r Room) {
-	entry[offFlags] |= entryKeeps
+	entry[offFlags] |= entryRoom
 	field := uint64(Stamp(entry))
 	if r.FewerSessions {
 		field |= fewerSessionsBit
@@ -48,7 +48,7 @@ func SetRoom(entry []byte, r Room) {
 
 // RoomOf returns the Room of an entry.
 func RoomOf(entry []byte) Room {
-	if !KeepsReplies(entry) {
+	if !HasRoom(entry) {
 		return Room{}
 	}
 	field := binary.LittleEndian.Uint64(entry[offStamp:])

@@ -108,13 +108,6 @@ type Spec struct {
 	// Uncounted marks a read whose lookups are neither hits nor misses. Example: MEMORY USAGE.
 	Uncounted bool
 
-	// PeerVersion is the first version of the peer protocol whose nodes can apply the command; 0: all
-	// can. See Table.PeerVersion.
-	PeerVersion int
-	// PeerVersionOf is for an old command that some requests execute differently from a version on.
-	// It returns that version for them, and otherwise 0. See Call.PeerVersion. May be nil.
-	PeerVersionOf func(t *Table, args [][]byte) int
-
 	// Events are the names of the keyspace events for the first key and for the other keys. "" means
 	// Name; see also Silent. EventOf replaces them if they depend on the arguments; its place is 0 or 1.
 	Events  [2]string

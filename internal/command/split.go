@@ -14,13 +14,6 @@ func AppendSplit(dst []byte, s Split) []byte {
 	return appendNumber(append(dst, opSplit, 0), int64(s.Into)<<16|int64(s.At))
 }
 
-// KeepWatches lets the watches of prefixes go on after the split in an entry. Without it they end, as in
-// versions of the peer protocol below 14, which refuse this option.
-func KeepWatches(split []byte) { split[HeaderBytes+1] |= byte(splitWatches) }
-
-// KeepsWatches reports whether KeepWatches was called for an entry with a split.
-func KeepsWatches(split []byte) bool { return OpFlags(split[HeaderBytes+1])&splitWatches != 0 }
-
 // SplitOf returns the split that an entry orders.
 func SplitOf(entry []byte) (s Split, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opSplit {

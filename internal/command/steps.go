@@ -76,7 +76,7 @@ func (c *Call) RecordsSteps() bool { return c.steps != nil }
 func (c *Call) RecordCommand(key []byte, args [][]byte) {
 	s := c.steps
 	at := step{from: len(s.bytes), middle: len(s.bytes) + len(key)}
-	s.bytes = c.Table().Lookup(args[0]).AppendCall(Begin(append(s.bytes, key...)), args)
+	s.bytes = AppendCall(Begin(append(s.bytes, key...)), args)
 	at.to = len(s.bytes)
 	s.steps = append(s.steps, at)
 }

@@ -24,13 +24,12 @@ type Table struct {
 	groups     []Group
 	categories []string
 	access     map[string]Access // of all Family.Access
-	newest     int               // the highest peer version that an op may name
 }
 
 // NewTable checks the types and the other commands, and computes their derived fields. The table
 // owns them from then on.
 func NewTable(types []*Type, others ...Family) (*Table, error) {
-	t := &Table{types: types, categories: redisCategories(), newest: VersionOfRedis8}
+	t := &Table{types: types, categories: redisCategories()}
 	t.access = map[string]Access{}
 	var families []Family
 	for _, typ := range types {
@@ -69,10 +68,6 @@ func (t *Table) addType(typ *Type) error {
 		return fmt.Errorf("types %q and %q have the same Kind", other.Name, typ.Name)
 	}
 	t.byKind[typ.Kind] = typ
-	t.newest = max(t.newest, typ.PeerVersion)
-	for _, s := range typ.Commands {
-		s.PeerVersion = max(s.PeerVersion, typ.PeerVersion)
-	}
 	return nil
 }
 
@@ -128,7 +123,6 @@ func (t *Table) addCommand(s *Spec) error {
 	for _, sub := range s.Subs {
 		sub.Parent, sub.Group = s, s.Group
 		sub.Categories = cmp.Or(sub.Categories, s.Categories)
-		sub.PeerVersion = max(sub.PeerVersion, s.PeerVersion)
 		if err := t.add(sub); err != nil {
 			return fmt.Errorf("%s: %w", sub.Name, err)
 		}
@@ -148,7 +142,7 @@ func (t *Table) add(s *Spec) (err error) {
 	if v := s.Variant; v != nil {
 		v.ID, v.Name = s.ID, s.Name
 		v.Arity, v.Group = s.Arity, s.Group
-		v.PeerVersion, v.Categories = s.PeerVersion, s.Categories
+		v.Categories = s.Categories
 		t.derive(v, t.groups[at])
 	}
 	s.Args, err = syntax.Parse(s.Syntax)
@@ -167,7 +161,7 @@ func (t *Table) derive(s *Spec, group Group) {
 		s.Kind = KindRead
 	default:
 		s.Kind = KindWrite
-		s.Encode, s.Reply = s.encodeCall, replyCall
+		s.Encode, s.Reply = encodeCall, replyCall
 	}
 	s.deriveKeys()
 	s.categories = t.categoriesOf(s, group)

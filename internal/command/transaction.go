@@ -11,9 +11,6 @@ import (
 // Transactions across partitions. Package txn has their messages, and package replica applies them.
 // This file has what these need to know of entries.
 
-// VersionOfTransactions is the version of the peer protocol since which nodes know AppendTransaction.
-const VersionOfTransactions = 13
-
 // AppendTransaction appends an op with a message of package txn. It must be the only op of its entry.
 func AppendTransaction(dst, message []byte) []byte {
 	return AppendBytes(append(dst, opTransaction, 0), message)
@@ -111,7 +108,6 @@ func (c *CommitParts) Replies() []byte {
 	entry := c.entryOf(c.replies, c.replyCount)
 	if entry != nil {
 		SetOnce(entry)
-		KeepReplies(entry)
 	}
 	return entry
 }

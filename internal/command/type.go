@@ -23,9 +23,6 @@ type Type struct {
 	EventClass byte
 	// StoreEvent is the event for a whole value that arrives from another partition, such as "hset".
 	StoreEvent string
-	// PeerVersion is the first version of the peer protocol whose nodes know the type; 0: all do.
-	// A cluster refuses to create such values until all of its nodes have this version.
-	PeerVersion int
 
 	Family
 

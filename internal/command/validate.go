@@ -10,7 +10,7 @@ import (
 )
 
 // A write may store only keys and values that the native protocol can carry. Otherwise a backup could
-// not be restored. The checks come before the log, so entries of older versions are applied as they were.
+// not be restored. The checks come before the log.
 
 // Errors of Validate. They are shared, so never change them.
 var (

@@ -37,14 +37,6 @@ var (
 		Status: wire.InvalidArgument,
 		Text:   "only a COMMAND with keys and a session can have a predecessor, which must be an earlier write",
 	}
-	errOldNodes = &wire.Error{
-		Status: wire.Unsupported,
-		Text:   "a write can name its predecessor only when all nodes of the cluster are upgraded",
-	}
-	errNoCoordinator = &wire.Error{
-		Status: wire.Unsupported,
-		Text:   "a request can use several partitions only when all nodes of the cluster are upgraded",
-	}
 	errOrphan = &wire.Error{
 		Status: wire.Busy,
 		Text:   "the predecessor was not executed, so this write was not either",
@@ -143,9 +135,6 @@ func (c *Conn) admitFrame(r *request.Request) error {
 			return errClusterDurability
 		}
 	}
-	if r.ForCoordinator() && !e.Node.MayCoordinate() {
-		return errNoCoordinator
-	}
 	key, ok := r.IdempotencyKey()
 	switch {
 	case !ok:
@@ -175,8 +164,6 @@ func (c *Conn) admitToStream(r *request.Request) error {
 		return errPredecessor
 	case after >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
-	case !e.Node.MayNamePredecessors():
-		return errOldNodes
 	case r.Clustered || after == 0:
 		return nil
 	}
@@ -211,7 +198,7 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 	if !forCoordinator {
 		err := c.locate(r)
 		switch {
-		case err == nil, !needsSeveral(err), !e.Node.MayCoordinate():
+		case err == nil, !needsSeveral(err):
 			return err
 		case r.AtLeader: // the data port asks each leader
 			return request.ErrNeedsCoordinator
@@ -295,19 +282,12 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 	}
 	first := ring.Slot(keys.At(0))
 	for i := 1; i < keys.Len(); i++ {
-		slot := ring.Slot(keys.At(i))
-		switch {
-		case slot != first && r.Frame == nil && !c.engine.Node.MayCoordinate(): // the rule of Redis Cluster
-			return request.ErrCrossSlot
-		case slots.OfSlot(slot) != slots.OfSlot(first):
+		if slots.Of(keys.At(i)) != slots.OfSlot(first) {
 			return errSeveralPartitions(r)
 		}
 	}
 	if !c.addSlot(first) {
 		return errSeveralPartitions(r)
-	}
-	if r.Form != request.Single && !c.engine.Node.MayCoordinate() { // only this command of a transaction fails
-		return nil
 	}
 	return dataset.CheckPatterns(slots, cmd)
 }

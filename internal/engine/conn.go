@@ -159,7 +159,7 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 }
 
 func (c *Conn) chooseForTransaction(r *request.Request) strategy {
-	var reads, longReads, writes, publishes bool
+	var longReads, writes, publishes bool
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		switch kind := cmd.Spec.Kind; {
@@ -170,14 +170,12 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		case !cmd.Spec.OneKey() && c.plan.needsWorkspace(r, cmd):
 			return strategyOptimistic
 		case kind == command.KindRead:
-			reads = true
 			longReads = longReads || cmd.Spec.IsLongRead()
 		default:
 			writes = true
 		}
 	}
 	repeatable := r.Frame != nil && r.Frame.Flags&wire.FlagSession != 0
-	n := c.engine.Node
 	switch {
 	case publishes && (r.Clustered || repeatable || !writes):
 		return strategyOptimistic // it sends its messages once, however often it is repeated
@@ -187,8 +185,6 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		return strategyOptimistic // in a log entry, they would delay all writes of the partition
 	case repeatable && !c.plan.inOnePartition(r):
 		return strategyOptimistic // it stores the whole reply in one partition
-	case repeatable && !n.KeepsReplies(), reads && !n.MayLogReads():
-		return strategyOptimistic // until all nodes are upgraded
 	}
 	return strategyDirect
 }

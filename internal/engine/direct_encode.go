@@ -174,7 +174,7 @@ func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte
 
 // finishEntries completes the headers, and returns the entries that have ops.
 func (w *write) finishEntries() []node.Part {
-	e, parts := w.conn.engine, w.encoder.parts
+	parts := w.encoder.parts
 	for i := range parts {
 		part, s := &parts[i], &w.sinks[i]
 		part.Sink = s
@@ -185,7 +185,7 @@ func (w *write) finishEntries() []node.Part {
 		if len(s.items) > 1 {
 			command.SetCount(part.Entry, len(s.items))
 		}
-		if s.needsLimits && e.Node.MayLimit() {
+		if s.needsLimits {
 			part.Entry = command.AppendLimits(part.Entry, w.limitsOf(s))
 		}
 	}

@@ -165,8 +165,7 @@ func (s backgroundStep) Resume(*request.Reply, int64) (complete bool) {
 	return true
 }
 
-// swapDatabases executes SWAPDB. Until all nodes are upgraded, only a cluster with one partition can do
-// that, with one entry.
+// swapDatabases executes SWAPDB.
 func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bool, err error) {
 	e := c.engine
 	a, b, invalid := request.ParseSwap(r.Commands[0].Args)
@@ -176,16 +175,6 @@ func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bo
 	case a == b:
 		out.W.OK()
 		return false, nil
-	case !r.Clustered || e.Node.MayCoordinate():
-	case c.plan.Slots.Len() > 1:
-		return false, request.ErrSwapPartitions
-	default:
-		p := e.Partitions[0]
-		if err := e.Node.Leader(p); err != nil {
-			return false, err
-		}
-		appendOp := func(entry []byte) []byte { return command.AppendSwap(entry, a, b) }
-		return c.writeOp(r, out, p, item{spec: e.specs.swap}, appendOp), nil
 	}
 	session := idempotencyKeyOf(r)
 	c.inBackground(func(later *request.Reply) error {

@@ -35,6 +35,6 @@
 //
 // A file has the pages of one partition, without a gap between them. Its numbers are little-endian.
 //
-//	header   "VegaHis\0" | version u32 | partition u32
+//	header   "VegaChg\0" | version u32 | partition u32
 //	block    length u32 | CRC-32C of the page u32 | page
 package history

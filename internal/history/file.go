@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	fileMagic   = "VegaHis\x00"
+	fileMagic   = "VegaChg\x00"
 	fileVersion = 1
 
 	// HeaderBytes is the offset of the first block in a file.

@@ -103,9 +103,6 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	view := a.meta.view.Load()
 	reply := wire.AdminSettingsReply{Epoch: view.Epoch}
 	if r.Key != "" {
-		if r.Key == settingLeaders && len(view.Members) > 1 && agreedVersion(view) < versionAcross {
-			return nil, errOldNodes
-		}
 		op, err := settingOp(r.Key, r.Value)
 		if err != nil {
 			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}

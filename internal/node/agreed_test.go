@@ -1,16 +1,16 @@
 package node
 
 import (
-	"bytes"
-	"errors"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
+
+// nextVersion stands for the peer protocol of a later release.
+const nextVersion = transport.NewestVersion + 1
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	t.Parallel()
@@ -21,27 +21,14 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		}
 		c.settled(3)
 		c.put("key", "value")
-		addToFilter := func() (err error) {
-			args := bytes.Fields([]byte("BF.ADD filter item"))
-			suite.Eventually(t, "a leader accepts or refuses BF.ADD", func() bool {
-				n := c.leader(c.partitionOf("filter"))
-				entry := command.AppendCall(command.Begin(nil), args)
-				_, err = n.Submit(n.Partition(args[1]), n.Now(), entry, newOutcome())
-				return err == nil || errors.Is(err, errOldNodes)
-			})
-			return err
-		}
 		for i := range c.nodes {
 			for _, n := range c.nodes {
 				if v := n.meta.agreedVersion(); v != transport.OldestVersion {
 					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 				}
 			}
-			if err := addToFilter(); !errors.Is(err, errOldNodes) {
-				t.Fatalf("BF.ADD after %d of 3 upgrades: %v", i, err)
-			}
 			c.stop(i)
-			c.opts[i].Cluster.NewestVersion = 0
+			c.opts[i].Cluster.NewestVersion = nextVersion
 			c.start(i)
 			// Any node may lead the meta group, so the test does not wait for the controller.
 			view := c.nodes[i].meta.view.Load()
@@ -54,13 +41,10 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			}
 		}
 		for i, n := range c.nodes {
-			suite.Eventually(t, "the newest version is agreed on", func() bool { return n.meta.agreedVersion() == transport.NewestVersion })
+			suite.Eventually(t, "the newest version is agreed on", func() bool { return n.meta.agreedVersion() == nextVersion })
 			if got := c.get("key"); got != "value" {
 				t.Fatalf("read %q when node %d knew", got, i)
 			}
-		}
-		if err := addToFilter(); err != nil {
-			t.Errorf("BF.ADD after all upgrades: %v", err)
 		}
 	})
 }
@@ -68,8 +52,11 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 // The second node comes before the first one's controller has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		view := startPeers(t, 2, wal.Always).nodes[0].meta.view.Load()
-		if v := agreedVersion(view); v != transport.NewestVersion {
+		c := &peers{t: t, version: nextVersion}
+		c.add(wal.Always)
+		c.add(wal.Always)
+		view := c.nodes[0].meta.view.Load()
+		if v := agreedVersion(view); v != nextVersion {
 			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
 		}
 	})

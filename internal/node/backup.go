@@ -5,14 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -59,50 +58,12 @@ func (n *Node) BeginBackup(ctx context.Context, replaced uint64) (token uint64, 
 		return n.beginBarrier(ctx)
 	}
 	all := n.present()
-	token, err = n.backups.begin(all, func() error {
-		if n.clustered.Load() { // a partition may have a peer by now
-			return wal.ErrBusy
-		}
-		return nil
-	})
+	token, err = n.backups.begin(all, &n.clustered)
 	return token, len(all), err
 }
 
-// BeginPartitionBackup is BeginBackup for one partition, which this node must lead. It is for older clients, and for
-// a cluster with older nodes. It returns when the file is written.
-//
-// Errors: those of BeginRead and of the disk, ErrBackupBusy, ErrBackupMemory.
-func (n *Node) BeginPartitionBackup(ctx context.Context, p *Partition) (nodeapi.BackupInfo, error) {
-	if !n.Ready() {
-		return nodeapi.BackupInfo{}, ErrClosed
-	}
-	installs := p.reading.installs.Load()
-	if err := n.awaitAcknowledged(ctx, p); err != nil {
-		return nodeapi.BackupInfo{}, err
-	}
-	token, err := n.backups.begin([]*Partition{p}, func() error {
-		if p.reading.installs.Load() != installs { // the replica was dropped
-			return ErrNoLeader
-		}
-		// The client finds the moved keys by this node's topology.
-		slots := n.slots.Load()
-		if slices.ContainsFunc(p.group.Splits(), func(s command.Split) bool { return slots.OfSlot(s.At) == p.Number }) {
-			return ErrNoLeader
-		}
-		return nil
-	})
-	if err != nil {
-		return nodeapi.BackupInfo{}, err
-	}
-	info, _, err := n.ReadBackup(ctx, token, p.Number, 0, nil)
-	if err != nil {
-		n.backups.open.End(token)
-	}
-	return info, err
-}
-
-// begin takes the images of partitions at one moment, unless check fails while they are locked.
-func (b *backups) begin(partitions []*Partition, check func() error) (uint64, error) {
+// begin takes the images of partitions at one moment, unless the node gets a peer before they are locked.
+func (b *backups) begin(partitions []*Partition, clustered *atomic.Bool) (uint64, error) {
 	token, err := b.newToken()
 	if err != nil {
 		return 0, err
@@ -110,11 +71,13 @@ func (b *backups) begin(partitions []*Partition, check func() error) (uint64, er
 	if err := b.reserve(); err != nil {
 		return 0, err
 	}
-	parts := &backupParts{single: len(partitions) == 1}
+	parts := new(backupParts)
 	for _, p := range partitions {
 		p.mu.Lock()
 	}
-	err = check()
+	if clustered.Load() {
+		err = wal.ErrBusy
+	}
 	for _, p := range partitions {
 		if part := b.capture(p); part != nil {
 			parts.add(part)

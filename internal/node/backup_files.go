@@ -203,18 +203,8 @@ func (part *backupPart) close() {
 
 // backupParts are the partitions of one backup on this node.
 type backupParts struct {
-	// single is set for a backup of one partition. Its token is enough, so clients need not repeat the partition.
-	single bool
-
 	mu  sync.Mutex
 	all map[int]*backupPart // guarded by mu
-}
-
-func (s *backupParts) key(partition int) int {
-	if s.single {
-		return 0
-	}
-	return partition
 }
 
 func (s *backupParts) add(part *backupPart) {
@@ -223,13 +213,13 @@ func (s *backupParts) add(part *backupPart) {
 	if s.all == nil {
 		s.all = map[int]*backupPart{}
 	}
-	s.all[s.key(part.partition.Number)] = part
+	s.all[part.partition.Number] = part
 }
 
 func (s *backupParts) get(partition int) *backupPart {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.all[s.key(partition)]
+	return s.all[partition]
 }
 
 func (s *backupParts) empty() bool {
@@ -241,8 +231,8 @@ func (s *backupParts) empty() bool {
 // remove closes one part.
 func (s *backupParts) remove(partition int) {
 	s.mu.Lock()
-	part := s.all[s.key(partition)]
-	delete(s.all, s.key(partition))
+	part := s.all[partition]
+	delete(s.all, partition)
 	s.mu.Unlock()
 	if part != nil {
 		part.close()

@@ -15,13 +15,17 @@ import (
 func (c *peers) backUp() map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
+	var token uint64
 	for p := range c.leader(0).present() {
 		var n *Node
 		var info nodeapi.BackupInfo
 		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
-			n = c.leader(p)
 			var err error
-			info, err = n.BeginPartitionBackup(c.t.Context(), n.partitions[p])
+			token, _, err = c.leader(0).BeginBackup(c.t.Context(), token)
+			if err == nil {
+				n = c.leader(p)
+				info, _, err = n.ReadBackup(c.t.Context(), token, p, 0, nil)
+			}
 			return err == nil
 		})
 		meta, entries := entriesOf(c.t, readAll(c.t, n, info))
@@ -65,18 +69,18 @@ func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) 
 	}
 }
 
-func TestBackup_OnlyTheLeaderBeginsABackup(t *testing.T) {
+func TestBackup_OnlyTheCoordinatorBeginsABackup(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		leader := c.leader(1)
+		leader := c.leader(0)
 		for _, n := range c.nodes {
 			if n == leader {
 				continue
 			}
 			suite.Eventually(t, "a follower says who leads", func() bool {
-				_, err := n.BeginPartitionBackup(t.Context(), n.partitions[1])
+				_, _, err := n.BeginBackup(t.Context(), 0)
 				var elsewhere *NotLeaderError
 				return errors.As(err, &elsewhere)
 			})

@@ -59,12 +59,27 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 	return meta, all
 }
 
+// beginBackupOf begins a backup of a single node, and keeps only the file of p open.
+func beginBackupOf(t testing.TB, n *Node, p *Partition) (info nodeapi.BackupInfo, err error) {
+	token, partitions, err := n.BeginBackup(t.Context(), 0)
+	if err != nil {
+		return info, err
+	}
+	for other := range partitions {
+		if other != p.Number {
+			n.EndBackup(token, other)
+		}
+	}
+	info, _, err = n.ReadBackup(t.Context(), token, p.Number, 0, nil)
+	return info, err
+}
+
 // backUp backs up every partition and returns all entries.
 func backUp(t testing.TB, n *Node) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, p := range n.present() {
-		info, err := n.BeginPartitionBackup(t.Context(), p)
+		info, err := beginBackupOf(t, n, p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,7 +146,7 @@ func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 	})
 	for range 20 {
 		least := fmt.Sprintf("%09d", <-acknowledged)
-		info, err := n.BeginPartitionBackup(t.Context(), p)
+		info, err := beginBackupOf(t, n, p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +187,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := n.Partition([]byte("k"))
-	info, err := n.BeginPartitionBackup(t.Context(), p)
+	info, err := beginBackupOf(t, n, p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,13 +213,13 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	defer n.Close()
 	var infos []nodeapi.BackupInfo
 	for range maxBackups {
-		info, err := n.BeginPartitionBackup(t.Context(), n.partitions[1])
+		info, err := beginBackupOf(t, n, n.partitions[1])
 		if err != nil {
 			t.Fatal(err)
 		}
 		infos = append(infos, info)
 	}
-	if _, err := n.BeginPartitionBackup(t.Context(), n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
+	if _, err := beginBackupOf(t, n, n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
 		t.Errorf("one too many: %v", err)
 	}
 	n.EndBackup(infos[0].Token, infos[0].Partition)
@@ -212,7 +227,7 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	if _, _, err := n.ReadBackup(t.Context(), infos[0].Token, infos[0].Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
 		t.Errorf("read after the end: %v", err)
 	}
-	if _, err := n.BeginPartitionBackup(t.Context(), n.partitions[2]); err != nil {
+	if _, err := beginBackupOf(t, n, n.partitions[2]); err != nil {
 		t.Error(err)
 	}
 	// Readers that seem to have gone make room, the one that is idle for longest first.
@@ -221,11 +236,11 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 		t.Error(err)
 	}
 	for range maxBackups - 1 {
-		if _, err := n.BeginPartitionBackup(t.Context(), n.partitions[2]); err != nil {
+		if _, err := beginBackupOf(t, n, n.partitions[2]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := n.BeginPartitionBackup(t.Context(), n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
+	if _, err := beginBackupOf(t, n, n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
 		t.Errorf("one too many: %v", err)
 	}
 	if _, _, err := n.ReadBackup(t.Context(), infos[1].Token, infos[1].Partition, 0, make([]byte, 1)); err != nil {
@@ -238,7 +253,7 @@ func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
 	defer n.Close()
 	now := time.Now()
 	bs := &n.backups.open
-	info, err := n.BeginPartitionBackup(t.Context(), n.partitions[0])
+	info, err := beginBackupOf(t, n, n.partitions[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +276,7 @@ func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
 
 func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
-	info, err := n.BeginPartitionBackup(t.Context(), n.partitions[0])
+	info, err := beginBackupOf(t, n, n.partitions[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,7 +286,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	if _, _, err := n.ReadBackup(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
 		t.Errorf("read: %v", err)
 	}
-	if _, err := n.BeginPartitionBackup(t.Context(), n.partitions[0]); !errors.Is(err, ErrClosed) {
+	if _, err := beginBackupOf(t, n, n.partitions[0]); !errors.Is(err, ErrClosed) {
 		t.Errorf("begin: %v", err)
 	}
 }

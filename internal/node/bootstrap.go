@@ -62,7 +62,7 @@ func findCluster(opts *Options, want *datadir.Want) error {
 		ctx, cancel := context.WithTimeout(context.Background(), seedTimeout)
 		defer cancel()
 		if info, _ := s.querySeeds(ctx); info != nil {
-			want.Cluster = datadir.ID(info.Cluster)
+			want.Cluster = info.Cluster
 		}
 		return nil
 	}
@@ -77,7 +77,7 @@ func findCluster(opts *Options, want *datadir.Want) error {
 		return fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
 			info.Cluster, info.Partitions, want.Partitions)
 	}
-	want.Cluster, want.Partitions = datadir.ID(info.Cluster), info.Partitions
+	want.Cluster, want.Partitions = info.Cluster, info.Partitions
 	return nil
 }
 

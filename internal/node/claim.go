@@ -43,7 +43,7 @@ type claim struct {
 
 // peerOfAnotherCluster is called when a peer expects a node of another cluster here.
 func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
-	if c.clustered.Load() || other == ring.NodeID(c.dir.Former) || mutant.On(mutant.SecondCluster) {
+	if c.clustered.Load() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	c.claim.last.Store(&claim{cluster: other, node: expected, at: c.peers.steadyMs()})

@@ -174,7 +174,7 @@ func (p *Partition) followerFull() bool {
 
 // needsRoom reports whether a stamped entry of p can add memory that the room limits.
 func (p *Partition) needsRoom(entry []byte) bool {
-	return command.KeepsReplies(entry) || p.clientBytes[replica.KeptChanges].Load() > 0
+	return command.HasSessions(entry) || command.HasRoom(entry) || p.clientBytes[replica.KeptChanges].Load() > 0
 }
 
 // setRoom completes a stamped entry of p with its room.

@@ -35,7 +35,7 @@ type ClusterOptions struct {
 	Version       string   // version of the program
 	Secret        []byte   // secret of the cluster, see transport.Options; nil: none
 
-	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
+	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it
 	NewestVersion uint8
 
 	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
@@ -181,8 +181,6 @@ const (
 	callStatus    = 4
 	callTransfer  = 5
 	callPinLeader = 6
-	callFlush     = 7
-	callFlushOne  = 8  // for one database; the body has its number, then the partitions
 	callLibraries = 9  // returns when the node has a given revision of the function libraries
 	callReport    = 10 // see ClusterOptions.Report
 
@@ -206,7 +204,7 @@ func (n *Node) openCluster() error {
 	n.clusterParts = newClusterParts(n, binary.LittleEndian.Uint64(boot[:])|1)
 	c := n.cluster
 	t, err := transport.New(transport.Options{
-		Cluster:       ring.NodeID(n.dir.Cluster),
+		Cluster:       n.dir.Cluster,
 		Node:          c.self,
 		Boot:          c.boot,
 		Listen:        o.PeerAddr,
@@ -264,7 +262,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		o:              *n.opts.Cluster,
 		autoSplit:      n.byDefault,
 		boot:           boot,
-		self:           ring.NodeID(n.dir.Node),
+		self:           n.dir.Node,
 		wakeController: make(chan struct{}, 1),
 		mover:          reconfig.New(n.dir.Partitions),
 	}

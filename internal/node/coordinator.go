@@ -47,7 +47,7 @@ func newTransactions(n *Node, boot uint64) *Transactions {
 	t := &Transactions{n: n, WholeTurn: make(chan struct{}, 1)}
 	t.Crossings.t = t
 	t.Exchange = exchange.New(exchange.Options{
-		Self:        ring.NodeID(n.dir.Node),
+		Self:        n.dir.Node,
 		FirstNumber: boot >> 8,
 		Leader:      t.leader,
 		Send:        t.send,

@@ -115,7 +115,7 @@ func mergeTransactions(view *meta.State, reports map[ring.NodeID]nodeReport) *wi
 	s := &wire.TransactionStatus{LeadersTogether: wantsLeadersTogether(view)}
 	for _, r := range reports {
 		if r.Transactions == nil {
-			continue // an older version
+			continue
 		}
 		s.Recent.Add(r.Transactions.Recent)
 		s.Crossings = append(s.Crossings, r.Transactions.Crossings...)
@@ -145,7 +145,7 @@ func (c *Crossings) run(stop <-chan struct{}) {
 		}
 		c.meter.EndPeriod(c.totals())
 		view := cluster.meta.view.Load()
-		if leader, _ := cluster.leaders.get(0); leader != cluster.self || agreedVersion(view) < versionAcross {
+		if leader, _ := cluster.leaders.get(0); leader != cluster.self || view == nil {
 			policy = crossing.Policy{}
 			continue
 		}

@@ -99,7 +99,7 @@ func (r *remover) checkReplaceable(group uint32) string {
 	for _, other := range view.Group(uint64(group)).Actual {
 		if other.Role == meta.Voter {
 			voters++
-			if other.Node != ring.NodeID(r.dir.Node) {
+			if other.Node != r.dir.Node {
 				others++
 			}
 		}

@@ -202,7 +202,7 @@
 //
 //	node, lifecycle, aligned_clock    from Open to Close
 //	recover*, restore, replay*        loading snapshots and log at a start
-//	importer*, oldkeys                data from a snapshot of Redis, or from an older release
+//	importer*                         data from a snapshot of Redis
 //	partition*, submit, solo,         writes without a cluster
 //	positions, hold
 //	sideloads                         large collections that move between partitions
@@ -228,7 +228,6 @@
 //	backup*, openbackups              files for backups
 //	history                           the history of committed changes
 //	sweeper                           expiry
-//	keyspace, wholebatch,             operations on all keys
-//	flush_upgrade
+//	keyspace, wholebatch              operations on all keys
 //	admin, status, *stats             requests of administrators; status and metrics
 package node

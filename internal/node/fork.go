@@ -25,7 +25,7 @@ import (
 //     first data from the parent's snapshot and log (replica.RecordFork, replayer.addFork).
 //  5. When the child has applied a later entry, a majority has it. The parent deletes the moved keys.
 //
-// A replica may meet the entry without a copy: after a restart, if it lags, or in the log of an older version.
+// A replica may meet the entry without a copy: after a restart, or if it lags.
 // Then it copies from an image (fork.fill), and writes the first snapshot before the child's replica starts.
 //
 // Invariants:

@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
@@ -28,7 +27,7 @@ type groups struct {
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.
 func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) error {
 	state := &recoveredNode{
-		ID:            ring.NodeID(g.dir.Node),
+		ID:            g.dir.Node,
 		Joined:        !g.dir.Joined.IsZero(),
 		Clustered:     g.dir.Clustered(),
 		View:          g.meta.view.Load(),
@@ -145,7 +144,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 		ID: d.ID, Addr: d.Addr, PeerAddr: d.PeerAddr, AdminAddr: d.AdminAddr, Zone: d.Zone, Capacity: d.Capacity,
 		Version: d.Version, Boot: d.Boot, JoinedMs: g.meta.now(),
 	}
-	state := meta.Bootstrap(ring.NodeID(g.dir.Cluster), self, g.dir.Partitions, g.o.Replicas)
+	state := meta.Bootstrap(g.dir.Cluster, self, g.dir.Partitions, g.o.Replicas)
 	if g.autoSplit {
 		state.Settings = []meta.Setting{{Key: settingAutoSplit, Value: switchOn}}
 	}

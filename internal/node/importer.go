@@ -122,7 +122,7 @@ func (i *importer) run(ctx context.Context, loaded []snapshot.Loaded) error {
 
 // publish writes the snapshot of a partition.
 func (i *importer) publish(ctx context.Context, p *Partition, loaded *snapshot.Loaded) error {
-	p.group.SetConfiguration(replica.Alone(ring.NodeID(i.dir.Node)))
+	p.group.SetConfiguration(replica.Alone(i.dir.Node))
 	m, img := i.files.imageOf(p, noSnapshot)
 	defer img.Close()
 	info, err := snapshot.Write(ctx, i.fs, i.dir.SnapshotDir(), m, img, snapshot.WriteOptions{Now: i.files.opts.Clock})

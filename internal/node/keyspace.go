@@ -17,18 +17,15 @@ const flushTimeout = 10 * time.Second
 // nodes. That happens at one moment, or not at all. Flush waits until the deletion is as durable as the fsync
 // policy requires.
 func (n *Node) Flush(ctx context.Context, db int) error {
-	switch {
-	case !n.clustered.Load():
-		flush := func(entry []byte) []byte { return command.AppendFlush(entry, db) }
-		return n.submitTo(ctx, n.present(), flush)
-	case n.MayCoordinate():
+	if n.clustered.Load() {
 		return n.changeDatabases(ctx, databaseChange{A: db}, nil)
 	}
-	return n.flushEach(ctx, db)
+	flush := func(entry []byte) []byte { return command.AppendFlush(entry, db) }
+	return n.submitTo(ctx, n.present(), flush)
 }
 
 // SwapDatabases exchanges the keys of two databases in all partitions, at one moment. It waits until that
-// is as durable as the fsync policy requires. In a cluster, MayCoordinate must be true.
+// is as durable as the fsync policy requires.
 // If by is not nil, the first partition stores the result for the session, and a retry has no effect.
 func (n *Node) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
 	if n.clustered.Load() {

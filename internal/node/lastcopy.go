@@ -11,7 +11,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -115,7 +114,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	}
 	report.Partitions, report.splitOff = r.dir.Partitions+len(splitOff), splitOff
 	state := &recoveredNode{
-		ID:            ring.NodeID(r.dir.Node),
+		ID:            r.dir.Node,
 		Joined:        !r.dir.Joined.IsZero(),
 		Clustered:     r.dir.Clustered(),
 		Founding:      r.dir.Partitions,
@@ -239,7 +238,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	if err := dir.MarkInUse(); err != nil {
 		return err
 	}
-	self := replica.Alone(ring.NodeID(dir.Node))
+	self := replica.Alone(dir.Node)
 	for _, p := range f.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.group.State().Index == 0 { // without a snapshot it would not begin
 			p.group = replica.NewGroup(p.commands, groupID(p.Number), replica.State{Term: 1, Index: 1})
@@ -268,15 +267,15 @@ func (f *snapshotFiles) bootstrapMeta(
 	}
 	var member meta.Member
 	for i := range old.Members {
-		if old.Members[i].ID == ring.NodeID(was) {
+		if old.Members[i].ID == was {
 			member = old.Members[i]
 		}
 	}
 	if member.ID.IsZero() {
 		return nil
 	}
-	member.ID = ring.NodeID(f.dir.Node)
-	state := meta.Bootstrap(ring.NodeID(f.dir.Cluster), member, f.dir.Partitions+len(splitOff), old.Replicas)
+	member.ID = f.dir.Node
+	state := meta.Bootstrap(f.dir.Cluster, member, f.dir.Partitions+len(splitOff), old.Replicas)
 	for i, from := range splitOff {
 		state.Placements[f.dir.Partitions+i].From = from
 	}

@@ -66,24 +66,22 @@ func (l *leaders) noOther(group uint32, self ring.NodeID) bool {
 	return leader.IsZero() || leader == self
 }
 
-// A frame of leaders: flags u8 (1: the sender declines leadership; 2: its disk is full; 4: it has
-// reached its memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags),
-// the sender's peer address (length u8, bytes), then for each group that it leads: group u32, term
-// u64. The flags scriptOverdue and repliesFull are sent last, as groups that older nodes ignore.
-// The first group is of the same kind: its term numbers the sender's different frames, because a
-// relayed frame can arrive after a newer one.
+// A frame of leaders:
+//
+//	flags u16 | number u64 | length u8, the sender's peer address | for each group that it leads: group u32, term u64
+//
+// The number counts the sender's different frames, because a relayed frame can arrive after a newer
+// one. For the bits 4 to 7 of the flags, see memoryFlags.
 const (
-	leadersDeclining  = 1
+	leadersDeclining  = 1 // the sender declines leadership
 	leadersDiskFull   = 2
-	leadersOverMemory = 4
-	leadersStrained   = 8
+	leadersOverMemory = 4      // it has reached its memory limit
+	leadersStrained   = 8      // writes should wait for its memory
 	repliesFull       = 1 << 8 // the sender has no room for large replies
 	scriptOverdue     = 1 << 9 // a script has exceeded the sender's busy-reply-threshold
 	leaderBytes       = 12
 
-	repliesFullGroup   = 1<<31 - 1
-	scriptOverdueGroup = 1<<31 - 2
-	sequenceGroup      = 1<<31 - 3
+	leadersAddrAt = 11 // offset of the address
 )
 
 // broadcastLeaders makes the groups that this node leads known to all other members: directly, or
@@ -122,11 +120,17 @@ func (c *cluster) sendLeaders(to ring.NodeID) {
 
 // leadersFrame returns this node's frame of leaders, with the present number. On the worker.
 func (c *cluster) leadersFrame(view *meta.State) []byte {
-	frame := []byte{kindLeaders, c.flags()}
+	flags := uint16(c.flags())
+	if c.scriptOverdue {
+		flags |= scriptOverdue
+	}
+	if c.noReplyRoom {
+		flags |= repliesFull
+	}
+	frame := binary.LittleEndian.AppendUint16([]byte{kindLeaders}, flags)
+	frame = binary.LittleEndian.AppendUint64(frame, c.leaders.sequence)
 	addr := c.o.AdvertisePeer[:min(len(c.o.AdvertisePeer), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
-	frame = binary.LittleEndian.AppendUint32(frame, sequenceGroup)
-	frame = binary.LittleEndian.AppendUint64(frame, c.leaders.sequence)
 	c.worker.host.Groups(func(group uint32) {
 		if st, ok := c.worker.host.Status(group); ok && st.Leads {
 			frame = binary.LittleEndian.AppendUint32(frame, group)
@@ -141,23 +145,19 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 			frame = binary.LittleEndian.AppendUint64(frame, 0)
 		}
 	}
-	if c.scriptOverdue {
-		frame = binary.LittleEndian.AppendUint32(frame, scriptOverdueGroup)
-		frame = binary.LittleEndian.AppendUint64(frame, 0)
-	}
-	if c.noReplyRoom {
-		frame = binary.LittleEndian.AppendUint32(frame, repliesFullGroup)
-		frame = binary.LittleEndian.AppendUint64(frame, 0)
-	}
 	return frame
 }
 
 // senderAddress returns the peer address in a frame of leaders. It returns false if the frame is malformed.
 func senderAddress(b []byte) (string, bool) {
-	if len(b) < 2 || len(b) < 2+int(b[1]) || (len(b)-2-int(b[1]))%leaderBytes != 0 {
+	if len(b) < leadersAddrAt {
 		return "", false
 	}
-	return string(b[2 : 2+int(b[1])]), true
+	end := leadersAddrAt + int(b[leadersAddrAt-1])
+	if len(b) < end || (len(b)-end)%leaderBytes != 0 {
+		return "", false
+	}
+	return string(b[leadersAddrAt:end]), true
 }
 
 // receiveLeaders processes a frame of leaders. It returns false if the frame is malformed or outdated.
@@ -166,27 +166,16 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 	if !ok {
 		return false
 	}
-	groups := 2 + len(addr) // start of the groups
-	var sequence uint64     // older nodes send none
-	if len(b) > groups && binary.LittleEndian.Uint32(b[groups:]) == sequenceGroup {
-		sequence = binary.LittleEndian.Uint64(b[groups+4:])
-	}
-	flags := uint16(b[0])
-	if last := len(b) - leaderBytes; last >= groups && binary.LittleEndian.Uint32(b[last:]) == repliesFullGroup {
-		flags, b = flags|repliesFull, b[:last]
-	}
-	if last := len(b) - leaderBytes; last >= groups && binary.LittleEndian.Uint32(b[last:]) == scriptOverdueGroup {
-		flags, b = flags|scriptOverdue, b[:last]
-	}
+	flags, sequence := binary.LittleEndian.Uint16(b), binary.LittleEndian.Uint64(b[2:])
 	if !c.peers.setNewerFlags(from, sequence, flags) {
 		return false
 	}
 	c.peers.setAddr(from, addr)
-	if b[0]&leadersOverMemory != 0 {
+	if flags&leadersOverMemory != 0 {
 		c.evictor.notify()
 	}
 	changed := false
-	for b = b[groups:]; len(b) > 0; b = b[leaderBytes:] {
+	for b = b[leadersAddrAt+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
 		group, term := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:])
 		changed = c.leaders.set(group, term, from) || changed
 	}

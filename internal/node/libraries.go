@@ -68,7 +68,7 @@ func (c *cluster) awaitCurrent(ctx context.Context) error {
 func (n *Node) SetLibraries(
 	ctx context.Context, by *command.Session, seen *Libraries, all []Library, replayed bool,
 ) error {
-	if replayed && !n.standby.on.Load() { // older nodes could not read the command
+	if replayed && !n.standby.on.Load() {
 		return errNoStandby
 	}
 	op := &meta.SetLibraries{Libraries: all, Replayed: replayed}

@@ -84,7 +84,7 @@ type membership struct {
 // join makes this node a member, and waits until it has the cluster's state. The worker is already running.
 func (s *membership) join(ctx context.Context) error {
 	body, err := json.Marshal(meta.Join{
-		Cluster:    ring.NodeID(s.dir.Cluster),
+		Cluster:    s.dir.Cluster,
 		Partitions: s.dir.Partitions,
 		Node:       s.describe(),
 	})

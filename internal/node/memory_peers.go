@@ -10,7 +10,7 @@ import (
 )
 
 // A node above its limit asks the leaders to evict a step: 2^n / stepsPerData of the data that they share
-// with it, with n in the upper four bits of the flags. Older nodes send 0 there, and ignore the bits.
+// with it, with n in the upper four bits of the flags.
 const (
 	stepsPerData = 128
 	stepShift    = 4

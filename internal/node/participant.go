@@ -70,8 +70,6 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 	switch err := n.admit(); {
 	case err != nil:
 		return err
-	case !n.MayCoordinate():
-		return errOldNodes
 	case p.mode.Load() <= modeConverting:
 		return wal.ErrBusy // it is about to become a Raft group
 	case !prepares:

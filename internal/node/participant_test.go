@@ -21,9 +21,6 @@ import (
 func startParticipants(t *testing.T) *peers {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
-	for _, n := range c.nodes {
-		suite.Eventually(t, "the nodes agree on their version", n.MayCoordinate)
-	}
 	return c
 }
 

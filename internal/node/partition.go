@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/history"
@@ -39,10 +38,8 @@ type Partition struct {
 	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
 	commands  *command.Table
 	estimator *command.Estimator // guarded by lockWrites
-	// upgradedView is the last state of the cluster in which all nodes had the newest version.
-	upgradedView *meta.State   // guarded by lockWrites
-	reserved     reservations  // guarded by proposing
-	writes       atomic.Uint64 // requests that were proposed to this partition alone
+	reserved  reservations       // guarded by proposing
+	writes    atomic.Uint64      // requests that were proposed to this partition alone
 
 	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
 	// partition, the node holds both snapshotting and publishing.

@@ -92,7 +92,7 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 	switch kind {
 	case callInfo:
 		return json.Marshal(clusterInfo{
-			Cluster:    ring.NodeID(n.dir.Cluster),
+			Cluster:    n.dir.Cluster,
 			Partitions: n.dir.Partitions,
 			Node:       n.cluster.self,
 		})
@@ -120,10 +120,6 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 		return nil, n.admin.handleTransfer(body)
 	case callPinLeader:
 		return nil, n.admin.handlePinLeader(body)
-	case callFlush:
-		return n.handleFlush(ctx, body, false)
-	case callFlushOne:
-		return n.handleFlush(ctx, body, true)
 	case callChangeDatabases:
 		return n.handleChange(ctx, body)
 	case callStandby:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime"
 	"sync/atomic"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -59,21 +58,12 @@ func (n *Node) Load(ctx context.Context) error {
 			return err
 		}
 	}
-	var migrated <-chan struct{}
-	err = n.lifecycle.endLoad(func() {
+	return n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
 		n.ready.Store(true)
 		n.joining.Store(false)
 		n.start()
-		migrated = n.migrateOldKeys()
 	})
-	if migrated != nil {
-		select {
-		case <-migrated:
-		case <-time.After(oldKeysEvery):
-		}
-	}
-	return err
 }
 
 // start starts the node's goroutines.

@@ -85,7 +85,7 @@ func (r *relayer) maintain() {
 	c := r.c
 	if view := c.meta.view.Load(); view != r.view && view != nil {
 		r.view = view
-		r.large.Store(len(view.Members) >= cmp.Or(c.o.LargeFrom, largeFrom) && agreedVersion(view) >= versionGrowth)
+		r.large.Store(len(view.Members) >= cmp.Or(c.o.LargeFrom, largeFrom))
 		c.worker.host.SetFewerHeartbeats(r.large.Load())
 	}
 	if !r.large.Load() {

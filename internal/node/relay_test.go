@@ -13,8 +13,7 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	c, peer := &cluster{}, ring.NodeID{7}
 	c.peers.init()
 	frame := func(flags byte, sequence uint64) []byte {
-		b := binary.LittleEndian.AppendUint32([]byte{flags, 0}, sequenceGroup)
-		return binary.LittleEndian.AppendUint64(b, sequence)
+		return append(binary.LittleEndian.AppendUint64([]byte{flags, 0}, sequence), 0)
 	}
 	c.peers.connected(peer, 1)
 	c.receiveLeaders(peer, frame(leadersDiskFull, 5))

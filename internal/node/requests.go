@@ -52,9 +52,6 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	}
 	var reserve reservation
 	if writes != nil {
-		if err := r.peersKnow(p, writes); err != nil {
-			return err
-		}
 		if err := r.spaceFor(p); err != nil {
 			return err
 		}
@@ -68,7 +65,7 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 		}
 	}
 	p.stamp(entry, now)
-	if (command.HasSessions(entry) || p.needsRoom(entry)) && r.meta.agreedVersion() >= versionReplies {
+	if p.needsRoom(entry) {
 		p.setRoom(entry)
 	}
 	reserve.stamp, reserve.at = command.Stamp(entry), now

@@ -7,7 +7,6 @@ import (
 	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -63,7 +62,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
 		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
-			p.group.SetConfiguration(replica.Alone(ring.NodeID(r.dir.Node)))
+			p.group.SetConfiguration(replica.Alone(r.dir.Node))
 		}
 		p.snapshotIndex.Store(l.Meta.Index)
 	}

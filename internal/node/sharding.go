@@ -47,11 +47,8 @@ func (o *Options) defaultPartitions() int {
 	return 1
 }
 
-// splitRules returns the settings of automatic splits. Older nodes cannot report their usage.
+// splitRules returns the settings of automatic splits.
 func splitRules(view *meta.State) (rules meta.SplitRules) {
-	if agreedVersion(view) < versionGrowth {
-		return rules
-	}
 	rules.Auto = settingOf(view, settingAutoSplit) == switchOn
 	rules.Bytes, _ = strconv.ParseInt(settingOf(view, settingSplitBytes), 10, 64)
 	rules.PerSecond, _ = strconv.ParseInt(settingOf(view, settingSplitRate), 10, 64)

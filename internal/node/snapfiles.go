@@ -150,9 +150,6 @@ type noEntries struct{}
 // Len returns 0.
 func (noEntries) Len() int { return 0 }
 
-// HasStreams returns false.
-func (noEntries) HasStreams() bool { return false }
-
 // Next returns no entries.
 func (noEntries) Next([]store.Entry) []store.Entry { return nil }
 

@@ -99,7 +99,7 @@ func addSplitTo(
 // addRecoveredSplits adds the partitions that recovery has found. On a single node that was
 // recovered from the last copy of a cluster, they start in solo mode like all others.
 func (n *Node) addRecoveredSplits() error {
-	self := ring.NodeID(n.dir.Node)
+	self := n.dir.Node
 	for _, p := range n.partitions {
 		for _, split := range p.group.Splits() {
 			if _, err := addSplitTo(&n.slots, n.partitions, split); err != nil {
@@ -169,9 +169,6 @@ func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	defer p.lockWrites().Unlock()
 	p.splitProposedAt = time.Now()
 	entry := command.AppendSplit(command.Begin(nil), split)
-	if s.meta.agreedVersion() >= versionGrowth {
-		command.KeepWatches(entry)
-	}
 	if err := s.requests.propose(p, s.now.Now(), entry, false, nil); err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}

@@ -66,8 +66,7 @@ const (
 // mayCopy reports whether this node should copy for a reserved split. On the worker.
 func (s *splitter) mayCopy(into int, from *meta.SplitFrom) bool {
 	parent := s.partitions[from.Partition]
-	return s.meta.agreedVersion() >= versionGrowth && parent.mode.Load() == modeRaft &&
-		!mutant.On(mutant.LateCopy) &&
+	return parent.mode.Load() == modeRaft && !mutant.On(mutant.LateCopy) &&
 		s.mayForm(s.partitions[into], parent.reading.Configuration().ReplicaOn(s.self))
 }
 

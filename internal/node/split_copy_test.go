@@ -28,7 +28,7 @@ func (c *peers) reserveSplit(parent int) (into int) {
 	into = len(n.meta.view.Load().Placements)
 	suite.Eventually(c.t, "the split is reserved", func() bool {
 		view := n.meta.view.Load()
-		if len(view.Placements) == into && agreedVersion(view) >= versionGrowth {
+		if len(view.Placements) == into {
 			_, _ = n.meta.propose(c.t.Context(), &meta.Split{Partition: parent, At: view.Slots().Middle(parent)})
 		}
 		return len(n.meta.view.Load().Placements) > into

@@ -22,8 +22,7 @@ import (
 // these entries itself.
 
 const (
-	// offerTerm in the header of a snapshot marks it as offered. No leader has this term, so older
-	// versions refuse the snapshot.
+	// offerTerm in the header of a snapshot marks it as offered. No leader has this term.
 	offerTerm = 0
 	// offerAfter is the time without a leader before each offer: more than an election takes.
 	offerAfter = 2 * time.Second

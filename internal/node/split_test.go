@@ -205,8 +205,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	})
 }
 
-// A node that has not heard of a split would leave the entries of the new partition.
-func TestSplit_FlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
+func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -216,10 +215,6 @@ func TestSplit_FlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
 		parent := c.partitionOf("key")
 		c.split(parent, into)
 		c.divided(parent, into)
-		n := c.leader(parent)
-		if done, err := n.flushLocal(t.Context(), database.All, []int{parent}, into); len(done) > 0 || err != nil {
-			t.Errorf("asked by a node that knows %d partitions: %v, %v", into, done, err)
-		}
 		if err := c.nodes[0].Flush(t.Context(), database.All); err != nil {
 			t.Error(err)
 		}

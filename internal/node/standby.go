@@ -160,9 +160,6 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 func (n *Node) setStandby(ctx context.Context, value string) error {
 	op := &meta.SetSetting{Key: meta.SettingStandby}
 	if value == switchOn {
-		if view := n.meta.view.Load(); len(view.Members) > 1 && agreedVersion(view) < versionStandby {
-			return errOldNodes
-		}
 		op.Value = switchOn
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)

@@ -207,7 +207,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	for i := range s.Partitions {
 		pl := &view.Placements[i]
 		if first, last := slots.Range(i); first <= last {
-			s.Partitions[i].Slots = []int{int(first), int(last)}
+			s.Partitions[i].Slots = [2]int{int(first), int(last)}
 		}
 		if len(s.Partitions[i].Replicas) == 0 {
 			c.describeLeaderless(&s.Partitions[i], pl)

@@ -130,7 +130,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
 	since := began.Sub(*clockEntryAt)
-	reclaims := since >= reclaimEvery && p.mustReclaim() && n.KeepsReplies()
+	reclaims := since >= reclaimEvery && p.mustReclaim()
 	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !n.Leads(p) {
 		return
 	}

@@ -81,9 +81,6 @@ func (n *Node) attemptWhole(
 
 // beginBarrier is BeginBackup in a cluster.
 func (n *Node) beginBarrier(ctx context.Context) (token uint64, partitions int, err error) {
-	if !n.MayCoordinate() {
-		return 0, 0, errOldNodes
-	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	noBody := func(partition int) []byte {

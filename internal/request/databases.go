@@ -69,11 +69,6 @@ func SlotOfKey(key []byte) uint16 {
 
 var (
 	errNoDatabase = &resp.Error{Code: "ERR", Text: "DB index is out of range"}
-	// ErrSwapPartitions refuses SWAPDB in a cluster with several partitions and older nodes. Never change it.
-	ErrSwapPartitions = &resp.Error{
-		Code: "ERR",
-		Text: "SWAPDB in a cluster with several partitions has to wait until all nodes are upgraded",
-	}
 )
 
 // ParseDatabase parses the number of a database.

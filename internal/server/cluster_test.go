@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
@@ -215,11 +216,8 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	for command, want := range map[string]string{
 		"GET " + there: moved, "SET " + there + " v": moved, "TTL " + there: moved, "DEL {" + there + "}1 {" + there + "}2": moved, "MGET " + there: moved,
 		"GET " + nowhere: down, "INCR " + nowhere: down, "GET " + unknown: again, "SET " + unknown + " v": again,
-		"MGET " + here + " " + there: "-CROSSSLOT Keys in request don't hash to the same slot\r\n",
-		"MSET a 1 b 2":               "-CROSSSLOT Keys in request don't hash to the same slot\r\n",
-		"DEL {a}1 b":                 "-CROSSSLOT Keys in request don't hash to the same slot\r\n",
-		"MSET a 1 b":                 "-ERR wrong number of arguments for 'mset' command\r\n",
-		"ASKING":                     "+OK\r\n", "PING": "+PONG\r\n",
+		"MSET a 1 b": "-ERR wrong number of arguments for 'mset' command\r\n",
+		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
 	} {
 		if got := c.input(command + "\r\n"); got != want {
 			t.Errorf("%s: %q, want %q", command, got, want)
@@ -315,7 +313,7 @@ func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *
 		before := entriesOf(h)
 		c.ses.Meter.Batch.Begin()
 		c.ses.FrontEnd.Consume([]byte(command + "\r\n"))
-		if got := c.send(""); !strings.HasPrefix(got, "-CROSSSLOT") || len(p.entries) > 0 || entriesOf(h) != before {
+		if got := c.send(""); !strings.Contains(got, request.ErrNeedsCoordinator.Text) || len(p.entries) > 0 || entriesOf(h) != before {
 			t.Errorf("%s: %q, %d entries proposed, %d applied", command, got, len(p.entries), entriesOf(h)-before)
 		}
 	}

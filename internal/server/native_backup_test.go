@@ -25,11 +25,11 @@ func (c *testConn) backup(flags uint8, b wire.BackupBody) (wire.Response, wire.B
 }
 
 // backupAll reads a partition's whole file and loads it.
-func (c *testConn) backupAll(partition int, most uint32) map[string]string {
+func (c *testConn) backupAll(token uint64, partition int, most uint32) map[string]string {
 	t := c.h.t
 	t.Helper()
 	var all []byte
-	b := wire.BackupBody{Partition: uint32(partition), Most: most}
+	b := wire.BackupBody{Partition: uint32(partition), Token: token, Most: most}
 	for {
 		r, piece := c.backup(0, b)
 		if r.Status != wire.OK || most > 0 && len(piece.Data) > int(most) {
@@ -44,7 +44,7 @@ func (c *testConn) backupAll(partition int, most uint32) map[string]string {
 			break
 		}
 	}
-	if r, piece := c.backup(wire.BackupEnd, wire.BackupBody{Token: b.Token}); r.Status != wire.OK || len(piece.Data) != 0 {
+	if r, piece := c.backup(wire.BackupEnd, wire.BackupBody{Partition: b.Partition, Token: token}); r.Status != wire.OK || len(piece.Data) != 0 {
 		t.Errorf("end: %v %q", r.Status, r.Body)
 	}
 	fs := vfs.NewMem()
@@ -75,8 +75,9 @@ func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 		}
 		for _, most := range []uint32{0, 100, 5000} {
 			got := map[string]string{}
+			_, begun := c.backup(wire.BackupAll, wire.BackupBody{})
 			for p := range c.h.engine().present() {
-				for k, v := range c.backupAll(p, most) {
+				for k, v := range c.backupAll(begun.Token, p, most) {
 					got[k] = v
 				}
 			}
@@ -98,16 +99,13 @@ func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
 			t.Errorf("the end of nothing: %v", r.Status)
 		}
 		expect(t, "a short body", c.do(wire.OpBackup, 0, []byte("x")), wire.InvalidArgument, "")
-		for range 100 { // an offset behind the end is no piece, and no harm
-			r, piece := c.backup(0, wire.BackupBody{})
-			if r.Status == wire.Busy {
-				break
-			}
-			if r, piece = c.backup(0, wire.BackupBody{Token: piece.Token, Offset: 1 << 40}); r.Status != wire.OK || len(piece.Data) != 0 {
-				t.Fatalf("behind the end: %v", r.Status)
-			}
+		_, piece := c.backup(wire.BackupAll, wire.BackupBody{})
+		if r, piece = c.backup(0, wire.BackupBody{Token: piece.Token, Offset: 1 << 40}); r.Status != wire.OK || len(piece.Data) != 0 {
+			t.Fatalf("behind the end: %v", r.Status)
 		}
-		r, _ = c.backup(0, wire.BackupBody{})
+		for range 100 {
+			r, _ = c.backup(wire.BackupAll, wire.BackupBody{})
+		}
 		if r.Status != nodeapi.ErrBackupBusy.Status {
 			t.Errorf("too many: %v", r.Status)
 		}

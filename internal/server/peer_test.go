@@ -86,9 +86,6 @@ func (p *peer) Clustered() bool {
 	return !p.lone
 }
 
-// MayCoordinate is false as during an upgrade, because the peer cannot take part in a two-phase commit.
-func (p *peer) MayCoordinate() bool { return false }
-
 func (p *peer) setLone(lone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

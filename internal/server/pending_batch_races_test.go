@@ -147,7 +147,6 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 		h := &harness{t: t}
 		var views [2]*remote.View
 		for i := range views {
-			h.await("all nodes have agreed on their version", engineOf(servers[i]).node.(*node.Node).MayCoordinate)
 			views[i] = remote.NewClient(engineOf(servers[i]).Dataset, func() {}).NewView(noCopies{})
 			views[i].Begin()
 			defer views[i].End()
@@ -184,7 +183,6 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		var other *node.Node
 		for _, s := range realCluster(t, wal.EverySec) {
 			n := engineOf(s).node.(*node.Node)
-			h.await("all nodes have agreed on their version", n.MayCoordinate)
 			if first == nil && n.Leads(n.Partitions()[0]) {
 				first = s
 			} else {
@@ -217,7 +215,6 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 func coordinatorOf(t *testing.T) (*Server, *node.Node) {
 	for _, s := range realCluster(t, wal.EverySec) {
 		if n := engineOf(s).node.(*node.Node); n.Leads(n.Partitions()[0]) {
-			(&harness{t: t}).await("all nodes have agreed on their version", n.MayCoordinate)
 			return s, n
 		}
 	}

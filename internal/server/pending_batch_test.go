@@ -35,7 +35,6 @@ func newLockedPartition(t *testing.T) *lockedPartition {
 	for i := 0; l.tag == "" || l.node.Partition([]byte(l.tag)) != l.partition; i++ {
 		l.tag = fmt.Sprintf("{%d}", i)
 	}
-	l.await("all nodes have agreed on their version", l.node.MayCoordinate)
 	return l
 }
 

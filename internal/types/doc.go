@@ -10,7 +10,7 @@
 // Spec.Like, it has only what differs from another command. Add cases to testdata/conformance there,
 // and let a real Redis write the replies (see commandtest.Conformance).
 // Then go test ./internal/types -update writes docs/commands.md. A write needs a new version of the
-// peer protocol in Spec.PeerVersion. If the command can cause much more work, reply or data than its
+// peer protocol (package transport). If the command can cause much more work, reply or data than its
 // request has bytes, it must count them: see command.Limits.
 //
 // # Adding a type

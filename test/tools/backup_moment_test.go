@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
@@ -69,28 +68,6 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 func TestBackup_OfASingleNodeIsOneMoment(t *testing.T) {
 	checkOneMoment(t, serve(t, 6))
 	checkOneMoment(t, serve(t, 6, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }))
-}
-
-// olderNodes refuses a backup of all partitions at one moment.
-type olderNodes struct{ backup.Cluster }
-
-func (o olderNodes) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
-	if req.OpFlags&^wire.BackupEnd != 0 {
-		*reply = wire.Response{Status: wire.Unsupported}
-		return nil
-	}
-	return o.Cluster.Forward(ctx, partition, req, reply)
-}
-
-func TestBackup_OfOlderNodesHasAMomentForEachPartition(t *testing.T) {
-	db := serve(t, 3)
-	want := fill(t, db, 100)
-	fs := vfs.NewMem()
-	m, err := backup.Take(t.Context(), olderNodes{db}, backup.Local(fs, "/b"), backup.Options{})
-	if err != nil || !m.Moment.IsZero() {
-		t.Fatalf("%+v: %v", m, err)
-	}
-	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
 func TestBackup_OfAClusterIsOneMoment(t *testing.T) {

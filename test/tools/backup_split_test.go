@@ -1,8 +1,6 @@
 package tools
 
 import (
-	"errors"
-	"io"
 	"sync"
 	"testing"
 	"time"
@@ -48,12 +46,5 @@ func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 		}
 		equal(t, contents(t, open(t, fs, "/during")), want)
 
-		// With older nodes, a file may be of a time after the split.
-		if _, err := backup.Take(t.Context(), olderNodes{splitting(2)}, backup.Local(fs, "/old"), backup.Options{}); !errors.Is(err, backup.ErrSplit) {
-			t.Errorf("a backup without the new partition: %v", err)
-		}
-		if _, err := backup.Stream(t.Context(), olderNodes{splitting(3)}, io.Discard, backup.Options{}); !errors.Is(err, backup.ErrSplit) {
-			t.Errorf("an archive without the new partition: %v", err)
-		}
 	})
 }

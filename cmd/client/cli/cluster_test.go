@@ -133,23 +133,6 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	}
 }
 
-func TestCluster_SlotsAreThoseThatKeysAreRoutedBy(t *testing.T) {
-	for _, n := range []int{1, 3, 7, 64, 100, 16384} {
-		next := 0
-		for p := range n {
-			from, to, _ := strings.Cut(status.Slots(&wire.PartitionStatus{Number: p}, n), "–")
-			var f, l int
-			if json.Unmarshal([]byte(from), &f) != nil || json.Unmarshal([]byte(to), &l) != nil || f != next || f*n/16384 != p || l*n/16384 != p {
-				t.Fatalf("partition %d of %d: %s", p, n, status.Slots(&wire.PartitionStatus{Number: p}, n))
-			}
-			next = l + 1
-		}
-		if next != 16384 {
-			t.Fatalf("%d partitions end at %d", n, next)
-		}
-	}
-}
-
 func TestCluster_NodeIsNamedByPrefixOrAddress(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for _, name := range []string{nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {

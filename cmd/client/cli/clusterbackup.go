@@ -152,9 +152,6 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	took := a.env.Now().Sub(begin)
-	if m.Moment.IsZero() && m.Partitions > 1 {
-		fmt.Fprintln(a.env.Err, "the partitions show different moments, because not all nodes are upgraded")
-	}
 	if a.json {
 		writeJSON(a.env.Out, map[string]any{
 			"dir":        dir.String(),

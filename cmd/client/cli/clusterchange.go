@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -288,7 +287,7 @@ by itself: see "vega-client cluster settings auto-split".`,
 			begin := a.env.Now()
 			err = a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				return p < len(v.Status.Partitions) &&
-						!slices.Equal(v.Status.Partitions[p].Slots, before.Partitions[p].Slots),
+						v.Status.Partitions[p].Slots != before.Partitions[p].Slots,
 					fmt.Sprintf("partition %d is being split", p)
 			})
 			if err != nil {

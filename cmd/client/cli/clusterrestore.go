@@ -121,13 +121,6 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		}
 		return err
 	}
-	if in.tooLong > 0 {
-		return &checkError{
-			text: fmt.Sprintf("all entries were restored except %s above 512 KiB, such as %s",
-				countOf(in.tooLong, "key"), in.example),
-			hint: "RENAME these keys in the original cluster, and take a new backup",
-		}
-	}
 	return a.restoreSummary(dir, b.Libraries(), &p, a.env.Now().Sub(begin))
 }
 
@@ -187,9 +180,6 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 // backupReader returns the entries of a backup as records.
 type backupReader struct {
 	next func() (backup.Entry, error, bool)
-	// Older versions have accepted keys that no node takes now. They must not keep the other entries out.
-	tooLong int
-	example string
 }
 
 func newBackupReader(ctx context.Context, b *backup.Backup) (*backupReader, func()) {
@@ -199,10 +189,6 @@ func newBackupReader(ctx context.Context, b *backup.Backup) (*backupReader, func
 
 func (r *backupReader) Read(rec *loader.Record) error {
 	e, err, ok := r.next()
-	for ; ok && err == nil && e.KeyTooLong(); e, err, ok = r.next() {
-		r.tooLong++
-		r.example = shorten(resp.OneLine(e.Key), 60)
-	}
 	switch {
 	case !ok:
 		return io.EOF

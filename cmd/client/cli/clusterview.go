@@ -179,7 +179,7 @@ func (v *view) partitionsTable(
 		if p.Leader != "" {
 			leader = v.ID(p.Leader)
 		}
-		row := plainCells(strconv.Itoa(p.Number), status.Slots(p, len(v.Status.Partitions)),
+		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
 			leader, strconv.FormatUint(p.Term, 10),
 			compact(p.Keys), byteSize(float64(p.Bytes)), v.followers(p), "")
 		text, state := v.PartitionState(p)

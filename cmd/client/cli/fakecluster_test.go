@@ -53,6 +53,7 @@ func threeNodes() wire.ClusterStatus {
 		leader := ids[p%3]
 		st.Nodes[p%3].Leads++
 		part := wire.PartitionStatus{Number: p, Leader: leader, Term: 3, Epoch: 1, Commit: 5000, Keys: 1500, Bytes: 400 << 10}
+		part.Slots = [2]int{p * 2048, p*2048 + 2047}
 		for i := range ids {
 			id := ids[(p+i)%3]
 			state := "replicate"

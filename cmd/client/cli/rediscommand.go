@@ -203,7 +203,7 @@ func (s *session) replyError(text string, words []string) error {
 	case slices.Contains([]string{"BUSY", "CLUSTERDOWN", "LOADING", "MISCONF", "OOM", "TRYAGAIN"}, class):
 		e.Exit = exitBusy
 	case class == "CROSSSLOT":
-		e.Hint = "until all nodes are upgraded, the keys need a common {tag}"
+		e.Hint = "the keys need a common {tag}"
 	case words == nil:
 	case strings.HasPrefix(text, "ERR unknown command"):
 		e.Hint = s.similarCommands(words[0])

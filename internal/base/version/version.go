@@ -2,6 +2,7 @@ package version
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -15,6 +16,12 @@ import (
 
 // Release is the version that the source tree leads to. It is written nowhere else.
 const Release = "0.1.0-dev" + tag
+
+// ErrDevelopmentFormat refuses a data directory, a backup or an archive whose format has a name from
+// before the first release. Its version number has another meaning.
+var ErrDevelopmentFormat = errors.New("written by a development build from before the first release, " +
+	"whose formats this program does not read: " +
+	"copy the data with 'vega-client dump' of that build and 'vega-client load' of this one")
 
 // commit is set by the linker. It counts when the go command has recorded none, such as in a
 // container without the repository or in a git worktree:

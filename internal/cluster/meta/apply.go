@@ -30,6 +30,9 @@ func (c Code) String() string { return nameOf(codes, int(c)) }
 // MarshalText makes JSON show the name.
 func (c Code) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
+// UnmarshalText is the inverse of MarshalText.
+func (c *Code) UnmarshalText(text []byte) error { return parseName(c, codes, text) }
+
 // Result is the result of a command. If Code is not OK, nothing was changed, and Text contains the reason
 // and the next step.
 type Result struct {
@@ -48,8 +51,8 @@ func refuse(code Code, format string, args ...any) Result {
 
 // request is an applied command with its result.
 type request struct {
-	id     RequestID
-	result Result
+	ID RequestID
+	Result
 }
 
 // Apply executes a command of the log. index is its log index and stampMs its log time; neither ever
@@ -82,8 +85,8 @@ func (s *State) Lookup(id RequestID) (Result, bool) {
 	recent := s.recentRequests()
 	// Search from the newest, because callers usually look for a recent request.
 	for i := len(recent) - 1; i >= 0; i-- {
-		if recent[i].id == id {
-			return recent[i].result, true
+		if recent[i].ID == id {
+			return recent[i].Result, true
 		}
 	}
 	return Result{}, false

@@ -42,43 +42,14 @@ type Op interface {
 
 // newOp returns an empty Op of that type, or nil if this version does not know the type.
 func newOp(kind string) Op {
-	switch kind {
-	case "join":
-		return &Join{}
-	case "update-member":
-		return &UpdateMember{}
-	case "mark-down":
-		return &MarkDown{}
-	case "mark-up":
-		return &MarkUp{}
-	case "drain":
-		return &Drain{}
-	case "undrain":
-		return &Undrain{}
-	case "remove":
-		return &Remove{}
-	case "forget":
-		return &Forget{}
-	case "set-targets":
-		return &SetTargets{}
-	case "split":
-		return &Split{}
-	case "report":
-		return &Report{}
-	case "pause":
-		return &Pause{}
-	case "resume":
-		return &Resume{}
-	case "set-setting":
-		return &SetSetting{}
-	case "set-users":
-		return &SetUsers{}
-	case "set-libraries":
-		return &SetLibraries{}
-	case "set-replicas":
-		return &SetReplicas{}
-	case "request-rebalance":
-		return &RequestRebalance{}
+	for _, op := range []Op{
+		&Join{}, &UpdateMember{}, &MarkDown{}, &MarkUp{}, &Drain{}, &Undrain{}, &Remove{}, &Forget{},
+		&SetTargets{}, &Split{}, &Report{}, &Pause{}, &Resume{}, &SetReplicas{}, &RequestRebalance{},
+		&SetSetting{}, &SetUsers{}, &SetLibraries{},
+	} {
+		if op.Type() == kind {
+			return op
+		}
 	}
 	return nil
 }

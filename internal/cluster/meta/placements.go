@@ -200,7 +200,7 @@ func (s *State) report(g *GroupReport) bool {
 	}
 	left, isNew := pl.Actual, pl.Splitting()
 	pl.Actual, pl.ActualIndex = slices.Clone(g.Replicas), g.Index
-	if isNew && s.hasVersion14() {
+	if isNew {
 		s.adoptIDs(pl)
 	}
 	for _, r := range pl.Actual {

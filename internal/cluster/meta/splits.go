@@ -2,9 +2,7 @@ package meta
 
 import (
 	"fmt"
-	"math/bits"
 	"slices"
-	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -62,16 +60,6 @@ func (c *Split) apply(s *State) (bool, Result) {
 	return true, refuse(OK, "partition %d gets the slots from %d on", into, c.At)
 }
 
-// SettingProtocol is the highest version of the peer protocol that all members support.
-const SettingProtocol = "peer-protocol"
-
-// hasVersion14 reports whether the rules of that peer protocol apply. All replicas must decide alike,
-// also when they replay an old log, so the older rules hold until the state records the version.
-func (s *State) hasVersion14() bool {
-	version, _ := strconv.Atoi(s.Setting(SettingProtocol)) // error: not set yet
-	return version >= 14
-}
-
 // adoptIDs gives the target of a new partition the ids with which its group has begun. They differ if a
 // damaged replica of the parent was replaced after the reservation. A node cannot have both replicas.
 func (s *State) adoptIDs(pl *Placement) {
@@ -85,16 +73,8 @@ func (s *State) adoptIDs(pl *Placement) {
 	}
 }
 
-// Room returns the most partitions that the cluster can have. Nodes with a peer protocol below 14
-// allow only 32, or the next power of two.
-func (s *State) Room() int {
-	const oldLimit = 32
-	founding := s.initialPartitions()
-	if !s.hasVersion14() {
-		return max(oldLimit, 1<<bits.Len(uint(founding-1)))
-	}
-	return ring.Room(founding)
-}
+// Room returns the most partitions that the cluster can have.
+func (s *State) Room() int { return ring.Room(s.initialPartitions()) }
 
 // minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
 const minSplitReplicas = 2
@@ -138,7 +118,7 @@ func (s *State) checkSplits() error {
 	t := ring.Even(s.initialPartitions())
 	for p := t.Len(); p < len(s.Placements); p++ {
 		from := s.Placements[p].From
-		if from == nil || from.Partition >= p || t.OfSlot(from.At) != from.Partition {
+		if from == nil || from.Partition >= p || from.At >= ring.Slots || t.OfSlot(from.At) != from.Partition {
 			return fmt.Errorf("partition %d was not split off from another one", p)
 		}
 		var err error

@@ -50,7 +50,6 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 // A damaged replica is replaced without a new target, so that can happen while a split is reserved.
 func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
 	m := replicated(t, 1)
-	m.must(t, &SetSetting{Key: SettingProtocol, Value: "14"})
 	m.must(t, &Split{0, 8000})
 	begun := slices.Clone(m.Placements[0].Actual)
 	begun[1].ID = 9
@@ -70,7 +69,8 @@ func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
 	m.refused(t, NotNow, &Split{1, last}) // it moves
 	m.settle(t)
 	m.refused(t, NotNow, &Split{1, last}) // it has one replica
-	m = replicated(t, 64)
+	m = replicated(t, 1)
+	m.Placements = slices.Repeat(m.Placements, ring.MaxPartitions)
 	m.refused(t, LimitReached, &Split{0, 1})
 }
 
@@ -102,13 +102,9 @@ func TestSplit_MovesWaitForSplits(t *testing.T) {
 	}
 }
 
-func TestSplit_ReachesMaxPartitionsOnceAllNodesAreUpgraded(t *testing.T) {
+func TestSplit_ReachesMaxPartitions(t *testing.T) {
 	for _, founding := range []int{1, 12, 64} {
 		m := replicated(t, founding)
-		if got, want := m.Room(), max(founding, 32); got != want {
-			t.Errorf("%d partitions, old nodes: room for %d, not %d", founding, got, want)
-		}
-		m.must(t, &SetSetting{Key: SettingProtocol, Value: "14"})
 		if got := m.Room(); got != ring.MaxPartitions {
 			t.Errorf("%d partitions: room for %d", founding, got)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -51,14 +52,7 @@ func (m MemberState) String() string { return nameOf(memberStates, int(m)) }
 func (m MemberState) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
-func (m *MemberState) UnmarshalText(text []byte) error {
-	i := slices.Index(memberStates, string(text))
-	if i < 0 {
-		return fmt.Errorf("%q is not a state of a member", text)
-	}
-	*m = MemberState(i)
-	return nil
-}
+func (m *MemberState) UnmarshalText(text []byte) error { return parseName(m, memberStates, text) }
 
 // Member is a node of the cluster.
 type Member struct {
@@ -98,12 +92,15 @@ func (r Role) String() string { return nameOf(roles, int(r)) }
 func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
-func (r *Role) UnmarshalText(text []byte) error {
-	i := slices.Index(roles, string(text))
+func (r *Role) UnmarshalText(text []byte) error { return parseName(r, roles, text) }
+
+// parseName is the inverse of nameOf.
+func parseName[T ~uint8](value *T, names []string, text []byte) error {
+	i := slices.Index(names, string(text))
 	if i < 0 {
-		return fmt.Errorf("%q is not a replica's role", text)
+		return fmt.Errorf("%q is not one of %v", text, names)
 	}
-	*r = Role(i)
+	*value = T(i)
 	return nil
 }
 
@@ -208,6 +205,10 @@ func (s *State) Clone() *State {
 // is the only voter.
 func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *State {
 	node.State, node.DownSinceMs = Active, 0
+	// These strings have not come in a command: see encodedState.
+	for _, text := range []*string{&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.Zone} {
+		*text = strings.ToValidUTF8(*text, "?")
+	}
 	single := func() Placement {
 		only := []Replica{{Node: node.ID, ID: 1}}
 		return Placement{Target: only, Actual: only, NextID: 2}

@@ -74,8 +74,6 @@ type State interface {
 	OnTopology(f func())
 	// Slots returns the assignment of slots to partitions, which changes with each split.
 	Slots() *atomic.Pointer[ring.Table]
-	// MayNameClients reports whether all nodes understand forwarded client names.
-	MayNameClients() bool
 	// KnowsRules reports whether all nodes understand users with the rules of Redis's ACL.
 	KnowsRules() bool
 	// KeyspaceEvents returns the cluster's setting keyspace-events; "": none. OnTopology reports changes.
@@ -157,8 +155,6 @@ type Backups interface {
 	// BeginAll takes the images of all partitions at one moment, and returns their token and number. It
 	// closes the images with the token replaced.
 	BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
-	// Begin opens an image of one partition.
-	Begin(ctx context.Context, partition int) (BackupInfo, error)
 	// Read reads n bytes of an image into buf, from the offset off.
 	Read(ctx context.Context, token uint64, partition int, off int64, buf []byte) (info BackupInfo, n int, err error)
 	// Keep keeps an image open for another minute.

@@ -30,17 +30,8 @@ type Replica struct {
 	Role Role
 }
 
-// stateVersion is the version of a group's encoded state. With watches it is watchedVersion, and
-// after a split splitVersion. Older programs do not know these, nor the bit withReplyRoom, which is
-// added after the first entry with command.KeepReplies, nor withParticipant, after the first message of
-// package txn.
-const (
-	stateVersion    = 1
-	watchedVersion  = 2
-	splitVersion    = 3
-	withReplyRoom   = 4
-	withParticipant = 8
-)
+// stateVersion is the version of a group's encoded state.
+const stateVersion = 1
 
 var errState = errors.New("not a group's state")
 
@@ -57,66 +48,35 @@ type groupState struct {
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
-//	version u8 | conf index uvarint | configuration | sessions | watches, if there are any | borders, after a split |
-//	reply room, with the bit withReplyRoom | participant, with the bit withParticipant
+//	version u8 | conf index uvarint | configuration | sessions | watches | borders |
+//	participant, after the first message of package txn
 //
 // Equal states have equal encodings.
 func (s *groupState) append(dst []byte) []byte {
-	version, w := byte(stateVersion), s.watches
-	switch {
-	case s.borders.any():
-		version = splitVersion
-		if w == nil {
-			w = &watches{watchIndex: newWatchIndex(nil)}
-		}
-	case w != nil:
-		version = watchedVersion
-	}
-	room := byte(0)
-	if s.sessions.maxValue != 0 {
-		room = withReplyRoom
-	}
-	participates := flagIf(!s.participant.high.IsZero(), withParticipant)
-	dst = s.sessions.append(s.conf.append(append(dst, version|room|participates)))
-	if w != nil {
-		dst = w.append(dst)
-	}
-	if version == splitVersion {
-		dst = s.borders.append(dst)
-	}
-	if room != 0 {
-		dst = s.sessions.appendRoom(dst)
-	}
-	if participates != 0 {
+	dst = s.conf.append(append(dst, stateVersion))
+	dst = s.sessions.append(dst)
+	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
+	dst = s.borders.append(dst)
+	if !s.participant.high.IsZero() {
 		dst = s.participant.append(dst, s.logTime)
 	}
 	return dst
 }
 
 func decodeState(b []byte) (s groupState, err error) {
-	if len(b) == 0 { // a snapshot from a version without this state
+	if len(b) == 0 { // no snapshot, or one with only keys
 		return groupState{conf: &Configuration{}, sessions: NewSessions()}, nil
 	}
-	version := b[0] &^ (withReplyRoom | withParticipant)
-	if version < stateVersion || version > splitVersion {
-		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0],
-			splitVersion|withReplyRoom|withParticipant)
+	if b[0] != stateVersion {
+		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0], stateVersion)
 	}
 	d := decoderOf(b[1:])
 	s.conf, s.sessions = d.configuration(), d.sessions()
-	if version >= watchedVersion {
-		s.watches = d.watches()
+	s.watches, s.borders = d.watches(), d.borders()
+	if s.watches != nil && s.watches.none() {
+		s.watches = nil
 	}
-	if version == splitVersion {
-		s.borders = d.borders()
-		if s.watches != nil && s.watches.none() {
-			s.watches = nil
-		}
-	}
-	if b[0]&withReplyRoom != 0 {
-		d.room(s.sessions)
-	}
-	if b[0]&withParticipant != 0 {
+	if len(d.Unread) > 0 {
 		s.participant, s.logTime = d.participant()
 	}
 	if d.Failed || len(d.Unread) != 0 {
@@ -132,11 +92,7 @@ func (s *watches) append(dst []byte) []byte {
 	all := s.sorted()
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	for _, w := range all {
-		prefix := byte(0)
-		if w.Prefix {
-			prefix = 1
-		}
-		dst = binary.AppendUvarint(append(dst, prefix), uint64(len(w.Key)))
+		dst = binary.AppendUvarint(append(dst, flagIf(w.Prefix, 1)), uint64(len(w.Key)))
 		dst = append(dst, w.Key...)
 		dst = binary.AppendVarint(binary.AppendVarint(dst, w.began), w.Until)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, w.from.Index), uint64(w.from.Seen))
@@ -191,6 +147,8 @@ func (d *decoder) watches() *watches {
 func (s *Sessions) append(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, s.floor)
 	dst = binary.AppendVarint(dst, s.purgedAt)
+	dst = binary.AppendUvarint(binary.AppendVarint(dst, s.maxValue), s.term)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, s.since), s.reclaimedAt)
 	all := s.sorted()
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	for _, ses := range all {
@@ -204,44 +162,14 @@ func (s *Sessions) append(dst []byte) []byte {
 	return dst
 }
 
-// appendRoom appends the replicated part of replyRoom, and the time of each outcome:
-//
-//	max value varint | term uvarint | since varint | reclaimed at varint | at varint, in the order of append
-func (s *Sessions) appendRoom(dst []byte) []byte {
-	dst = binary.AppendUvarint(binary.AppendVarint(dst, s.maxValue), s.term)
-	dst = binary.AppendVarint(binary.AppendVarint(dst, s.since), s.reclaimedAt)
-	for _, ses := range s.sorted() {
-		for i := ses.head; i < len(ses.outcomes); i++ {
-			dst = binary.AppendVarint(dst, ses.outcomes[i].at)
-		}
-	}
-	return dst
-}
-
-func (d *decoder) room(s *Sessions) {
-	s.maxValue, s.term = d.Signed(), d.Number()
-	s.since, s.reclaimedAt = d.Signed(), d.Signed()
-	if s.maxValue <= 0 {
-		d.Fail()
-	}
-	for _, ses := range s.sorted() {
-		for i := range ses.outcomes {
-			ses.outcomes[i].at = d.Signed()
-		}
-	}
-}
-
 func (o *outcome) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, o.seq)
+	dst = binary.AppendVarint(dst, o.at)
 	dst = binary.AppendUvarint(dst, uint64(o.n))
 	for i := range o.n {
 		r, value := o.get(i)
-		cut := byte(0)
-		if r.cut {
-			cut = 1
-		}
 		dst = binary.LittleEndian.AppendUint16(dst, uint16(r.status))
-		dst = append(dst, byte(r.kind), cut)
+		dst = append(dst, byte(r.kind), flagIf(r.cut, 1))
 		dst = binary.AppendVarint(dst, r.int)
 		dst = binary.AppendUvarint(dst, r.version)
 		dst = binary.AppendVarint(dst, r.expireAt)
@@ -259,6 +187,8 @@ func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 func (d *decoder) sessions() *Sessions {
 	s := NewSessions()
 	s.floor, s.purgedAt = d.Signed(), d.Signed()
+	s.maxValue, s.term = d.Signed(), d.Number()
+	s.since, s.reclaimedAt = d.Signed(), d.Signed()
 	n := d.Count(18)
 	for range n {
 		ses := &session{}
@@ -285,7 +215,7 @@ func (d *decoder) sessions() *Sessions {
 }
 
 func (d *decoder) outcome() outcome {
-	o := outcome{seq: d.Number()}
+	o := outcome{seq: d.Number(), at: d.Signed()}
 	results := d.Count(8)
 	for range results {
 		var r result

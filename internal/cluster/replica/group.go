@@ -138,7 +138,6 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 	if t.Behind(now) {
 		command.MarkLeap(entry)
 	}
-	command.KeepReplies(entry)
 	rec.Group = g.id
 	rec.Type = RecordEntry
 	rec.Term = g.term
@@ -229,7 +228,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.stamp = g.appliedStamp
 	}
 	if s, ok := command.SplitOf(entry); ok {
-		return g.split(s, command.KeepsWatches(entry))
+		return g.split(s)
 	}
 	return nil
 }
@@ -242,7 +241,7 @@ func (g *Group) beginWrite(
 	stamp := max(command.Stamp(entry), g.appliedStamp)
 	count := command.Count(entry)
 	record, execute = s.begin(id, stamp, count, sink)
-	if !execute || !command.KeepsReplies(entry) {
+	if !execute {
 		return record, execute
 	}
 	s.recording.at = stamp

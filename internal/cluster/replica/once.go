@@ -96,9 +96,7 @@ func (s *Sessions) recordAll(entry []byte, stamp int64) {
 			alive = min(stamp, id.CreatedAt()+lifetimeMs-1)
 		}
 		if record, isNew := s.begin(id, alive, 1, nil); isNew {
-			if command.KeepsReplies(entry) {
-				s.recording.at = stamp
-			}
+			s.recording.at = stamp
 			record.Result(0, r)
 			s.end()
 		}

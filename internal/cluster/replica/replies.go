@@ -6,14 +6,13 @@ import (
 	"math"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // The memory of stored replies (docs/decisions/0048). A reply may hold the only copy of a popped
-// job, so a write is refused unexecuted if there is no room for its reply. These rules apply to
-// entries with command.KeepReplies. They depend only on the log, so all replicas decide alike. A
+// job, so a write is refused unexecuted if there is no room for its reply. These rules depend
+// only on the log, so all replicas decide alike. A
 // change of any number here needs a new version of the peer protocol. The limits for a whole node
 // come with each entry (command.Room).
 
@@ -48,7 +47,7 @@ const (
 type replyRoom struct {
 	node     command.Room       // of the present entry
 	stored   [sizeClasses]int64 // bytes, in all sessions
-	maxValue int64              // max-value-bytes of the latest write; 0: no entry had command.KeepReplies
+	maxValue int64              // max-value-bytes of the latest write; 0: no entry had a session
 	// since is the log time of the first entry in term. Replies are protected from then on again,
 	// because clients could not repeat their writes while there was no leader.
 	term        uint64
@@ -99,7 +98,6 @@ func (s *Sessions) account(ses *session, o *outcome, sign int64) {
 	size := o.size()
 	ses.stored[classOf(size)] += sign * size
 	s.stored[classOf(size)] += sign * size
-	s.values += sign * o.bytes()
 	s.extras += sign
 }
 
@@ -219,7 +217,7 @@ func (s *Sessions) refusal(id command.Session, count int, returned func() int64)
 // tick is called before each entry with data. stamp is its log time.
 func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 	s.node = command.RoomOf(entry)
-	if command.KeepsReplies(entry) {
+	if command.HasSessions(entry) || command.HasRoom(entry) {
 		s.maxValue = max(s.maxValue, 1)
 		if limit, ok := command.ValueLimit(entry); ok {
 			s.maxValue = limit
@@ -337,6 +335,3 @@ func (g *Group) Kept() (k Kept) {
 	}
 	return k
 }
-
-// keepsLarge reports whether the write between begin and end may store a value of any size.
-func (s *Sessions) keepsLarge() bool { return s.recording.at != 0 && !mutant.On(mutant.LargeReplyLost) }

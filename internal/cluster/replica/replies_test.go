@@ -23,7 +23,6 @@ type replyGroup struct {
 	term   uint64
 	now    int64
 	room   command.Room
-	old    bool // entries have no command.KeepReplies
 }
 
 const (
@@ -75,9 +74,6 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	r.t.Helper()
 	command.SetValueLimit(entry, 4*mebibyte)
 	command.SetStamp(entry, r.now)
-	if !r.old {
-		command.KeepReplies(entry)
-	}
 	if r.room != (command.Room{}) {
 		command.SetRoom(entry, r.room)
 	}
@@ -242,18 +238,6 @@ func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
 		if result, _ := g.Outcome(writeOf(1, 1, 0)); len(result.Bytes) < 50_000 {
 			t.Errorf("group %d has %d bytes", g.ID(), len(result.Bytes))
 		}
-	}
-}
-
-// Old nodes apply the same entries in a rolling upgrade, and must be able to read the snapshots.
-func TestSessions_EntriesOfOlderVersionsKeepTheirRules(t *testing.T) {
-	r := newReplyGroup(t)
-	r.old = true
-	for seq := uint64(1); seq <= 3; seq++ {
-		r.want("a large reply", r.pop(1, seq, 0, mebibyte), wire.OK)
-	}
-	if r.stored(1, 1) || r.groups[0].AppendState(nil)[0] != stateVersion {
-		t.Error("the state is not that of an older version")
 	}
 }
 

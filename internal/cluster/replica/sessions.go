@@ -33,15 +33,13 @@ type Sessions struct {
 	// purgedAt is the log time of the last removal of expired sessions. After a leap it is in the future.
 	purgedAt int64
 	outcomes int   // number in all sessions
-	values   int64 // size of all stored values
 	extras   int64 // number of outcomes with an extra
 	capacity int   // of all lists of outcomes
 	replyRoom
 	// recording is the result that is being recorded, between begin and end. It belongs to the
 	// session last.
-	recording     *outcome
-	recordedBytes int64 // size of its values
-	sink          command.Sink
+	recording *outcome
+	sink      command.Sink
 }
 
 type session struct {
@@ -58,7 +56,7 @@ type session struct {
 // outcome is the result of one write. A batch has one result per operation.
 type outcome struct {
 	seq   uint64
-	at    int64 // log time of the write; 0: its entry had no command.KeepReplies
+	at    int64 // log time of the write
 	one   result
 	n     int    // number of results
 	extra *extra // nil: at most one result, without a value
@@ -84,8 +82,7 @@ const (
 	maxSessions      = 1 << 16
 	maxOutcomes      = 4096
 	maxOutcomesTotal = 1 << 17
-	reservedResults  = 1024    // memory that a batch gets in advance, because its count is not checked yet
-	keptBytesTotal   = 8 << 20 // of values, for entries without command.KeepReplies
+	reservedResults  = 1024 // memory that a batch gets in advance, because its count is not checked yet
 	purgeEveryMs     = 60_000
 	leapMs           = 120_000 // a larger step of the log time is a leap
 	leapSessions     = 1024    // see leap
@@ -215,8 +212,7 @@ func (ses *session) insert(at int, seq uint64) *outcome {
 
 // Result stores the result of one operation and passes it on.
 func (s *Sessions) Result(i int, r *command.Result) {
-	fits := len(r.Bytes) <= command.SmallReplyBytes && s.values+s.recordedBytes < keptBytesTotal
-	s.recordedBytes += s.recording.keep(r, fits || s.keepsLarge())
+	s.recording.keep(r)
 	if s.sink != nil {
 		s.sink.Result(i, r)
 	}
@@ -226,7 +222,6 @@ func (s *Sessions) Result(i int, r *command.Result) {
 func (s *Sessions) end() {
 	s.account(s.last, s.recording, 1)
 	s.recording = nil
-	s.recordedBytes = 0
 	s.sink = nil
 }
 
@@ -338,19 +333,17 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	}
 }
 
-// keep stores the result of one operation. It stores the value only if there is room, and returns the
-// value's size.
-func (o *outcome) keep(r *command.Result, room bool) int64 {
+// keep stores the result of one operation.
+func (o *outcome) keep(r *command.Result) {
 	kept := result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}
 	var value []byte
 	switch {
-	case len(r.Bytes) > 0 && !room:
+	case mutant.On(mutant.LargeReplyLost) && len(r.Bytes) > command.SmallReplyBytes:
 		kept.cut = true
 	case len(r.Bytes) > 0:
 		value = bytes.Clone(r.Bytes)
 	}
 	o.add(kept, value)
-	return int64(len(value))
 }
 
 // add appends the result of the next operation. value may be nil.

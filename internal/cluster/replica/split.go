@@ -23,8 +23,6 @@ type borders struct {
 	splits []command.Split // oldest first
 }
 
-func (b *borders) any() bool { return b.end != 0 || len(b.splits) > 0 }
-
 // beyond reports whether a key belongs to another group.
 func (b *borders) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
 
@@ -55,7 +53,7 @@ func (g *Group) HasSplit(into int) bool {
 // split gives slots to a new group, which begins with the members, the sessions and the watches of
 // this one, and at the same index. So versions and session tokens do not go back, and a repeated
 // write is found.
-func (g *Group) split(s command.Split, keepWatches bool) error {
+func (g *Group) split(s command.Split) error {
 	if !g.MaySplit(s) {
 		return nil
 	}
@@ -75,28 +73,24 @@ func (g *Group) split(s command.Split, keepWatches bool) error {
 	g.fork = fork
 	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
 	if g.watches != nil {
-		g.splitWatches(s, keepWatches)
+		g.splitWatches(s)
 	}
 	return nil
 }
 
-// splitWatches ends the watches of the keys that have moved. Watches of prefixes either end too, or get
+// splitWatches ends the watches of the keys that have moved. Watches of prefixes get
 // a change that names the new partition, where their clients go on after this index.
-func (g *Group) splitWatches(s command.Split, keep bool) {
+func (g *Group) splitWatches(s command.Split) {
 	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
-	if keep {
-		c := wire.Change{Type: wire.ChangeSplit, At: wire.Place{Index: g.applied}, Previous: uint64(s.Into)}
-		body := c.Append(nil)
-		for _, w := range g.watches.sorted() {
-			if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
-				g.watches.push(w, change{c.At, body})
-			}
+	c := wire.Change{Type: wire.ChangeSplit, At: wire.Place{Index: g.applied}, Previous: uint64(s.Into)}
+	body := c.Append(nil)
+	for _, w := range g.watches.sorted() {
+		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
+			g.watches.push(w, change{c.At, body})
 		}
-		g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
-	} else {
-		g.watches.dropChanges(isPrefix, g.applied)
 	}
+	g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
 	if g.watches.none() {
 		g.watches = nil
 	}
@@ -131,9 +125,6 @@ func (d *decoder) borders() (b borders) {
 	b.end = slot()
 	for range d.Count(2) {
 		b.splits = append(b.splits, command.Split{At: slot(), Into: int(slot())})
-	}
-	if !b.any() {
-		d.Fail()
 	}
 	return b
 }

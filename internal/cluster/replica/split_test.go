@@ -157,33 +157,22 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 }
 
 func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
-	for _, keep := range []bool{true, false} {
-		d, entry := newDivided(t), split(max(low, high), 5)
-		if keep {
-			command.KeepWatches(entry)
+	d, entry := newDivided(t), split(max(low, high), 5)
+	watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
+	for _, e := range [][]byte{watch, put("high"), entry} {
+		if err := d.apply(e, nil); err != nil {
+			t.Fatal(err)
 		}
-		watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
-		for _, e := range [][]byte{watch, put("high"), entry} {
-			if err := d.apply(e, nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-		changes, ok := d.Changes("", true, wire.Place{Index: 2}, 1<<20)
-		if !keep { // an entry of an older version
-			if ok {
-				t.Error("the watch goes on, and would miss the changes of the new partition")
-			}
-			continue
-		}
-		var last wire.Change
-		if len(changes.Bodies) != 2 {
-			t.Fatalf("%d changes, not the write and the split", len(changes.Bodies))
-		}
-		if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
-			t.Errorf("the last change is %+v: %v", last, err)
-		}
-		if changes, ok := d.Fork().Changes("", true, wire.Place{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
-			t.Errorf("the new partition has the watch: %v, with %d changes", ok, len(changes.Bodies))
-		}
+	}
+	changes, _ := d.Changes("", true, wire.Place{Index: 2}, 1<<20)
+	var last wire.Change
+	if len(changes.Bodies) != 2 {
+		t.Fatalf("%d changes, not the write and the split", len(changes.Bodies))
+	}
+	if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
+		t.Errorf("the last change is %+v: %v", last, err)
+	}
+	if changes, ok := d.Fork().Changes("", true, wire.Place{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
+		t.Errorf("the new partition has the watch: %v, with %d changes", ok, len(changes.Bodies))
 	}
 }

@@ -91,7 +91,7 @@ func (v *View) Now(local time.Time) time.Time {
 	if v.Status.TimeMs > 0 {
 		return time.UnixMilli(v.Status.TimeMs)
 	}
-	return local // from an older server version
+	return local
 }
 
 // replicas counts the voting replicas of a partition.
@@ -168,14 +168,8 @@ func (v *View) copiesVerdict(c replicas) Verdict {
 	return Whole
 }
 
-// Slots returns the slots of a partition. n is the number of partitions.
-func Slots(p *wire.PartitionStatus, n int) string {
-	if len(p.Slots) == 2 {
-		return fmt.Sprintf("%d–%d", p.Slots[0], p.Slots[1])
-	}
-	const all = 16384 // an older node does not tell them: all have the same size
-	return fmt.Sprintf("%d–%d", (p.Number*all+n-1)/n, ((p.Number+1)*all+n-1)/n-1)
-}
+// Slots returns the slots of a partition.
+func Slots(p *wire.PartitionStatus) string { return fmt.Sprintf("%d–%d", p.Slots[0], p.Slots[1]) }
 
 // HasReplica reports whether a node has a replica of a partition.
 func HasReplica(p *wire.PartitionStatus, node string) bool {

@@ -49,12 +49,12 @@ func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 
 func TestCodec_HelloIsLaidOutAsDocumented(t *testing.T) {
 	h := hello{lowest: 1, highest: 2, purpose: purposeCall, cluster: ring.NodeID{0xaa}, from: ring.NodeID{0xbb}, to: ring.NodeID{0xcc}, boot: 0x0102030405060708}
-	want := "5650454552" + "010203" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "cc" + strings.Repeat("00", 15) + "0807060504030201"
+	want := "564e4f4445" + "010203" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "cc" + strings.Repeat("00", 15) + "0807060504030201"
 	if got := fmt.Sprintf("%x", h.append(nil)[:64]); got != want {
 		t.Errorf("%s\ninstead of\n%s", got, want)
 	}
 	a := answer{version: 1, code: Busy, node: ring.NodeID{0xaa}, cluster: ring.NodeID{0xbb}, boot: 1, text: "no"}
-	want = "5650454552" + "01" + "0900" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "0100000000000000" + "0200" + "0000"
+	want = "564e4f4445" + "01" + "0900" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "0100000000000000" + "0200" + "0000"
 	if got := a.append(nil); fmt.Sprintf("%x", got[:52]) != want || string(got[56:]) != "no" {
 		t.Errorf("%x\ninstead of\n%s", got, want)
 	}

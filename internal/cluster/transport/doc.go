@@ -57,7 +57,7 @@
 //
 // Then the side that dials sends a hello, and the other answers:
 //
-//	hello    0  magic "VPEER"
+//	hello    0  magic "VNODE"
 //	         5  u8  lowest version of the protocol that the sender speaks
 //	         6  u8  highest version
 //	         7  u8  purpose: 1 frames, 2 snapshot, 3 call, 4 requests, 5 urgent frames
@@ -67,7 +67,7 @@
 //	        56  u64 boot: drawn anew by each process of the sender
 //	        64  u32 CRC-32C of bytes 0 to 64
 //
-//	answer   0  magic "VPEER"
+//	answer   0  magic "VNODE"
 //	         5  u8  version that both speak from now on
 //	         6  u16 0: welcome; else a RefusalCode, and the connection is closed
 //	         8  16 bytes node id     (zero in a refusal)
@@ -107,34 +107,7 @@
 // understand: the layouts above, the frames and calls of package node, the messages of package
 // replica, and the entries that packages meta and command put into the groups' logs.
 //
-//	9  the oldest that this build speaks
-//	10 package command: entries with limits (AppendLimits);
-//	   package node: flags for memory in frames of leaders, which older nodes ignore;
-//	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
-//	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots,
-//	   within the limits of the node (SetRoom)
-//	11 package engine: the reads of a transaction are calls in its entry, also GET
-//	   package server: a proxy port sends a whole request as one native frame
-//	   package command: the flags of a call are a version
-//	   package types/stream: XGROUP limits ENTRIESREAD
-//	   package types/bloom: Bloom filters
-//	12 packages command and replica: a write of a session can name its predecessor (Session.After)
-//	   package server: a transaction of reads can have the flag wire.CommandReads
-//	   package node: a call for the statistics that the console shows
-//	13 package node: callWrites, for the setting leaders; the flag scriptOverdue in frames of leaders
-//	   package server: CONFIG SET and CONFIG GET of any setting, and CONFIG REWRITE, in native frames
-//	13 package server: a request for the coordinator has the flag wire.CommandAcross
-//	   packages command, txn and replica: the entries of transactions across partitions, also in snapshots
-//	   package types/json: JSON documents
-//	   package types: the commands and options of command.VersionOfRedis8, and the new state of streams
-//	   package auth: stored users with the rules of Redis's ACL, and VEGA AS RULES
-//	14 packages meta and ring: up to ring.MaxPartitions partitions, whatever the cluster began with
-//	   package meta: the target of a new partition takes the ids of its first report
-//	   package node: callSplitReady; a replica can begin with a replica.RecordFork in its own log
-//	   package command: KeepWatches
-//	   packages node and relay: reports and updates in large clusters; frames of leaders have a number
-//	15 package command: AppendFlushed
-//	   packages meta and node: a standby (meta.SettingStandby, callStandby, replayed libraries and batches)
+//	1  the first
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that
@@ -147,7 +120,8 @@
 //  2. Keep reading the old form. Send the new one only when node.agreedVersion() has reached the
 //     new version; until then do what the old version did. An entry in a group's log counts as sent
 //     to every member. A call may be sent earlier if its caller can go on without it: an older node
-//     answers it with an error.
+//     answers it with an error. A new command, option or type is a new message, too: a node halts
+//     at an entry that it cannot apply.
 //  3. Record the messages: go test ./internal/verify/archtest -run MessagesBetweenNodes
 //     -update-messages. That test fails while the messages have changed and the version has not.
 //  4. Upgrade a cluster from the commit before: make test-upgrade.

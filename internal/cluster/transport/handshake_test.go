@@ -29,7 +29,7 @@ func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 		text   string
 	}{
 		"a version from the future":    {func(h *hello) { h.lowest, h.highest = NewestVersion+1, 99 }, WrongVersion, "upgrade this node first"},
-		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 8 }, WrongVersion, "this cluster needs 9: start this node with a newer release"},
+		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 0, 0 }, WrongVersion, "this cluster needs 1: start this node with a newer release"},
 		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames to whom it concerns":   {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
@@ -406,7 +406,7 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	b := newBook()
 	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = OldestVersion })
-	newer := startNode(t, b, 2)
+	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = NewestVersion + 1 })
 	sendUntilHeard(t, older, newer, "hello")
 	sendUntilHeard(t, newer, older, "hello")
 	if a, z := older.Version(newer.id), newer.Version(older.id); a != OldestVersion || z != OldestVersion {
@@ -429,7 +429,10 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 			}
 		}
 	})
-	newer := startNode(t, b, 2, func(o *Options) { o.AgreedVersion = func() uint8 { return 10 } })
+	newer := startNode(t, b, 2, func(o *Options) {
+		o.NewestVersion = 10
+		o.AgreedVersion = func() uint8 { return 10 }
+	})
 	older.Send(newer.id, []byte("hello"))
 	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "this cluster needs 10: start this node with a newer release") {
 		t.Errorf("refused with %v", err)
@@ -440,5 +443,12 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 	})
 	if older.all() != "" || newer.all() != "" {
 		t.Errorf("frames went through:\n%s\n%s", older.all(), newer.all())
+	}
+}
+
+func TestHandshake_DevelopmentBuildIsNamedInTheRefusal(t *testing.T) {
+	_, err := readHello(strings.NewReader("VPEER\x09\x0f\x03"))
+	if err == nil || !strings.Contains(err.Error(), "development build") {
+		t.Errorf("refused with %v", err)
 	}
 }

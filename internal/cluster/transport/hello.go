@@ -12,7 +12,9 @@ import (
 )
 
 const (
-	magic = "VPEER"
+	magic = "VNODE"
+	// developmentMagic began the hello of development builds, whose versions had other meanings.
+	developmentMagic = "VPEER"
 
 	helloSize  = 68
 	answerSize = 56
@@ -74,6 +76,9 @@ type notAPeerError struct{ first [len(magic)]byte }
 
 func (e *notAPeerError) Error() string {
 	switch first := string(e.first[:]); {
+	case first == developmentMagic:
+		return "the other side is a development build from before the first release, " +
+			"which cannot be in a cluster with this one"
 	case e.first[0] == 0x16 && e.first[1] == 3:
 		return "the other side speaks TLS and this node's peer port does not: give both the same peer TLS settings"
 	case strings.HasPrefix(first, "GET ") || strings.HasPrefix(first, "POST ") || strings.HasPrefix(first, "HEAD "):

@@ -50,7 +50,7 @@ type Options struct {
 	// do not support it are refused.
 	AgreedVersion func() uint8
 	// NewestVersion is the highest protocol version to use; 0: that of this build. Tests of rolling
-	// upgrades set it lower.
+	// upgrades set it.
 	NewestVersion uint8
 
 	Network network.Network // nil: that of the operating system

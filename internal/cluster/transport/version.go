@@ -1,21 +1,20 @@
 package transport
 
-import "github.com/prakashpandey/vegadb/internal/cluster/ring"
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
 
 // Versions of the peer protocol that this build supports. If you change what nodes send to each other,
 // raise NewestVersion. The package comment has the rules and the list under "Versions".
 const (
-	OldestVersion = 9
-	NewestVersion = 15
+	OldestVersion = 1
+	NewestVersion = 1
 )
 
 // newest returns the highest version that this node offers.
-func (t *Transport) newest() uint8 {
-	if v := t.options.NewestVersion; v != 0 {
-		return v
-	}
-	return NewestVersion
-}
+func (t *Transport) newest() uint8 { return cmp.Or(t.options.NewestVersion, NewestVersion) }
 
 // oldest returns the lowest version that this node accepts. A node that does not support the agreed version
 // could not read the entries in the groups' logs.

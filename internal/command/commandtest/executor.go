@@ -144,12 +144,7 @@ func (x *Executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 func (x *Executor) ApplyLimited(l command.Limits, replies *[]string, lines ...string) {
 	x.Entry = command.Begin(x.Entry[:0])
 	for _, line := range lines {
-		args := bytes.Fields([]byte(line))
-		spec, err := x.Commands.Resolve(args)
-		if err != nil {
-			panic(err) // a mistake in the test
-		}
-		x.Entry = spec.AppendCall(x.Entry, args)
+		x.Entry = command.AppendCall(x.Entry, bytes.Fields([]byte(line)))
 	}
 	command.SetCount(x.Entry, len(lines))
 	x.Entry = command.AppendLimits(x.Entry, l)

@@ -68,12 +68,6 @@ type writer interface {
 	HasRoom(p *node.Partition, id command.Session, bytes int) bool
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 
-	MayLimit() bool
-	KeepsReplies() bool
-	MayLogReads() bool
-	MayNamePredecessors() bool
-	MayCoordinate() bool
-	MayMarkFlushes() bool
 	Transactions() *node.Transactions
 	Sharding() *node.Sharding
 }

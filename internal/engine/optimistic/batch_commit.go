@@ -177,7 +177,7 @@ func (b *batch) entries() []node.Part {
 			add(j.recorder)
 		}
 	}
-	marksFlush := ws.flushed != 0 && ws.writes > 0 && ws.runner.Node.MayMarkFlushes()
+	marksFlush := ws.flushed != 0 && ws.writes > 0
 	if ws.listed && ws.view != nil {
 		partitions = slices.Clone(ws.runner.Partitions[:ws.view.Slots.Len()])
 	} else if marksFlush && ws.home == nil { // so that the history has a state just before the flush

@@ -327,13 +327,8 @@ func (ws *workspace) copyValue(k *usedKey, key []byte) error {
 func (ws *workspace) inCluster() bool { return ws.home != nil || ws.view != nil }
 
 // outgrowPartition ends a job of one partition that needs others, so that its sender repeats it at the
-// coordinator. Until all nodes are upgraded, only the command fails, with the error refusal.
-func (ws *workspace) outgrowPartition(refusal error) error {
-	if !ws.runner.Node.MayCoordinate() {
-		return refusal
-	}
-	return ws.endAttempt(request.ErrNeedsCoordinator)
-}
+// coordinator.
+func (ws *workspace) outgrowPartition() error { return ws.endAttempt(request.ErrNeedsCoordinator) }
 
 // pinPartition checks the partition of a key in a cluster: the first key fixes it. If another node leads
 // it, the redirection becomes the job's reply, whatever a script does with the error.
@@ -342,7 +337,7 @@ func (ws *workspace) pinPartition(p *node.Partition, slot uint16) error {
 	case p == ws.home || !ws.runner.Node.Clustered():
 		return nil
 	case ws.home != nil:
-		return ws.outgrowPartition(request.ErrTwoPartitions)
+		return ws.outgrowPartition()
 	}
 	if err := ws.runner.Node.Leader(p); err != nil {
 		ws.broken = dataset.ClientError(err, slot)

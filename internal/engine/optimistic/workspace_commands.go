@@ -136,7 +136,7 @@ func (ws *workspace) admit(cmd request.Command) error {
 		return err
 	}
 	if err := dataset.CheckPatterns(e.Slots.Load(), &cmd); err != nil {
-		return ws.outgrowPartition(err)
+		return ws.outgrowPartition()
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) err
 	case dataset.IsPublish(spec):
 		return ws.publish(w, cmd)
 	case spec.Name == "randomkey": // one that other clients see, too
-		if e.Node.Clustered() && e.Node.MayCoordinate() && e.Slots.Load().Len() > 1 {
+		if e.Node.Clustered() && e.Slots.Load().Len() > 1 {
 			return ws.endAttempt(request.ErrNeedsCoordinator)
 		}
 		return ws.list(w, cmd, e.NewListing(e.Node.Clustered(), false, false))

@@ -48,7 +48,7 @@ func (l listing) reserve(cmd request.Command) error {
 		slots := e.Slots.Load()
 		slot, err := request.ListedSlot(slots, cmd.Spec, cmd.Args)
 		if err != nil {
-			return ws.outgrowPartition(err)
+			return ws.outgrowPartition()
 		}
 		if err := ws.pinPartition(e.Partitions[slots.OfSlot(slot)], slot); err != nil {
 			return err

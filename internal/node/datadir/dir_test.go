@@ -198,13 +198,10 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 	id := strings.Repeat("ab", 16)
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
-		return sealText("vega-data 1\n" + strings.Join(lines, "\n") + "\n")
-	}
-	joined := func(lines ...string) string {
-		return sealText("vega-data 2\n" + strings.Join(lines, "\n") + "\n")
+		return sealText("vegadb-data 1\n" + strings.Join(lines, "\n") + "\n")
 	}
 	when := "joined 2026-01-02T03:04:05Z"
-	for _, good := range []string{text(full...), joined(append(full, when)...)} {
+	for _, good := range []string{text(full...), text(append(full, when)...)} {
 		if _, err := decodeManifest("VEGA", good); err != nil {
 			t.Fatal(err)
 		}
@@ -219,14 +216,12 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 		"no partitions":    text(full[0], full[1], "partitions 0", full[3]),
 		"many partitions":  text(full[0], full[1], "partitions 16385", full[3]),
 		"a strange time":   text(full[0], full[1], full[2], "created yesterday"),
-		"alone and joined": text(append(full, when)...),
-		"2 and not joined": joined(full...),
-		"joined twice":     joined(append(full, when, when)...),
-		"joined never":     joined(append(full, "joined 0001-01-01T00:00:00Z")...),
-		"joined in words":  joined(append(full, "joined today")...),
-		"version zero":     sealText("vega-data 0\n" + strings.Join(full, "\n") + "\n"),
-		"another file":     sealText("vega-floors 1\n"),
-		"a strange number": sealText("vega-data one\n"),
+		"joined twice":     text(append(full, when, when)...),
+		"joined never":     text(append(full, "joined 0001-01-01T00:00:00Z")...),
+		"joined in words":  text(append(full, "joined today")...),
+		"version zero":     sealText("vegadb-data 0\n" + strings.Join(full, "\n") + "\n"),
+		"another file":     sealText("vegadb-floors 1\n"),
+		"a strange number": sealText("vegadb-data one\n"),
 		"nothing":          sealText(""),
 	} {
 		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrDamaged) {
@@ -258,15 +253,13 @@ func TestFloors_OnlyRise(t *testing.T) {
 
 func TestFloors_SayEachThingOnce(t *testing.T) {
 	for name, text := range map[string]string{
-		"a group twice":          "vega-floors 1\ngroup 1 5\ngroup 1 6\n",
-		"clustered and alone":    "vega-floors 1\nclustered yes\n",
-		"2 and not clustered":    "vega-floors 2\ngroup 1 5\n",
-		"clustered twice":        "vega-floors 2\nclustered yes\nclustered yes\n",
-		"clustered in some way":  "vega-floors 2\nclustered perhaps\n",
-		"a group that is none":   "vega-floors 1\ngroup one 5\n",
-		"a floor that is none":   "vega-floors 1\ngroup 1 -5\n",
-		"something else":         "vega-floors 1\ncolour blue\n",
-		"a group without floors": "vega-floors 1\ngroup 1\n",
+		"a group twice":          "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
+		"clustered twice":        "vegadb-floors 1\nclustered yes\nclustered yes\n",
+		"clustered in some way":  "vegadb-floors 1\nclustered perhaps\n",
+		"a group that is none":   "vegadb-floors 1\ngroup one 5\n",
+		"a floor that is none":   "vegadb-floors 1\ngroup 1 -5\n",
+		"something else":         "vegadb-floors 1\ncolour blue\n",
+		"a group without floors": "vegadb-floors 1\ngroup 1\n",
 	} {
 		if _, err := decodeFloors("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
@@ -407,7 +400,7 @@ func FuzzManifest(f *testing.F) {
 	recovered := m
 	recovered.Former = ID{2}
 	f.Add(recovered.encode())
-	f.Add(sealText("vega-data 4\n"))
+	f.Add(sealText("vegadb-data 4\n"))
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, text := range []string{s, sealText(s)} {
 			m, err := decodeManifest("VEGA", text)
@@ -428,7 +421,7 @@ func FuzzFloors(f *testing.F) {
 		f.Add(some.encode())
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		for _, text := range []string{s, sealText(s), sealText("vega-floors 1\n" + s), sealText("vega-floors 2\nclustered yes\n" + s)} {
+		for _, text := range []string{s, sealText(s), sealText("vegadb-floors 1\n" + s), sealText("vegadb-floors 1\nclustered yes\n" + s)} {
 			floors, err := decodeFloors("FLOORS", text)
 			if err != nil {
 				continue

@@ -39,36 +39,23 @@
 // VEGA and FLOORS are text files with "key value" lines, which people can read. The last line has the
 // CRC-32C of everything before it, which detects any flipped bit:
 //
-//	vega-data 1
+//	vegadb-data 1
 //	node 6f1c0a5e0d9b4c7795d2a3c4e5f60718
 //	cluster 0b7d3f1e9a8c4d6fb1a2c3d4e5f60718
 //	partitions 64
 //	created 2026-01-02T03:04:05Z
 //	crc32c 1a2b3c4d
 //
-//	vega-data 2
-//	…
-//	created 2026-01-02T03:04:05Z
-//	joined 2026-01-02T03:04:05Z
-//	crc32c 2b3c4d5e
-//
-//	vega-data 3
-//	…
-//	created 2026-01-02T03:04:05Z
-//	former 0b7d3f1e9a8c4d6fb1a2c3d4e5f60718
-//	crc32c 3c4d5e6f
-//
-//	vega-floors 1
+//	vegadb-floors 1
 //	group 1 48211
 //	group 2 47950
 //	crc32c 5e6f7a8b
 //
 // The number in the first line is the format version. It is checked after the checksum, so a
-// flipped bit in it is reported as damage and not as a newer version. A manifest has version 2 if,
-// and only if, it has the time when the node joined a cluster. It has version 3 if, and only if,
-// 'vega-server recover' made the directory from the last copy of another cluster, which "former"
-// names. So an old program without cluster support opens only the directories of single nodes.
-// FLOORS has version 2 and the line "clustered yes" after a node that was created as a single node
+// flipped bit in it is reported as damage and not as a newer version. The manifest of a node
+// that has joined a cluster has a line "joined" with the time. If 'vega-server recover' has made the
+// directory from the last copy of another cluster, a line "former" has the id of that cluster.
+// FLOORS has the line "clustered yes" after a node that was created as a single node
 // has become a member of a larger cluster ([Dir.MarkClustered]).
 //
 // # Use

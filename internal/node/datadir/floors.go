@@ -1,9 +1,9 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -12,13 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-const (
-	floorsName = "vega-floors"
-	// floorsAlone is the version of a file without the line "clustered yes"; floorsClustered is the version
-	// with it.
-	floorsAlone     = 1
-	floorsClustered = 2
-)
+const floorsName = "vegadb-floors"
 
 // floors is the content of FLOORS.
 type floors struct {
@@ -27,18 +21,12 @@ type floors struct {
 }
 
 func (f *floors) encode() string {
-	groups := make([]uint32, 0, len(f.byGroup))
-	for g := range f.byGroup {
-		groups = append(groups, g)
-	}
-	slices.SortFunc(groups, cmp.Compare[uint32])
 	var b strings.Builder
+	fmt.Fprintf(&b, "%s %d\n", floorsName, textVersion)
 	if f.clustered {
-		fmt.Fprintf(&b, "%s %d\nclustered yes\n", floorsName, floorsClustered)
-	} else {
-		fmt.Fprintf(&b, "%s %d\n", floorsName, floorsAlone)
+		b.WriteString("clustered yes\n")
 	}
-	for _, g := range groups {
+	for _, g := range slices.Sorted(maps.Keys(f.byGroup)) {
 		fmt.Fprintf(&b, "group %d %d\n", g, f.byGroup[g])
 	}
 	return sealText(b.String())
@@ -46,12 +34,12 @@ func (f *floors) encode() string {
 
 func decodeFloors(path, text string) (floors, error) {
 	f := floors{byGroup: make(map[uint32]uint64)}
-	version, lines, err := openText(path, text, floorsName, floorsClustered)
+	lines, err := openText(path, text, floorsName)
 	if err != nil {
 		return floors{}, err
 	}
 	for _, l := range lines {
-		if version == floorsClustered && !f.clustered && l.key == "clustered" && l.value == "yes" {
+		if !f.clustered && l.key == "clustered" && l.value == "yes" {
 			f.clustered = true
 			continue
 		}
@@ -64,9 +52,6 @@ func decodeFloors(path, text string) (floors, error) {
 				path, ErrDamaged, l.off, l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
-	}
-	if version == floorsClustered && !f.clustered {
-		return floors{}, fmt.Errorf("%s: %w at offset %d: a line is missing", path, ErrDamaged, len(text))
 	}
 	return f, nil
 }

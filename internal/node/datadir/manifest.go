@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -10,38 +9,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 const (
-	manifestName = "vega-data"
-	// manifestAlone is the version of a manifest without a time of joining; programs without cluster
-	// support can read it. manifestJoined is the version with that time.
-	manifestAlone  = 1
-	manifestJoined = 2
-	// manifestRecovered has the id of the cluster whose last copy the directory got.
-	manifestRecovered = 3
+	manifestName = "vegadb-data"
 
 	// MaxPartitions is the number of slots, because a partition has at least one slot.
 	MaxPartitions = 16384
 )
 
 // ID identifies a node or a cluster: 128 random bits.
-type ID [16]byte
-
-func (id ID) String() string { return hex.EncodeToString(id[:]) }
-
-// parseID is the inverse of String.
-func parseID(s string) (ID, error) {
-	var id ID
-	if len(s) != 2*len(id) {
-		return id, fmt.Errorf("%q is not an id of %d hexadecimal digits", s, 2*len(id))
-	}
-	if _, err := hex.Decode(id[:], []byte(s)); err != nil {
-		return id, fmt.Errorf("%q is not an id of %d hexadecimal digits", s, 2*len(id))
-	}
-	return id, nil
-}
+type ID = ring.NodeID
 
 // Manifest contains the identity of a data directory. It never changes.
 type Manifest struct {
@@ -76,19 +57,13 @@ func newManifest(partitions int, cluster ID, random io.Reader, now time.Time) (M
 
 func (m *Manifest) encode() string {
 	var b strings.Builder
-	version := manifestAlone
-	if !m.Joined.IsZero() {
-		version = manifestJoined
-	} else if m.Former != (ID{}) {
-		version = manifestRecovered
-	}
-	fmt.Fprintf(&b, "%s %d\n", manifestName, version)
+	fmt.Fprintf(&b, "%s %d\n", manifestName, textVersion)
 	fmt.Fprintf(&b, "node %s\ncluster %s\npartitions %d\n", m.Node, m.Cluster, m.Partitions)
 	fmt.Fprintf(&b, "created %s\n", m.Created.UTC().Format(time.RFC3339))
-	if version == manifestJoined {
+	if !m.Joined.IsZero() {
 		fmt.Fprintf(&b, "joined %s\n", m.Joined.UTC().Format(time.RFC3339))
 	}
-	if version == manifestRecovered {
+	if !m.Former.IsZero() {
 		fmt.Fprintf(&b, "former %s\n", m.Former)
 	}
 	return sealText(b.String())
@@ -96,7 +71,10 @@ func (m *Manifest) encode() string {
 
 func decodeManifest(path, text string) (Manifest, error) {
 	var m Manifest
-	version, lines, err := openText(path, text, manifestName, manifestRecovered)
+	if strings.HasPrefix(text, "vega-data ") {
+		return m, version.ErrDevelopmentFormat
+	}
+	lines, err := openText(path, text, manifestName)
 	if err != nil {
 		return m, err
 	}
@@ -105,9 +83,9 @@ func decodeManifest(path, text string) (Manifest, error) {
 		err := error(nil)
 		switch l.key {
 		case "node":
-			m.Node, err = parseID(l.value)
+			m.Node, err = ring.ParseNodeID(l.value)
 		case "cluster":
-			m.Cluster, err = parseID(l.value)
+			m.Cluster, err = ring.ParseNodeID(l.value)
 		case "partitions":
 			m.Partitions, err = strconv.Atoi(l.value)
 			if err == nil && (m.Partitions < 1 || m.Partitions > MaxPartitions) {
@@ -117,14 +95,11 @@ func decodeManifest(path, text string) (Manifest, error) {
 			m.Created, err = parseTime(l.value)
 		case "joined":
 			m.Joined, err = parseTime(l.value)
-			if err == nil && (m.Joined.IsZero() || version != manifestJoined) {
+			if err == nil && m.Joined.IsZero() {
 				err = fmt.Errorf("unexpected line %q", l.value)
 			}
 		case "former":
-			m.Former, err = parseID(l.value)
-			if err == nil && (m.Former == (ID{}) || version != manifestRecovered) {
-				err = fmt.Errorf("unexpected line %q", l.value)
-			}
+			m.Former, err = ring.ParseNodeID(l.value)
 		default:
 			err = fmt.Errorf("unknown key %q", l.key)
 		}
@@ -136,7 +111,7 @@ func decodeManifest(path, text string) (Manifest, error) {
 		}
 		seen[l.key] = true
 	}
-	if want := map[uint64]int{manifestAlone: 4, manifestJoined: 5, manifestRecovered: 5}[version]; len(seen) != want {
+	if !seen["node"] || !seen["cluster"] || !seen["partitions"] || !seen["created"] {
 		return m, fmt.Errorf("%s: %w at offset %d: a line is missing", path, ErrDamaged, len(text))
 	}
 	return m, nil

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// textVersion is the version of the formats of VEGA and FLOORS.
+const textVersion = 1
+
 // maxTextBytes is the maximum size of a text file. FLOORS with the maximum number of partitions needs less
 // than half of it.
 const maxTextBytes = 2 << 20
@@ -37,9 +40,9 @@ func sealText(body string) string {
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
 }
 
-// openText verifies the checksum of a text and its first line "name version", with a version from 1 to
-// newest. It returns the version and the lines between the first line and the checksum.
-func openText(path, text, name string, newest uint64) (version uint64, lines []textLine, err error) {
+// openText verifies the checksum of a text and its first line "name version".
+// It returns the lines between the first line and the checksum.
+func openText(path, text, name string) (lines []textLine, err error) {
 	damaged := func(off int, format string, args ...any) error {
 		return fmt.Errorf("%s: %w at offset %d: %s", path, ErrDamaged, off, fmt.Sprintf(format, args...))
 	}
@@ -47,34 +50,34 @@ func openText(path, text, name string, newest uint64) (version uint64, lines []t
 	at := strings.LastIndexByte(body, '\n') + 1
 	sum, isSum := strings.CutPrefix(body[at:], "crc32c ")
 	if !hasEnd || !isSum {
-		return 0, nil, damaged(len(text), "the checksum line at the end is missing: the file is cut short")
+		return nil, damaged(len(text), "the checksum line at the end is missing: the file is cut short")
 	}
 	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:at]), castagnoli)); sum != want {
-		return 0, nil, damaged(at, "checksum is %q, computed %s", sum, want)
+		return nil, damaged(at, "checksum is %q, computed %s", sum, want)
 	}
 	for off := 0; off < at; {
 		line, _, _ := strings.Cut(text[off:at], "\n")
 		key, value, ok := strings.Cut(line, " ")
 		if !ok {
-			return 0, nil, damaged(off, "a line without a value: %q", line)
+			return nil, damaged(off, "a line without a value: %q", line)
 		}
 		lines = append(lines, textLine{off, key, value})
 		off += len(line) + 1
 	}
 	if len(lines) == 0 || lines[0].key != name {
-		return 0, nil, damaged(0, "it does not begin with %q", name)
+		return nil, damaged(0, "it does not begin with %q", name)
 	}
-	version, err = strconv.ParseUint(lines[0].value, 10, 32)
+	version, err := strconv.ParseUint(lines[0].value, 10, 32)
 	if err != nil || version == 0 {
-		return 0, nil, damaged(0, "version %q is not a number from 1 on", lines[0].value)
+		return nil, damaged(0, "version %q is not a number from 1 on", lines[0].value)
 	}
-	if version > newest {
-		return 0, nil, fmt.Errorf(
+	if version > textVersion {
+		return nil, fmt.Errorf(
 			"%s: %w: version %d; this program knows versions up to %d: "+
 				"use the version of VegaDB that wrote it, or a later one",
-			path, ErrNewerFormat, version, newest)
+			path, ErrNewerFormat, version, textVersion)
 	}
-	return version, lines[1:], nil
+	return lines[1:], nil
 }
 
 // readText reads a small file. It checks the size before it allocates memory.

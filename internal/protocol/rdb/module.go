@@ -67,16 +67,6 @@ func moduleName(id uint64) string {
 	return string(name[:])
 }
 
-// ModuleOf returns the name of the module's type in a payload of DUMP; "" for other values. It does
-// not verify the payload.
-func ModuleOf(payload []byte) string {
-	if len(payload) == 0 || payload[0] != codeModule {
-		return ""
-	}
-	d := decoder{b: payload[1:]}
-	return moduleName(d.length())
-}
-
 func (d *decoder) skipModuleData() {
 	for kind := d.length(); kind != 0; kind = d.length() {
 		if kind > uint64(len(moduleItems)) {

@@ -43,7 +43,7 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 // foreign detects the first bytes of two protocols that belong to other ports: TLS and the protocol between
 // nodes. Without this check both sides would wait for each other, without an error message.
 func foreign(buf []byte) error {
-	const node = "VPEER" // start of a node's hello (package transport); a protocol version follows
+	const node = "VNODE" // start of a node's hello (package transport); a protocol version follows
 	switch {
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':
 		return protocolError("this port is for clients, and a node has come: " +

@@ -268,9 +268,8 @@ type PartitionStatus struct {
 	Moving   bool            `json:"moving"` // target and replicas differ
 	// Splitting is the number of the partition that is getting the upper half of the slots; 0: none.
 	Splitting int `json:"splitting,omitempty"`
-	// Slots is the first and the last slot; empty: from a node of an older version. Partition p of
-	// n then has the slots s with s*n/16384 == p.
-	Slots []int `json:"slots,omitempty"`
+	// Slots is the first and the last slot.
+	Slots [2]int `json:"slots"`
 }
 
 // Steps of moving a replica.

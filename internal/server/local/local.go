@@ -24,7 +24,6 @@ type Node interface {
 	CancelSnapshot() bool
 	SnapshotStatus() nodeapi.SnapshotStatus
 	BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
-	BeginPartitionBackup(ctx context.Context, p *node.Partition) (nodeapi.BackupInfo, error)
 	ReadBackup(ctx context.Context, token uint64, partition int, off int64, buf []byte) (nodeapi.BackupInfo, int, error)
 	KeepBackup(ctx context.Context, token uint64, partition int) error
 	EndBackup(token uint64, partition int)
@@ -102,11 +101,6 @@ func (b backups) Keep(ctx context.Context, token uint64, partition int) error {
 func (b backups) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
 	token, partitions, err = b.node.BeginBackup(ctx, replaced)
 	return token, partitions, withStatus(err)
-}
-
-func (b backups) Begin(ctx context.Context, partition int) (nodeapi.BackupInfo, error) {
-	info, err := b.node.BeginPartitionBackup(ctx, b.node.Partitions()[partition])
-	return info, withStatus(err)
 }
 
 func (b backups) Read(

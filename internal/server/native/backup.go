@@ -95,28 +95,16 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 
 // readBackup writes a piece of a file into w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
-	partition := int(body.Partition)
-	token, begun := body.Token, false
-	if token == 0 {
-		info, err := s.Local.Backups.Begin(ctx, partition)
-		if err != nil {
-			return err
-		}
-		token, begun = info.Token, true
-	}
 	most := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
 	if body.Most > 0 {
 		most = int(min(uint32(most), body.Most))
 	}
 	buf := make([]byte, most)
-	info, n, err := s.Local.Backups.Read(ctx, token, partition, int64(body.Offset), buf)
+	info, n, err := s.Local.Backups.Read(ctx, body.Token, int(body.Partition), int64(body.Offset), buf)
 	if err != nil {
-		if begun {
-			s.Local.Backups.End(token, partition) // the client does not know about this backup
-		}
 		return err
 	}
-	piece := wire.BackupPiece{Token: token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries}
+	piece := wire.BackupPiece{Token: body.Token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries}
 	w.Buf = append(piece.AppendHeader(w.Buf), buf[:n]...)
 	return nil
 }

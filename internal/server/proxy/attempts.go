@@ -40,7 +40,7 @@ type attempts struct {
 	retriable bool // another attempt may get another answer than the last one
 	turned    bool // the reply to the last attempt has asked for the coordinator
 	streamed  bool // the last attempt has named a predecessor
-	divides   bool // the worker begins with the pieces: see mustDivide
+	divides   bool // the worker begins with the pieces: see refusedAsBundle
 	// doubt is set if an attempt may have executed the write, and doubtBefore if that was so before the
 	// last attempt.
 	doubt, doubtBefore bool
@@ -135,8 +135,6 @@ func (p *part) noteFailure() {
 		p.turnToCoordinator()
 	case status.Retry() == wire.RetryUnknown && p.req.Writes():
 		p.doubt = !mutant.On(mutant.ResentAsNew)
-	case status == wire.Unsupported && p.req.Flags&wire.FlagAfter != 0:
-		c.cluster.oldNodes.Store(true)
 	}
 	if p.streamed {
 		c.maxDepth = 1
@@ -149,25 +147,17 @@ func (p *part) noteFailure() {
 // decided reports whether the last attempt has the result of the part.
 func (p *part) decided() bool {
 	if p.executed() {
-		return !p.mustDivide()
+		return !p.refusedAsBundle()
 	}
 	switch status := statusOf(&p.reply, p.err); {
 	case p.doubtBefore, p.retriable, p.turned:
 		return false
 	case p.streamed: // any other refusal may have its cause in the predecessor
 		return status == wire.TooLarge && len(p.forward.members) == 0
-	case status == wire.Busy, status == wire.SessionExpired, status == wire.Unsupported, isRedirect(status):
+	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
 		return false
 	}
-	return !p.mustDivide()
-}
-
-// mustDivide reports whether the last reply asks for the part to be sent in pieces.
-func (p *part) mustDivide() bool {
-	if len(p.forward.members) > 0 {
-		return p.refusedAsBundle()
-	}
-	return p.forward.ordered && !p.doubt && p.scattered()
+	return !p.refusedAsBundle()
 }
 
 // decide goes on with an answered part that waits for no other request.
@@ -244,7 +234,7 @@ var (
 // retry passes the part to a worker.
 func (p *part) retry() {
 	f := p.forward
-	p.divides = p.phase == answered && !p.streamed && !p.turned && p.mustDivide()
+	p.divides = p.phase == answered && !p.streamed && !p.turned && p.refusedAsBundle()
 	p.refusal = nil
 	if p.isUnavailable() {
 		p.refusal, _ = errors.AsType[*wire.Error](p.failure())
@@ -272,15 +262,11 @@ func (p *part) Run() {
 			f.conn.rememberSource(cmd)
 		}
 	}
-	if !p.divides && !p.refusedInAdvance() {
+	if !p.divides {
 		p.send()
 	}
-	switch {
-	case !p.mustDivide():
-	case len(f.members) > 0:
+	if p.refusedAsBundle() {
 		p.sendApart()
-	default:
-		p.sendInPieces()
 	}
 	p.chargeReply()
 	f.conn.post(p)
@@ -306,16 +292,6 @@ func (p *part) send() {
 	}
 	if p.across() && !wasAcross {
 		p.turnToCoordinator()
-	}
-	// Nodes of older versions refuse these flags, the newest first, and execute nothing.
-	older := p.req
-	const newest, newer = wire.CommandAcross | wire.CommandIndexes, wire.CommandUsedKeys | wire.CommandWatch
-	for _, flags := range [...]uint8{newest, newer} {
-		refused := p.err == nil && p.reply.Status == wire.Unsupported
-		if refused && older.Op == wire.OpCommand && older.OpFlags&flags != 0 {
-			older.OpFlags &^= flags
-			p.err = cluster.forward(ctx, p.partition, &older, &p.reply, p.doubt)
-		}
 	}
 }
 

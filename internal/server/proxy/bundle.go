@@ -57,7 +57,7 @@ func (c *Conn) mayBundle(r *request.Request) bool {
 		return false
 	case spec.Kind == command.KindRead:
 		smallReplies := c.window.Largest > 0 && c.window.Largest <= request.SmallReplyBytes
-		return spec.Flags&command.FlagFast != 0 && smallReplies && !c.cluster.oldNodes.Load()
+		return spec.Flags&command.FlagFast != 0 && smallReplies
 	}
 	return spec.Kind == command.KindWrite && !returnsData(spec, args)
 }
@@ -157,7 +157,7 @@ var sharedLimits = [][]byte{[]byte(command.ErrReplyLimit.Text), []byte(command.E
 // has been executed then. Examples: the memory is full and one of them is a DEL, or the partition was split.
 func (p *part) refusedAsBundle() bool {
 	switch {
-	case p.doubt, p.err != nil:
+	case len(p.forward.members) == 0, p.doubt, p.err != nil:
 		return false
 	case !p.executed():
 		return !p.interrupted() && !isRedirect(p.reply.Status)
@@ -172,9 +172,6 @@ func (p *part) refusedAsBundle() bool {
 func (p *part) sendApart() {
 	f := p.forward
 	c := f.conn
-	if !p.req.Writes() && p.reply.Status == wire.InvalidArgument && !p.scattered() {
-		c.cluster.oldNodes.Store(true)
-	}
 	p.dropReply()
 	envelope, err := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}

@@ -82,10 +82,6 @@ type Cluster struct {
 	sessions sessions
 	crossing retry.CrossingScripts
 	lanes    atomic.Uint32 // numbers the connections: see Client.Send
-	// oldNodes is set until the next View if a node has refused a stream or a bundle of reads.
-	oldNodes atomic.Bool
-	// noCoordinator is set from a refusal of keys in several partitions until a node accepts such keys.
-	noCoordinator atomic.Bool
 
 	slots atomic.Int64 // requests in progress
 	jobs  chan Job     // to idle workers; unbuffered, so that no job is left in it
@@ -214,7 +210,6 @@ func (c *Cluster) note(v *View, err error) {
 	}
 	old := c.view.Swap(v)
 	c.failure.Store(nil)
-	c.oldNodes.Store(false)
 	switch {
 	case old == nil:
 		c.o.Logger.Info("cluster reached",

@@ -86,8 +86,7 @@ func (c *Conn) newCommand(r *request.Request, slots *ring.Table) *forward {
 		f.keys = append(f.keys, maphash.Bytes(keySeed, keys.At(i)))
 	}
 	f.ownDeadline = spec.Kind == command.KindEngine
-	f.probes = f.parts[0].across() && spec.Merge != command.MergeNone && c.cluster.noCoordinator.Load()
-	f.onWorker = len(f.keys) == 0 || f.probes
+	f.onWorker = len(f.keys) == 0
 	return f
 }
 
@@ -242,7 +241,7 @@ func (c *Conn) addSources(commands []request.Command) (changed bool) {
 // node trusts this process, so the request carries the user's rights.
 func (c *Conn) wrap(r *request.Request) [][]byte {
 	args := r.Wrap()
-	if r.User == nil || r.User.Unrestricted() && !c.proxy.MayNameClients() {
+	if r.User == nil {
 		return args
 	}
 	return request.WrapRights(r.User, c.address, c.proxy.MayForwardRules(), args)

@@ -29,8 +29,6 @@ type Proxy struct {
 	Connections func() int64
 	// NowMs returns the node's time, in unix ms.
 	NowMs func() int64
-	// MayNameClients reports whether all nodes accept the name and address of an administrator.
-	MayNameClients func() bool
 	// Users compiles the rules in VEGA AS.
 	Users *auth.Users
 	// MayForwardRules reports whether the nodes accept VEGA AS RULES.

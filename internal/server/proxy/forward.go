@@ -34,7 +34,6 @@ type forward struct {
 	ownDeadline bool
 	// onWorker is set if the connection's goroutine must not make the attempts.
 	onWorker bool
-	probes   bool // the worker begins with refusedInAdvance
 	// sessionReads is set for a RESP client at the level SessionReads.
 	sessionReads bool
 
@@ -295,4 +294,11 @@ func decodeArgs(body []byte, args [][]byte) ([][]byte, error) {
 		}
 		args = append(args, arg)
 	}
+}
+
+// scattered reports whether a node has refused a part because its keys are in several partitions.
+// Example: a split has separated the keys for which a client is blocked.
+func (p *part) scattered() bool {
+	refusal := request.ErrOnePartition
+	return p.err == nil && p.reply.Status == refusal.Status && string(p.reply.Body) == refusal.Text
 }

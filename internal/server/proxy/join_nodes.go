@@ -92,3 +92,9 @@ func sumIntegers(replies [][]byte) []byte {
 	w.Int(sum)
 	return w.Buf
 }
+
+// intReply reads a reply that is an integer and nothing else.
+func intReply(reply []byte) (n int64, ok bool) {
+	r, rest, ok := resp.CutReply(reply)
+	return r.N, ok && r.Kind == ':' && len(rest) == 0
+}

@@ -61,7 +61,7 @@ func (f *forward) sendFollowers() {
 func (f *forward) follow() bool {
 	c := f.conn
 	prev, p := f.prev, &f.parts[0]
-	if prev == nil || f.skipped || prev.depth >= c.maxDepth || c.cluster.oldNodes.Load() || c.closed() {
+	if prev == nil || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
 	before := &prev.parts[0]
@@ -87,7 +87,7 @@ func (f *forward) follow() bool {
 // it cannot write, as with EVAL_RO. Otherwise the next script would be refused.
 func (f *forward) markFirst() {
 	c, p := f.conn, &f.parts[0]
-	if f.program != nil && f.streams && (f.next != nil || c.streamsScripts) && !c.cluster.oldNodes.Load() {
+	if f.program != nil && f.streams && (f.next != nil || c.streamsScripts) {
 		p.req.Flags |= wire.FlagAfter
 		p.req.After = 0
 	}

@@ -27,13 +27,10 @@ import (
 // fakeCluster is a backend over a map. It refuses what a real cluster would refuse:
 // a first key that is not in the partition a request was sent to.
 type fakeCluster struct {
-	t         testing.TB
-	slots     *ring.Table
-	shown     *ring.Table   // the result of View, if it is older than slots
-	timeout   time.Duration // of a request; 0: none
-	noStreams bool          // it refuses wire.FlagAfter, as in a rolling upgrade
-	// noCoordinator refuses wire.CommandAcross and commands on several partitions, as in a rolling upgrade.
-	noCoordinator bool
+	t       testing.TB
+	slots   *ring.Table
+	shown   *ring.Table   // the result of View, if it is older than slots
+	timeout time.Duration // of a request; 0: none
 
 	// before is called with every request before it is executed, concurrently; done
 	// says that it was dealt with. Set before the router starts.
@@ -134,10 +131,6 @@ func (f *fakeCluster) ForwardAgain(ctx context.Context, partition int, req *wire
 func (f *fakeCluster) answerFromSession(req *wire.Request, reply *wire.Response) (answered bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.noStreams && req.Flags&wire.FlagAfter != 0 {
-		reply.Status = wire.Unsupported
-		return true
-	}
 	if body, ok := f.stored[writeID{req.Session, req.Sequence}]; ok && req.Flags&wire.FlagSession != 0 {
 		reply.Body = bytes.Clone(body)
 		return true
@@ -227,12 +220,7 @@ func (f *fakeCluster) refusesPlace(req *wire.Request, reply *wire.Response) (ref
 		}
 		crosses = crosses || slices.Contains(args, crossingScript)
 	}
-	switch across := req.OpFlags&wire.CommandAcross != 0; {
-	case across && f.noCoordinator:
-		reply.Status = wire.Unsupported
-	case len(partitions) > 1 && f.noCoordinator:
-		reply.Status, reply.Body = request.ErrOnePartition.Status, []byte(request.ErrOnePartition.Text)
-	case !across && (crosses || len(partitions) > 1 && req.Writes()):
+	if req.OpFlags&wire.CommandAcross == 0 && (crosses || len(partitions) > 1 && req.Writes()) {
 		f.turned.Add(1)
 		reply.Status = wire.NeedsCoordinator
 	}

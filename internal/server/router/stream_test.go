@@ -107,20 +107,6 @@ func TestBundle_ReadsThatAreRefusedTogetherAreSentApart(t *testing.T) {
 	}
 }
 
-// Nodes refuse a predecessor until all are upgraded.
-func TestStream_OldNodesGetOneWriteAfterTheOther(t *testing.T) {
-	const n = 100
-	f := newFakeCluster(t)
-	f.noStreams = true
-	c := startRouter(t, f).dial()
-	c.send(slices.Repeat([]string{"INCR k"}, n)...)
-	for i := range n {
-		if got := c.reply(); got != fmt.Sprint(i+1) {
-			t.Fatalf("reply %d is %q", i+1, got)
-		}
-	}
-}
-
 func TestStream_FailingWritesAreNotSentAgainAndAgain(t *testing.T) {
 	const n = 500
 	f := newFakeCluster(t)

@@ -147,7 +147,6 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Connections:     s.openConnections,
 		Users:           s.Users,
 		NowMs:           s.NowMs,
-		MayNameClients:  func() bool { return !s.HasNode() || s.Local.State.MayNameClients() },
 		MayForwardRules: func() bool { return !s.HasNode() || s.Local.State.KnowsRules() },
 	}
 	s.SlowLog.Init(s.Buffers)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -65,18 +64,14 @@ func refused(t *testing.T, what string, file []byte) *FileError {
 	return fe
 }
 
-// wholeFiles are small ones of every make: with and without entries and state, and
-// one of the version before.
+// wholeFiles are small ones of every make: with and without entries and state.
 func wholeFiles(t *testing.T) map[string][]byte {
-	old, err := os.ReadFile("testdata/version1.snap")
-	check(t, err)
 	fs := newMem(t)
 	return map[string][]byte{
 		"entries":           readFile(t, fs, write(t, fs, testMeta(1, 40), numbered(40)).Path),
 		"state and entries": readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200), numbered(5)).Path),
 		"state alone":       readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200), nil).Path),
 		"nothing":           readFile(t, fs, write(t, fs, testMeta(1, 40), nil).Path),
-		"version 1":         old,
 	}
 }
 
@@ -188,7 +183,7 @@ func TestDamage_NewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	file = append(file[:headerBytes], make([]byte, 500)...)
 	writeFileBytes(t, fs, info.Path, file)
 	_, err := Verify(fs, info.Path)
-	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 5; this program reads versions 1 to 4") {
+	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 2; this program reads version 1") {
 		t.Errorf("error is %v", err)
 	}
 }

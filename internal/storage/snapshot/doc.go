@@ -32,8 +32,8 @@
 //
 // Header:
 //
-//	  0   8  magic "VEGASNAP"
-//	  8   4  format version, 3 or 4
+//	  0   8  magic "VegaSnap"
+//	  8   4  format version, 1
 //	 12   4  group
 //	 16   8  term of the entry at index
 //	 24   8  index: the image holds the effect of every log record up to it
@@ -48,11 +48,6 @@
 //
 // The first 16 bytes and the CRC at 124 keep their places in every future version, so that a file of a
 // newer version can be told from a damaged one.
-//
-// Version 1 had no flags, no state, and no state length at 72. Version 2 had no collections (kinds
-// other than 0 in entries, and their parts). Version 3 had no compact streams (package command,
-// stream_entry.go). All can still be read. A program that knows only older versions refuses a file
-// as newer. So the image of a table without streams still gets version 3.
 //
 // Block:
 //

@@ -8,9 +8,7 @@ import (
 
 // The layout is drawn in doc.go.
 const (
-	formatVersion    = 4 // version of new files
-	versionNoStreams = 3 // of new files without streams
-	versionNoState   = 1 // can still be read: it has no state
+	formatVersion = 1
 
 	metaRaft = 1 << 0 // flag: Meta.Raft
 
@@ -38,7 +36,7 @@ const (
 )
 
 var (
-	headerMagic = [8]byte{'V', 'E', 'G', 'A', 'S', 'N', 'A', 'P'}
+	headerMagic = [8]byte{'V', 'e', 'g', 'a', 'S', 'n', 'a', 'p'}
 	footerMagic = [8]byte{'V', 'E', 'G', 'A', 'S', 'E', 'N', 'D'}
 )
 
@@ -113,12 +111,12 @@ func decodeHeader(path string, b []byte) (header, error) {
 		return h, corrupt(path, headerCRCOff, "header checksum is %08x, computed %08x", got, h.crc)
 	}
 	h.version = le.Uint32(b[8:])
-	if h.version < versionNoState || h.version > formatVersion {
+	if h.version != formatVersion {
 		return h, &FileError{Path: path, Offset: 8, Kind: ErrVersion,
 			Reason: fmt.Sprintf(
-				"version %d; this program reads versions %d to %d: "+
+				"version %d; this program reads version %d: "+
 					"use the version of VegaDB that wrote the file, or a later one",
-				h.version, versionNoState, formatVersion)}
+				h.version, formatVersion)}
 	}
 	h.Group = le.Uint32(b[12:])
 	h.Term = le.Uint64(b[16:])
@@ -127,9 +125,6 @@ func decodeHeader(path string, b []byte) (header, error) {
 	h.Partitions = le.Uint32(b[40:])
 	h.Cluster = [16]byte(b[48:64])
 	h.created = int64(le.Uint64(b[64:]))
-	if h.version == versionNoState {
-		return h, nil
-	}
 	flags := le.Uint32(b[44:])
 	h.Raft = flags&metaRaft != 0
 	if flags&^metaRaft != 0 {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"os"
 	"runtime"
 	"testing"
 
@@ -52,9 +51,6 @@ func FuzzFile(f *testing.F) {
 	zeros := bytes.Repeat([]byte{0}, MaxBlockBytes) // small in the file
 	packed := blockHeader{kind: kindState, codec: codecS2, decoded: MaxBlockBytes}
 	f.Add(forgeState(3<<20, []blockHeader{packed, packed, packed}, [][]byte{s2.Encode(nil, zeros), s2.Encode(nil, zeros), s2.Encode(nil, zeros)}, nil), true)
-	old, err := os.ReadFile("testdata/version1.snap")
-	check(f, err)
-	f.Add(old, true)
 	entry := append(appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v")}), "kv"...)
 	f.Add(forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: uint32(len(entry)), entries: 1}}, [][]byte{s2.Encode(nil, entry)}, nil), true)
 	f.Add(forge([]blockHeader{{kind: kindFirst, entries: 1}, {kind: kindFurther}}, [][]byte{entry, entry}, nil), true)

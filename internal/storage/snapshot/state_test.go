@@ -3,7 +3,6 @@ package snapshot
 import (
 	"bytes"
 	"context"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -12,33 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
-
-// TestState_FilesOfOlderVersionsAreRead reads files that older versions of the format wrote.
-func TestState_FilesOfOlderVersionsAreRead(t *testing.T) {
-	t.Run("version 1", func(t *testing.T) { readOldFile(t, "testdata/version1.snap", nil) })
-	t.Run("version 2", func(t *testing.T) { readOldFile(t, "testdata/version2.snap", []byte("state")) })
-}
-
-func readOldFile(t *testing.T, name string, state []byte) {
-	file, err := os.ReadFile(name)
-	check(t, err)
-	fs := newMem(t)
-	writeFileBytes(t, fs, pathOf(1, 40), file)
-	want := numbered(30).all
-	want = append(want,
-		store.Entry{Key: []byte("expires"), Value: []byte("later"), Version: 31, ExpireAt: 2_000_000},
-		store.Entry{Key: []byte("kind"), Value: []byte("nine"), Version: 32, Kind: 9})
-	meta := testMeta(1, 40)
-	meta.Entries, meta.State = 32, state
-	if m, got, err := collect(fs, pathOf(1, 40)); err != nil || !equalMeta(m, meta) || !equalEntries(got, want) {
-		t.Errorf("%+v with %d entries, %v", m, len(got), err)
-	}
-	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: nowhere, Cluster: meta.Cluster, Partitions: meta.Partitions})
-	check(t, err)
-	if !equalMeta(loaded[0].Meta, meta) || loaded[0].Problems != nil {
-		t.Errorf("loaded %+v", loaded[0])
-	}
-}
 
 func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	fs := newMem(t)

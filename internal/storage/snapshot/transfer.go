@@ -46,7 +46,7 @@ func WriteForSend(
 	if err != nil {
 		return fail(err)
 	}
-	info, err = writeFile(ctx, fs, tmp, newHeader(m, img, &o), img, &o, 0)
+	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, 0)
 	if err != nil {
 		return fail(discard(fs, tmp, err))
 	}

@@ -120,15 +120,6 @@ func TestTransfer_DropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
 	check(t, f.Close())
 }
 
-func TestTransfer_SnapshotOfVersion1IsReceived(t *testing.T) {
-	fs := newMem(t)
-	info, err := receive(fs, wholeFiles(t)["version 1"], ReceiveOptions{})
-	check(t, err)
-	if info.Entries != 32 || info.State != nil || info.Path != pathOf(1, 40) {
-		t.Errorf("received %+v", info)
-	}
-}
-
 func TestTransfer_PrunedSnapshotIsSentToItsEnd(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
@@ -220,7 +211,7 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 		"too small":             {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
 		"less than nothing":     {size: -5, says: "-5 bytes were announced"},
 		"not a snapshot":        {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
-		"of a newer version":    {file: newer, want: ErrVersion, says: "version 5", read: headerBytes},
+		"of a newer version":    {file: newer, want: ErrVersion, says: "version 2", read: headerBytes},
 		"the other side breaks": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
 		"no random name":        {options: ReceiveOptions{Rand: iotest.ErrReader(no)}, want: no, read: headerBytes},
 	} {

@@ -61,7 +61,7 @@ type Progress struct {
 func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
-	info, err := writeFile(ctx, fs, tmp, newHeader(m, img, &o), img, &o, syncEveryBytes)
+	info, err := writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, syncEveryBytes)
 	if err == nil && o.BeforePublish != nil {
 		err = o.BeforePublish(ctx)
 	}
@@ -80,11 +80,8 @@ func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o Wri
 }
 
 // newHeader returns the header of a new snapshot.
-func newHeader(m Meta, img Source, o *WriteOptions) header {
+func newHeader(m Meta, o *WriteOptions) header {
 	h := header{Meta: m, version: formatVersion, stateBytes: uint32(min(len(m.State), MaxStateBytes+1))}
-	if s, ok := img.(interface{ HasStreams() bool }); ok && !s.HasStreams() {
-		h.version = versionNoStreams
-	}
 	if o.Now != nil {
 		h.created = o.Now().UnixMilli()
 	}
@@ -139,7 +136,7 @@ func (unsynced) Sync() error { return nil }
 // Encode writes the bytes that Write would store. m has no State. The result has no Path.
 func Encode(ctx context.Context, out io.Writer, m Meta, img Source) (Info, error) {
 	var o WriteOptions
-	return encode(ctx, unsynced{out}, newHeader(m, img, &o), img, &o, 0)
+	return encode(ctx, unsynced{out}, newHeader(m, &o), img, &o, 0)
 }
 
 func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions, syncEvery int64) (Info, error) {

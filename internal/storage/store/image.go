@@ -24,11 +24,10 @@ import (
 // An image keeps in memory only the entries that writers have changed and Next has not yet returned: Next
 // empties the queues before it continues the walk.
 type Image struct {
-	table   *Table
-	len     int
-	streams int
-	views   []view
-	queued  atomic.Uint64 // stripes whose view has entries in its queue
+	table  *Table
+	len    int
+	views  []view
+	queued atomic.Uint64 // stripes whose view has entries in its queue
 
 	at     int // stripe that the walk has reached
 	from   *view
@@ -95,7 +94,6 @@ func (t *Table) Image() *Image {
 		}
 		s.shard.holds++
 		i.len += s.shard.count
-		i.streams += s.shard.kinds[KindStream]
 		s.views = append(s.views, v)
 		s.newest = t.images
 	}
@@ -105,9 +103,6 @@ func (t *Table) Image() *Image {
 // Len returns the number of entries in the image. Next returns exactly as many, where the parts of a large
 // collection count as one.
 func (i *Image) Len() int { return i.len }
-
-// HasStreams reports whether one of the entries is a stream.
-func (i *Image) HasStreams() bool { return i.streams > 0 }
 
 // Next appends more entries to dst[:0]. An empty result means the end of the image. The entries are valid
 // until the next call of Next or Close. A large collection comes in several parts (Entry.Part).

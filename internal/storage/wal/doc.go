@@ -34,7 +34,7 @@
 //
 //	| header, 4096 bytes | batch | batch | ... | unused |
 //
-//	header   0  magic "VegaLog\0"
+//	header   0  magic "VegaWAL\0"
 //	         8  u32 format version (1)
 //	        12  u32 zero
 //	        16  u64 segment number

@@ -13,7 +13,7 @@ const (
 	formatVersion = 1
 
 	headerBytes       = 4096
-	headerMagic       = "VegaLog\x00"
+	headerMagic       = "VegaWAL\x00"
 	headerOffVersion  = 8
 	headerOffSegment  = 16
 	headerOffCreated  = 24

@@ -9,12 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (
-	formatName    = "vegadb-archive"
+	formatName    = "vega-archive"
 	formatVersion = 1
 
 	markerPrefix, markerSuffix = "cluster-", ".json"
@@ -69,6 +70,9 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 		return m, err
 	}
 	err = json.Unmarshal(text, &m)
+	if m.Format == "vegadb-archive" {
+		return m, fmt.Errorf("%s: %w", dir, version.ErrDevelopmentFormat)
+	}
 	if m.Version > formatVersion {
 		return m, fmt.Errorf("%s has format version %d: use a newer program", dir, m.Version)
 	}

@@ -52,9 +52,7 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 
 // Finish completes the backup. functions is the payload of FUNCTION DUMP; nil: there are none.
 func (c *Composer) Finish(functions []byte) (*Manifest, error) {
-	if functions != nil {
-		c.t.m.Version, c.t.m.Functions = versionFunctions, functions
-	}
+	c.t.m.Functions = functions
 	return c.t.finish()
 }
 

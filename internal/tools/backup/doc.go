@@ -17,8 +17,8 @@
 //
 // The manifest is JSON:
 //
-//	format       "vegadb-backup"
-//	version      1, or 2 with functions; a reader refuses a higher one
+//	format       "vega-backup"
+//	version      1; a reader refuses a higher one
 //	cluster_id   id of the cluster, 32 hexadecimal digits
 //	epoch        epoch of the topology at the start
 //	partitions   number of partitions; each has a file
@@ -38,7 +38,7 @@
 //     directory has no BACKUP.json.
 //
 //  2. All files show the cluster at one moment, after every write that was acknowledged before the backup
-//     began. Only while a cluster has nodes of an older version, each partition has a moment of its own.
+//     began.
 //
 //  3. Take never overwrites a complete backup, or files that do not belong to a backup.
 //

@@ -21,9 +21,6 @@ func (m *Manifest) Libraries() int { return len(m.LibrarySources()) }
 // function was deleted.
 func (t *taker) addFunctions(ctx context.Context) error {
 	payload, err := t.dumpFunctions(ctx)
-	if lacksFunctions(err) {
-		return nil
-	}
 	var sources [][]byte
 	if err == nil {
 		sources, err = rdb.RestoreLibraries(payload)
@@ -32,15 +29,9 @@ func (t *taker) addFunctions(ctx context.Context) error {
 		return fmt.Errorf("function libraries: %w", err)
 	}
 	if len(sources) > 0 {
-		t.m.Version = versionFunctions
 		t.m.Functions = payload
 	}
 	return nil
-}
-
-// lacksFunctions reports whether an error comes from a release without functions.
-func lacksFunctions(err error) bool {
-	return err != nil && (errors.Is(err, client.ErrUnsupported) || strings.Contains(err.Error(), "unknown command"))
 }
 
 // dumpFunctions tries for Options.Patience, because the meta group may be electing a leader.
@@ -48,7 +39,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
 		payload, err := function(ctx, t.db, []byte("DUMP"))
-		final := err == nil || lacksFunctions(err) || errors.Is(err, client.ErrPermission)
+		final := err == nil || errors.Is(err, client.ErrPermission)
 		if final || t.o.Now().Sub(begun) > t.o.Patience || !timeutil.Sleep(ctx, pause) {
 			return payload, err
 		}

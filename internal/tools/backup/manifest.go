@@ -10,15 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
 const (
-	formatName    = "vegadb-backup"
+	formatName    = "vega-backup"
 	formatVersion = 1
-	// versionFunctions is the version of a backup with function libraries. An older program refuses
-	// it, and would otherwise restore the entries alone.
-	versionFunctions = 2
 
 	manifestName = "BACKUP.json"
 	partialName  = "BACKUP.partial.json"
@@ -52,7 +50,7 @@ type Manifest struct {
 	Partitions int       `json:"partitions"`
 	Begun      time.Time `json:"begun"`
 	Completed  time.Time `json:"completed,omitzero"`
-	// Moment is the time that all files show; zero: older nodes have given each partition a time of its own.
+	// Moment is the time that all files show.
 	Moment time.Time `json:"moment,omitzero"`
 	// Token names the images of that moment on the nodes. Only an incomplete backup has it.
 	Token   uint64 `json:"token,omitempty,string"`
@@ -71,9 +69,6 @@ var (
 	ErrIncomplete = errors.New("contains an incomplete backup")
 	// ErrComplete means that the directory already contains a complete backup.
 	ErrComplete = errors.New("already contains a complete backup")
-	// ErrSplit means that a partition was split during the backup.
-	ErrSplit = errors.New(
-		"a partition was split during the backup, which therefore lacks entries: delete it and begin again")
 	// ErrNotEmpty means that the directory contains other files.
 	ErrNotEmpty = errors.New("is not empty")
 	// ErrDamaged means that a part of the backup is missing or has changed.
@@ -120,10 +115,12 @@ func parseManifest(text []byte) (*Manifest, error) {
 	switch {
 	case len(bytes.TrimSpace(text[dec.InputOffset():])) > 0:
 		return nil, damaged("there is data after the manifest")
+	case m.Format == "vegadb-backup":
+		return nil, version.ErrDevelopmentFormat
 	case m.Format != formatName:
 		return nil, damaged("its format is %.40q, not %q", m.Format, formatName)
-	case m.Version > versionFunctions:
-		return nil, fmt.Errorf("%w: version %d, this program knows up to %d", ErrNewer, m.Version, versionFunctions)
+	case m.Version > formatVersion:
+		return nil, fmt.Errorf("%w: version %d, this program knows up to %d", ErrNewer, m.Version, formatVersion)
 	case m.Version < 1, m.Partitions < 1, m.Partitions > maxPartitions:
 		return nil, damaged("invalid version %d or number of partitions %d", m.Version, m.Partitions)
 	}
@@ -131,7 +128,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 		return nil, damaged("%.40q is not a cluster id", m.ClusterID)
 	}
 	_, err := rdb.RestoreLibraries(m.Functions)
-	if err != nil && (m.Functions != nil || m.Version == versionFunctions) {
+	if err != nil && m.Functions != nil {
 		return nil, damaged("its function libraries are invalid: %v", err)
 	}
 	last := -1

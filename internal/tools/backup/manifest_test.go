@@ -7,7 +7,7 @@ import (
 )
 
 func FuzzManifest(f *testing.F) {
-	f.Add([]byte(`{"format":"vegadb-backup","version":1,"cluster_id":"00112233445566778899aabbccddeeff","partitions":2,"begun":"2030-01-31T12:00:00Z",
+	f.Add([]byte(`{"format":"vega-backup","version":1,"cluster_id":"00112233445566778899aabbccddeeff","partitions":2,"begun":"2030-01-31T12:00:00Z",
 		"files":[{"partition":0,"name":"partition-00000.snap","sha256":"` + strings.Repeat("0", 64) + `"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := parseManifest(text)

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -41,14 +40,9 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 	return fmt.Errorf("failed after %d attempts: %w", startsMost, err)
 }
 
-// fixMoment begins a backup of all partitions, and forgets the files of an earlier moment. Older nodes cannot
-// do that: then Token stays 0, and each partition gets a moment of its own.
+// fixMoment begins a backup of all partitions, and forgets the files of an earlier moment.
 func (t *taker) fixMoment(ctx context.Context) error {
 	piece, err := (&reception{t: t, piece: wire.BackupPiece{Token: t.m.Token}}).ask(ctx, wire.BackupAll)
-	if failed, ok := errors.AsType[*client.Error](err); ok && wire.Status(failed.Status) == wire.Unsupported {
-		t.m.Token, t.m.Moment = 0, time.Time{}
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -33,20 +33,6 @@ var errGone = errors.New("the node has closed the backup")
 
 // receive writes and verifies the file of one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
-	var err error
-	for range startsMost {
-		var f *File
-		if f, err = t.receiveOnce(ctx, partition); !t.repeatsAlone(err) {
-			return f, err
-		}
-	}
-	return nil, fmt.Errorf("failed after %d attempts: %w", startsMost, err)
-}
-
-// repeatsAlone reports whether a partition can be received again after an error, without the others.
-func (t *taker) repeatsAlone(err error) bool { return t.m.Token == 0 && errors.Is(err, errGone) }
-
-func (t *taker) receiveOnce(ctx context.Context, partition int) (*File, error) {
 	r := &reception{t: t, partition: partition, sum: sha256.New()}
 	taken := t.o.Now().UTC().Truncate(time.Second)
 	err := t.dir.Put(fileName(partition), func(out io.Writer) error {

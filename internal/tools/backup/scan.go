@@ -15,7 +15,7 @@ var ErrInterrupted = errors.New("a leader has changed during the transfer: begin
 
 // Scan passes each entry that the cluster has at one moment to each, and stores nothing. The manifest
 // has the log index of each partition at that moment, and the function libraries. Errors: those of
-// each and of the cluster, ErrInterrupted, ErrSplit.
+// each and of the cluster, ErrInterrupted.
 func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
 	passed := false

@@ -57,9 +57,6 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 		t.release(ctx)
 		return nil, err
 	}
-	if err := t.checkSplits(ctx); err != nil {
-		return nil, err
-	}
 	if err := t.addFunctions(ctx); err != nil {
 		return nil, err
 	}
@@ -86,27 +83,22 @@ func (t *taker) inTurn(ctx context.Context, receive receiver) error {
 
 // stream adds the file of a partition to the archive.
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
-	for range startsMost {
-		taken := t.o.Now().UTC().Truncate(time.Second)
-		out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}}
-		r := &reception{t: t, partition: partition, out: out, sum: sha256.New()}
-		out.r = r
-		err := r.run(ctx)
-		if err == nil {
-			return r.file(taken), nil
-		}
-		if !errors.Is(err, errGone) {
-			return nil, err
-		}
-		t.received(-r.off)
-		if err := out.pad(); err != nil {
-			return nil, err
-		}
-		if !t.repeatsAlone(err) {
-			return nil, err
-		}
+	taken := t.o.Now().UTC().Truncate(time.Second)
+	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}}
+	r := &reception{t: t, partition: partition, out: out, sum: sha256.New()}
+	out.r = r
+	err := r.run(ctx)
+	if err == nil {
+		return r.file(taken), nil
 	}
-	return nil, fmt.Errorf("failed after %d attempts: %w", startsMost, errGone)
+	if !errors.Is(err, errGone) {
+		return nil, err
+	}
+	t.received(-r.off)
+	if err := out.pad(); err != nil {
+		return nil, err
+	}
+	return nil, err
 }
 
 // member is a file of the archive. Its header needs the size, which the first piece contains.

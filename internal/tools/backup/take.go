@@ -47,7 +47,7 @@ type Options struct {
 // Take writes a backup of the cluster to dir. dir must be empty or missing, unless an interrupted backup is
 // resumed. Take returns the manifest when everything is durable. After an error, dir contains an incomplete
 // backup, or, if no partition was complete, its previous content. Errors: ErrComplete, ErrIncomplete,
-// ErrNotEmpty, ErrSplit, errors of the cluster (*client.Error) and of dir.
+// ErrNotEmpty, errors of the cluster (*client.Error) and of dir.
 func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, error) {
 	t := newTaker(db, dir, o)
 	if err := t.begin(ctx); err != nil {
@@ -56,26 +56,10 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 	if err := t.atOneMoment(ctx, t.all); err != nil {
 		return nil, t.giveUp(ctx, err)
 	}
-	if err := t.checkSplits(ctx); err != nil {
-		return nil, err
-	}
 	if err := t.addFunctions(ctx); err != nil {
 		return nil, errors.Join(err, t.m.write(t.dir, partialName))
 	}
 	return t.finish()
-}
-
-// checkSplits returns an error if a partition was split meanwhile. Its file may lack the entries
-// that the new partition has now, which the backup does not contain.
-func (t *taker) checkSplits(ctx context.Context) error {
-	if t.m.Token != 0 { // the images are older than the split
-		return nil
-	}
-	topology, err := t.db.Topology(ctx)
-	if err == nil && len(topology.Partitions) != t.m.Partitions {
-		err = ErrSplit
-	}
-	return err
 }
 
 // newTaker applies the defaults of the options.
@@ -166,9 +150,6 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 	m, err := readManifest(t.dir, partialName)
 	if err != nil {
 		return err
-	}
-	if m.ClusterID == topology.ClusterID && m.Partitions < len(topology.Partitions) && len(m.Files) > 0 && m.Token == 0 {
-		return fmt.Errorf("%s: %w", t.dir, ErrSplit)
 	}
 	if m.ClusterID != topology.ClusterID {
 		return fmt.Errorf("%s contains a backup of cluster %s with %d partitions, "+

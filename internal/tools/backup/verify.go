@@ -10,7 +10,6 @@ import (
 	"iter"
 	"os"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -147,9 +146,6 @@ type Entry struct {
 	Version    uint64 // version in the original cluster
 	File       string
 }
-
-// KeyTooLong reports whether nodes refuse the key. Only versions without a limit for keys have stored it.
-func (e *Entry) KeyTooLong() bool { return command.CheckKey(e.Key) != nil }
 
 // errStop ends the iteration when the caller leaves the loop.
 var errStop = errors.New("stop")

@@ -146,9 +146,7 @@ func (f *Follower) copy(ctx context.Context, t *target, source *client.History) 
 	case c.err != nil:
 		return false, c.err
 	case err != nil:
-		return passes(err) || errors.Is(err, backup.ErrInterrupted) || errors.Is(err, backup.ErrSplit), err
-	case m.Moment.IsZero():
-		return false, errors.New("the source has nodes of an older version")
+		return passes(err) || errors.Is(err, backup.ErrInterrupted), err
 	}
 	if err := t.retry(ctx, func() error { return f.copyFunctions(ctx) }); err != nil {
 		return false, err

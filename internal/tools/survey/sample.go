@@ -104,7 +104,7 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 	if len(payload) > t.Largest {
 		t.Largest, t.LargestKey = len(payload), key
 	}
-	entry := types.Table().Find("restore").AppendCall(command.Begin(nil), [][]byte{
+	entry := command.AppendCall(command.Begin(nil), [][]byte{
 		[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload,
 	})
 	m.index++

@@ -87,19 +87,6 @@ func TestDump_HasTheBytesOfRedis(t *testing.T) {
 	x.want("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
 }
 
-// Older versions have logged such a RESTORE, and have then refused it.
-func TestRestore_OfAnOldLogStillFails(t *testing.T) {
-	x := start(t)
-	args := [][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), fromRedis}
-	x.Entry = command.AppendCall(command.Begin(nil), args)
-	x.Apply(nil)
-	x.want("EXISTS k", ":0\r\n")
-	entry := x.Commands.AppendRestore(command.Begin(nil), args[1], fromRedis, 0, false)
-	if version, err := x.Commands.PeerVersion(entry); version != 11 || err != nil {
-		t.Errorf("a new entry needs version %d: %v", version, err)
-	}
-}
-
 func TestBFAdd_KeepsTheErrorRateFarBeyondTheCapacity(t *testing.T) {
 	const added, asked, rate = 20_000, 50_000, 0.01
 	x := start(t)

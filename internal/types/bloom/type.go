@@ -14,11 +14,10 @@ const (
 // Type returns the type of Bloom filters.
 func Type() *command.Type {
 	return &command.Type{
-		Kind:        kind,
-		Name:        typeName,
-		EventClass:  'd',
-		StoreEvent:  "restore",
-		PeerVersion: 11,
+		Kind:       kind,
+		Name:       typeName,
+		EventClass: 'd',
+		StoreEvent: "restore",
 		Family: command.Family{
 			Groups:   []command.Group{{Name: "bf", Title: "Bloom filters", Category: "bloom"}},
 			Commands: command.InGroup("bf", writes(), reads()),

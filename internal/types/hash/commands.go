@@ -192,8 +192,8 @@ func hashExpiryCommands() []*command.Spec {
 			Syntax: "key key-condition:[NX | XX] condition:[FNX | FXX] expiration:[" + parse.ExpirySyntax +
 				" | KEEPTTL] FIELDS numfields:integer data:(field value)...",
 			Summary: "Sets fields of a hash, optionally with a condition and an expiry.",
-			Do:      doHSetEX, PeerVersionOf: hsetexVersion,
-			Events: [2]string{"hset"},
+			Do:      doHSetEX,
+			Events:  [2]string{"hset"},
 		},
 	}
 }

@@ -245,19 +245,9 @@ func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
 	return true
 }
 
-// hsetexVersion is Spec.PeerVersionOf.
-func hsetexVersion(_ *command.Table, args [][]byte) int {
-	var x fieldSetting
-	_ = x.parse(args, 0) // an invalid request changes nothing in any version
-	return command.Redis8If(x.ofKey != 0)
-}
-
 func doHSetEX(c *command.Call) {
 	var x fieldSetting
 	err := x.parse(c.Args, c.Now)
-	if x.ofKey != 0 && !c.Knows(command.VersionOfRedis8) {
-		err = command.ErrSyntax
-	}
 	if err != nil {
 		c.W.Error(err)
 		return

@@ -13,11 +13,10 @@ const kind = store.KindDocument
 // Type returns the type of JSON documents.
 func Type() *command.Type {
 	return &command.Type{
-		Kind:        kind,
-		Name:        rdb.JSONType,
-		EventClass:  'd',
-		StoreEvent:  "json.set",
-		PeerVersion: 13,
+		Kind:       kind,
+		Name:       rdb.JSONType,
+		EventClass: 'd',
+		StoreEvent: "json.set",
 		Family: command.Family{
 			Groups:   []command.Group{{Name: "json", Title: "JSON", Category: "json"}},
 			Commands: command.InGroup("json", writes(), reads(), debug()),

@@ -41,8 +41,7 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      command.NoRanges,
+			Ranges: command.NoRanges,
 		},
 		{
 			Name: "touch", Like: "exists",
@@ -54,8 +53,7 @@ func keyCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      command.NoRanges,
+			Ranges: command.NoRanges,
 		},
 		{
 			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
@@ -148,8 +146,7 @@ func expiryReads() []*command.Spec {
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doTTL, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      command.NoRanges,
+			Ranges: command.NoRanges,
 		},
 		{
 			Name: "pttl", Like: "ttl",
@@ -162,8 +159,7 @@ func expiryReads() []*command.Spec {
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
 			Do:      doExpireTime, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      command.NoRanges,
+			Ranges: command.NoRanges,
 		},
 		{
 			Name: "pexpiretime", Like: "expiretime",

@@ -28,8 +28,7 @@ func dumpCommands() []*command.Spec {
 			Do:            doRestore,
 			GenericEvents: true,
 			Growth:        restoreGrowth, CheckSize: checkRestoreSize,
-			MayBeLong:     func(i int) bool { return i == 3 },
-			PeerVersionOf: restoreVersion,
+			MayBeLong: func(i int) bool { return i == 3 },
 		},
 	}
 	return command.InGroup("generic", specs)
@@ -111,13 +110,4 @@ func restoreGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 
 func checkRestoreSize(args [][]byte, maxValue int64) error {
 	return command.CheckPayload(args[3], maxValue)
-}
-
-// restoreVersion is Spec.PeerVersionOf: older versions refuse the values of newer types, and drop
-// the newer state of streams.
-func restoreVersion(t *command.Table, args [][]byte) int {
-	if typ := t.TypeNamed([]byte(rdb.ModuleOf(args[3]))); typ != nil {
-		return typ.PeerVersion
-	}
-	return command.Redis8If(rdb.HasRecentStream(args[3]))
 }

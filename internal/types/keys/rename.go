@@ -144,6 +144,6 @@ func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	return size - s.ValueBytes(args[2]), size + s.Pending
 }
 
-// Values of Spec.MayBeLong. Older versions have accepted longer keys, and DEL and RENAME remove them.
+// Values of Spec.MayBeLong. DEL stores no key, and RENAME does not store its source.
 func anyKey(int) bool      { return true }
 func sourceKey(i int) bool { return i == 1 }

@@ -142,7 +142,7 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmovem", Like: "lmove", Arity: -5, PeerVersion: command.VersionOfRedis8,
+			Name: "lmovem", Like: "lmove", Arity: -5,
 			Since: "8.10.0", Complexity: "O(N), N being the number of elements moved",
 			Syntax:  moveSyntax + batchSyntax,
 			Summary: "Moves several elements from one end of a list to an end of another list, and returns them.",

@@ -57,13 +57,13 @@ func setCombinations() []*command.Spec {
 			Do:      func(c *command.Call) { countCombination(c, intersection, false) },
 		},
 		{
-			Name: "sunioncard", Like: "sintercard", PeerVersion: command.VersionOfRedis8,
+			Name: "sunioncard", Like: "sintercard",
 			Since: "8.10.0", Complexity: all, Syntax: "numkeys:integer key... [APPROX] [LIMIT limit:integer]",
 			Summary: "Returns how many members several sets have together. The number is exact also with APPROX.",
 			Do:      func(c *command.Call) { countCombination(c, union, true) },
 		},
 		{
-			Name: "sdiffcard", Like: "sintercard", PeerVersion: command.VersionOfRedis8,
+			Name: "sdiffcard", Like: "sintercard",
 			Since: "8.10.0", Complexity: all,
 			Summary: "Returns how many members of the first set no other set has.",
 			Do:      func(c *command.Call) { countCombination(c, difference, false) },

@@ -14,12 +14,6 @@ var errStreamTop = &resp.Error{
 	Text: "The ID specified in XADD is equal or smaller than the target stream top item",
 }
 
-// addVersion is Spec.PeerVersionOf for XADD.
-func addVersion(_ *command.Table, args [][]byte) int {
-	t, _, _ := parseTrimming(args, true)
-	return command.Redis8If(t.once.given)
-}
-
 // parseAddition parses an XADD. After an error, to which it has replied, fields is nil.
 func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	t, at, err := parseTrimming(c.Args, true)
@@ -32,8 +26,6 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	}
 	switch {
 	case err != nil:
-	case t.once.given && !c.Knows(command.VersionOfRedis8):
-		err = errStreamID
 	case t.once.given && !id.next && !t.once.force:
 		err = resp.Errorf("ERR", "syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 	default:

@@ -22,7 +22,7 @@ func streamCommands() []*command.Spec {
 				bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones. With IDMP, a retry adds nothing.",
 			Tips:    []string{"nondeterministic_output"},
-			Do:      doXAdd, Unbounded: trimsReferences, PeerVersionOf: addVersion,
+			Do:      doXAdd, Unbounded: trimsReferences,
 		},
 		{
 			Name: "xtrim", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW delete",
@@ -85,7 +85,7 @@ func streamCommands() []*command.Spec {
 			Since: "5.0.0", Complexity: "O(log(N)+M) for each stream, M being the number of returned entries",
 			Syntax:  block + "STREAMS streams:(key... id...)",
 			Summary: "Returns the entries of streams after certain IDs.",
-			Do:      doXRead, Wait: waitForStreams, PeerVersionOf: readVersion,
+			Do:      doXRead, Wait: waitForStreams,
 		},
 		{
 			Name: "xreadgroup", Arity: -7, Flags: command.FlagWrite | command.FlagBlocking, FindKeys: streamReadKeys,
@@ -97,7 +97,7 @@ func streamCommands() []*command.Spec {
 			Syntax: "GROUP group-block:(group consumer) " + block +
 				"[CLAIM min-idle-time:integer] [NOACK] STREAMS streams:(key... id...)",
 			Summary: "Delivers entries of streams to a consumer of a group.",
-			Do:      doXRead, Wait: waitForStreams, PeerVersionOf: readVersion,
+			Do:      doXRead, Wait: waitForStreams,
 			Events:      [2]string{command.Silent, command.Silent},
 			ReturnsData: true,
 		},
@@ -151,10 +151,9 @@ func recentCommands() []*command.Spec {
 			Since: "8.8.0", Complexity: "O(log(N)) for each entry",
 			Syntax: "key group mode:(SILENT | FAIL | FATAL) IDS ids:(numids:integer id...) " +
 				"[RETRYCOUNT count] [FORCE]",
-			Summary:     "Takes pending entries from their consumer, so that others can claim them at once.",
-			Do:          doXNack,
-			Events:      [2]string{command.Silent},
-			PeerVersion: command.VersionOfRedis8,
+			Summary: "Takes pending entries from their consumer, so that others can claim them at once.",
+			Do:      doXNack,
+			Events:  [2]string{command.Silent},
 		},
 		{
 			Name: "xcfgset", Like: "xnack", Arity: -2,
@@ -191,16 +190,15 @@ func groupCommand() *command.Spec {
 	const flags, logarithmic = command.FlagWrite, "O(log(N))"
 	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
 		&command.Spec{
-			Name:          "create",
-			Arity:         -5,
-			Flags:         flags | command.FlagDenyOOM,
-			KeyFlags:      "RW insert",
-			Complexity:    logarithmic,
-			Syntax:        "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
-			Summary:       "Creates a group, which begins after an ID, or with $ after the last entry.",
-			Do:            doXGroupCreate,
-			Events:        [2]string{"xgroup-create"},
-			PeerVersionOf: entriesReadVersion,
+			Name:       "create",
+			Arity:      -5,
+			Flags:      flags | command.FlagDenyOOM,
+			KeyFlags:   "RW insert",
+			Complexity: logarithmic,
+			Syntax:     "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+			Summary:    "Creates a group, which begins after an ID, or with $ after the last entry.",
+			Do:         doXGroupCreate,
+			Events:     [2]string{"xgroup-create"},
 		},
 		&command.Spec{
 			Name:       "createconsumer",
@@ -234,8 +232,7 @@ func groupCommand() *command.Spec {
 			Name: "setid", Arity: -5, Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
 			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
-			Events:        [2]string{"xgroup-setid"},
-			PeerVersionOf: entriesReadVersion,
+			Events: [2]string{"xgroup-setid"},
 		},
 	)
 }

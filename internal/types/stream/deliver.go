@@ -249,7 +249,7 @@ func (r *streamRead) deliver(c *command.Call, to *consumer, idle []pending, coun
 	for _, p := range idle {
 		e, _ := g.Get(g.entryKey(p.id))
 		g.writeClaimed(c.W, e, max(c.Now-p.delivered(), 0), p.times)
-		g.assign(pending{p.id, to.number, c.Now, g.oneMore(p.times)}, p.consumer)
+		g.assign(pending{p.id, to.number, c.Now, oneMore(p.times)}, p.consumer)
 	}
 	for e := range collection.Range(g.Collection, from, end, false) {
 		if r.claims {
@@ -291,7 +291,7 @@ func (r *consumer) redeliver(c *command.Call, first streamID, count int64) {
 			continue
 		}
 		g.writeEntry(c.W, e)
-		p.at, p.times = c.Now, g.oneMore(p.times)
+		p.at, p.times = c.Now, oneMore(p.times)
 		g.assign(p, p.consumer)
 	}
 }

@@ -162,7 +162,7 @@ func bytesOfRequests(p *rdb.Producers) (size int) {
 // bytesOfEntries returns the size of a stream's entries. A payload has the names of fields once for
 // many entries. A stream stores them with each entry, unless they have a shape: see entryFormat.
 func bytesOfEntries(entries []rdb.StreamEntry) (size int) {
-	format := entryFormat{compact: true}
+	format := entryFormat{hasBase: true}
 	scratch := make([]byte, 0, 2*maxShapeBytes)
 	for _, e := range entries {
 		_, shaped := format.shapeOf(scratch, e.Fields)

@@ -13,19 +13,18 @@ import (
 
 // entryFormat is how a stream stores its entries. It is part of the format of snapshots.
 //
-// Most entries of a stream have the same field names, and IDs that are close together. So a compact
+// Most entries of a stream have the same field names, and IDs that are close together. So a
 // stream stores its first lists of names (shapes) only once, and the milliseconds of IDs as the
-// distance from a base. A stream becomes compact when it gets an entry while it is empty; only
-// those of older versions are not. Numbers are uvarints, unless they are ordered (appendOrdered):
+// distance from a base, which its first entry sets.
+// Numbers are uvarints, unless they are ordered (appendOrdered):
 //
 //	key     ordered ms - base | ordered sequence number
 //	        0 | ID 16                                             if ms ≤ base
-//	        ID 16                                                 if the stream is not compact
 //	value   2 × offset of its shape + 1 | values                  each is 2 × length | bytes, or 2 × integer + 1
 //	        2 × fields | names and values, each after its length  if it has no shape
 //	shape   length | fields | names, each after its length
 type entryFormat struct {
-	compact bool
+	hasBase bool
 	base    uint64
 	shapes  []byte // one after the other
 }
@@ -35,10 +34,7 @@ const maxShapeBytes = 512
 
 // entryKey returns the key of an entry, which is valid until the next call of key or entryKey.
 func (s *stream) entryKey(id streamID) []byte {
-	switch {
-	case !s.compact:
-		return id.append(s.room[:0])
-	case id.ms <= s.base:
+	if id.ms <= s.base {
 		return id.append(append(s.room[:0], 0))
 	}
 	return appendOrdered(appendOrdered(s.room[:0], id.ms-s.base), id.seq)
@@ -46,7 +42,7 @@ func (s *stream) entryKey(id streamID) []byte {
 
 // idOf returns the ID of the entry with this key.
 func (f *entryFormat) idOf(key []byte) streamID {
-	if !f.compact || key[0] == 0 {
+	if key[0] == 0 {
 		return streamIDOf(key[len(key)-16:])
 	}
 	ms, key := cutOrdered(key)
@@ -98,9 +94,6 @@ func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 // shapeOf returns the offset of an entry's shape. It adds a new shape if there is room. scratch is
 // an empty buffer.
 func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool) {
-	if !f.compact {
-		return 0, false
-	}
 	shape := binary.AppendUvarint(scratch, uint64(len(fields)/2))
 	for i := 0; i < len(fields); i += 2 {
 		if len(shape)+len(fields[i]) > maxShapeBytes {

@@ -7,11 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/commandtest"
-
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
@@ -19,7 +18,7 @@ import (
 func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
-		s := stream{entryFormat: entryFormat{compact: true, base: number()}}
+		s := stream{entryFormat: entryFormat{hasBase: true, base: number()}}
 		for range 20 {
 			a := streamID{number(), number()}
 			for _, b := range []streamID{{number(), number()}, {a.ms, number()}, {s.base, number()}} {
@@ -38,7 +37,7 @@ func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 	word := rapid.SampledFrom([]string{"", "a", "0", "007", "-0", "-5", "+5", "12", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 130)})
 	property.Check(t, func(t *rapid.T) {
-		f := entryFormat{compact: true}
+		f := entryFormat{hasBase: true}
 		for range 30 {
 			var want, got [][]byte
 			for range 2 * rapid.IntRange(1, 4).Draw(t, "fields") {
@@ -54,23 +53,19 @@ func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 	})
 }
 
-// The streams have the entry 5-1 with the field a and the value 7.
-func TestStreamEntry_BothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
+// The stream has the entry 5-1 with the field a and the value 7.
+func TestStreamEntry_StoredFormatCanBeReadAndContinued(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
 	numbers := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
-	for _, value := range []string{
-		"\x01\x10" + id + "\x05\x02\x01a\x017" + "\x01\x01\x00\x2c" + numbers,
-		"\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + numbers + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a",
-	} {
-		x := commandtest.New(t, testTable(t), 2)
-		if err := testTable(t).Apply(x.Data, 1, command.AppendStore(command.Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
-			t.Fatal(err)
-		}
-		x.Line("XADD s 5-* a 8")
-		const want = "*2 *2 $3 5-1 *2 $1 a $1 7 *2 $3 5-2 *2 $1 a $1 8 "
-		if got := strings.ReplaceAll(x.Line("XRANGE s 5 6"), "\r\n", " "); got != want {
-			t.Errorf("%x: %s", value, got)
-		}
+	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + numbers + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
+	x := commandtest.New(t, testTable(t), 2)
+	if err := testTable(t).Apply(x.Data, 1, command.AppendStore(command.Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
+		t.Fatal(err)
+	}
+	x.Line("XADD s 5-* a 8")
+	const want = "*2 *2 $3 5-1 *2 $1 a $1 7 *2 $3 5-2 *2 $1 a $1 8 "
+	if got := strings.ReplaceAll(x.Line("XRANGE s 5 6"), "\r\n", " "); got != want {
+		t.Errorf("%x: %s", value, got)
 	}
 }
 

@@ -37,22 +37,9 @@ type groupOptions struct {
 }
 
 // entriesRead returns ENTRIESREAD for a group of s, which cannot have read more entries than were
-// added. Older versions have stored any number.
-func (o groupOptions) entriesRead(c *command.Call, s *stream) int64 {
-	if c.PeerVersion < command.VersionOfCalls {
-		return o.read
-	}
+// added.
+func (o groupOptions) entriesRead(s *stream) int64 {
 	return min(o.read, s.added)
-}
-
-// entriesReadVersion is Spec.PeerVersionOf for XGROUP CREATE and SETID.
-func entriesReadVersion(_ *command.Table, args [][]byte) int {
-	for _, word := range args[5:] {
-		if resp.EqualFold(word, "entriesread") {
-			return command.VersionOfCalls
-		}
-	}
-	return 0
 }
 
 // parseGroupOptions parses them. If something is wrong, it replies with an error and returns false.
@@ -118,7 +105,7 @@ func doXGroupCreate(c *command.Call) {
 		c.W.Errorf("BUSYGROUP", "Consumer Group name already exists")
 		return
 	}
-	s.create(c.Args[3], last, o.entriesRead(c, s))
+	s.create(c.Args[3], last, o.entriesRead(s))
 	c.W.OK()
 }
 
@@ -135,7 +122,7 @@ func doXGroupSetID(c *command.Call) {
 		refuseArguments(c)
 		return
 	}
-	g.last, g.read = g.stream.last, o.entriesRead(c, g.stream)
+	g.last, g.read = g.stream.last, o.entriesRead(g.stream)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
 		g.last, err = parseRangeEnd(c.Args[4], false, 0)

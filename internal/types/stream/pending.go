@@ -181,7 +181,7 @@ func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
 	case t.times >= 0:
 		p.times = t.times
 	case !t.justID:
-		p.times = t.group.oneMore(p.times)
+		p.times = oneMore(p.times)
 	}
 	t.group.assign(p, before)
 	t.consumer.active = now

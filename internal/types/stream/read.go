@@ -154,16 +154,6 @@ func isQuota(word []byte) bool {
 	return resp.EqualFold(word, "maxcount") || resp.EqualFold(word, "maxsize")
 }
 
-// recent reports whether the request has an option that older versions refuse.
-func (r *streamRead) recent() bool { return r.claims || r.quota.given }
-
-// readVersion is Spec.PeerVersionOf for XREAD and XREADGROUP.
-func readVersion(_ *command.Table, args [][]byte) int {
-	var r streamRead
-	_ = r.parse(args) // an invalid request changes nothing in any version
-	return command.Redis8If(r.recent())
-}
-
 // streamReadKeys finds the keys of XREAD and XREADGROUP. If it finds none, the last argument counts
 // as one: the request is an error.
 func streamReadKeys(args [][]byte) []int {
@@ -266,9 +256,6 @@ func (x *streamSource) ready() bool {
 func doXRead(c *command.Call) {
 	var r streamRead
 	err := r.parse(c.Args)
-	if r.recent() && !c.Knows(command.VersionOfRedis8) {
-		err = command.ErrSyntax
-	}
 	if err != nil {
 		c.W.Error(err)
 		return

@@ -46,9 +46,9 @@ func (p pending) idleFor(least, now int64) bool {
 }
 
 // oneMore returns the number of deliveries after another one. The largest number, which XNACK FATAL
-// sets, stays. Groups without an index count on as older versions do, whose logs must replay alike.
-func (g *group) oneMore(times int64) int64 {
-	if times == math.MaxInt64 && g.indexed {
+// sets, stays.
+func oneMore(times int64) int64 {
+	if times == math.MaxInt64 {
 		return times
 	}
 	return times + 1

@@ -111,7 +111,7 @@ func (s *stream) open(col *store.Collection) *stream {
 		s.deleted = streamIDOf(v[16:])
 		s.added, s.newest = int64(binary.BigEndian.Uint64(v[32:])), binary.BigEndian.Uint32(v[40:])
 		if v = v[streamBytes:]; len(v) > 0 {
-			s.compact = true
+			s.hasBase = true
 			s.base = binary.BigEndian.Uint64(v)
 			s.shapes = append(shapes, v[8:]...)
 		}
@@ -123,7 +123,7 @@ func (s *stream) open(col *store.Collection) *stream {
 func (s *stream) save() {
 	v := s.deleted.append(s.last.append(s.valueRoom[:0]))
 	v = binary.BigEndian.AppendUint64(v, uint64(s.added))
-	if v = binary.BigEndian.AppendUint32(v, s.newest); s.compact {
+	if v = binary.BigEndian.AppendUint32(v, s.newest); s.hasBase {
 		v = append(binary.BigEndian.AppendUint64(v, s.base), s.shapes...)
 	}
 	s.put([]byte{sideStream}, v)
@@ -201,8 +201,8 @@ func (s *stream) has(id streamID) bool {
 
 // add appends an entry, whose ID must be above s.last. The caller calls save.
 func (s *stream) add(id streamID, fields [][]byte) {
-	if !s.compact && s.Len() == 0 {
-		s.compact, s.base = true, max(id.ms, 1)-1
+	if !s.hasBase {
+		s.hasBase, s.base = true, max(id.ms, 1)-1
 	}
 	value := s.appendEntry(s.valueRoom[:0], fields)
 	if key := s.entryKey(id); s.restored != nil {

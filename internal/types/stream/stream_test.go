@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -163,14 +162,4 @@ func testTable(t testing.TB) *command.Table {
 		t.Fatal(err)
 	}
 	return table
-}
-
-func TestXGroup_EntriesReadOfAnOldLogStaysAsItWas(t *testing.T) {
-	x := commandtest.New(t, testTable(t), 2)
-	args := bytes.Fields([]byte("XGROUP CREATE s g $ MKSTREAM ENTRIESREAD 9999"))
-	x.Entry = command.AppendCall(command.Begin(nil), args)
-	x.Apply(nil)
-	if got := x.Line("XINFO GROUPS s"); !strings.Contains(got, ":9999") {
-		t.Errorf("%q", got)
-	}
 }

@@ -12,7 +12,6 @@ func stringCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the value of a key.",
 			Do:      doGet, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "set", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM,
@@ -70,7 +69,6 @@ func stringCommands() []*command.Spec {
 			Summary: "Returns the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard"},
 			Merge:   command.MergeArray, Do: doMGet,
-			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "mset", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
@@ -93,8 +91,7 @@ func stringCommands() []*command.Spec {
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of the value of a key.",
 			Do:      doStrLen, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      command.NoRanges,
+			Ranges: command.NoRanges,
 		},
 		{
 			Name: "getrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
@@ -102,8 +99,7 @@ func stringCommands() []*command.Spec {
 			Syntax:  "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key. Negative positions count from the end.",
 			Do:      doGetRange, ShortRead: true,
-			PeerVersion: command.VersionOfCalls,
-			Ranges:      getRangeRanges,
+			Ranges: getRangeRanges,
 		},
 	}
 	return command.InGroup("string", specs, counterCommands(), moreStringCommands(), comparingCommands())
@@ -140,10 +136,9 @@ func counterCommands() []*command.Spec {
 			Since: "8.8.0", Complexity: "O(1)",
 			Syntax: "key increment:[BYFLOAT float:double | BYINT integer:integer] [SATURATE] " +
 				"[LBOUND lowerbound] [UBOUND upperbound] expiration:[" + parse.ExpirySyntax + " | PERSIST] [ENX]",
-			Summary:     "Adds to the number at a key, within bounds, and may set its expiry.",
-			Do:          doIncrEX,
-			EventOf:     incrEXEvent,
-			PeerVersion: command.VersionOfRedis8,
+			Summary: "Adds to the number at a key, within bounds, and may set its expiry.",
+			Do:      doIncrEX,
+			EventOf: incrEXEvent,
 		},
 	}
 }

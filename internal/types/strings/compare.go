@@ -3,7 +3,6 @@ package strings
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/zeebo/xxh3"
 
@@ -23,20 +22,18 @@ func comparingCommands() []*command.Spec {
 		{
 			Name: "digest", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
 			Since: "8.4.0", Complexity: compared, Syntax: "key",
-			Summary:     "Returns the hash (XXH3) of a value, for the options IFDEQ and IFDNE.",
-			Do:          doDigest,
-			Unbounded:   command.AlwaysUnbounded,
-			PeerVersion: command.VersionOfRedis8,
+			Summary:   "Returns the hash (XXH3) of a value, for the options IFDEQ and IFDNE.",
+			Do:        doDigest,
+			Unbounded: command.AlwaysUnbounded,
 		},
 		{
 			Name: "delex", Arity: -2, Flags: command.FlagWrite | command.FlagFast,
 			KeyFlags: "RW delete variable_flags", KeyFlagsOf: delEXKeyFlags,
 			Since: "8.4.0", Complexity: "O(1); with a digest " + compared,
-			Syntax:      "key condition:[" + testSyntax + "]",
-			Summary:     "Removes a key, optionally only if its value or digest is or is not a certain one.",
-			Do:          doDelEX,
-			Unbounded:   func(args [][]byte) bool { return len(args) > 2 && testOf(args[2]).hasDigest() },
-			PeerVersion: command.VersionOfRedis8,
+			Syntax:    "key condition:[" + testSyntax + "]",
+			Summary:   "Removes a key, optionally only if its value or digest is or is not a certain one.",
+			Do:        doDelEX,
+			Unbounded: func(args [][]byte) bool { return len(args) > 2 && testOf(args[2]).hasDigest() },
 		},
 		{
 			Name: "delifeq", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
@@ -174,11 +171,10 @@ func deleteIf(c *command.Call, x comparison, value []byte) {
 // setCompared returns SET with a test. The op of the other forms of SET cannot compare values.
 func setCompared() *command.Spec {
 	return &command.Spec{
-		Flags:         command.FlagWrite | command.FlagDenyOOM,
-		KeyFlags:      "RW access update",
-		KeyFlagsOf:    setKeyFlags,
-		Do:            doSetCompared,
-		PeerVersionOf: setComparedVersion,
+		Flags:      command.FlagWrite | command.FlagDenyOOM,
+		KeyFlags:   "RW access update",
+		KeyFlagsOf: setKeyFlags,
+		Do:         doSetCompared,
 	}
 }
 
@@ -191,20 +187,9 @@ func hasTest(args [][]byte) bool {
 	return false
 }
 
-// setComparedVersion is Spec.PeerVersionOf. Older versions can decode the call only if one of its
-// words is IFEQ.
-func setComparedVersion(_ *command.Table, args [][]byte) int {
-	o, _ := parseStringOptions(args[0], args[3:], allowedSet, 0)
-	known := slices.ContainsFunc(args[3:], func(word []byte) bool { return testOf(word) == ifEqual })
-	return command.Redis8If(o.recent || !known)
-}
-
 func doSetCompared(c *command.Call) {
 	key := c.Args[1]
 	o, err := parseStringOptions(c.Args[0], c.Args[3:], allowedSet, c.Now)
-	if o.recent && !c.Knows(command.VersionOfRedis8) {
-		err = command.ErrSyntax
-	}
 	if err != nil {
 		c.W.Error(err)
 		return

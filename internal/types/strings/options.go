@@ -26,7 +26,6 @@ type stringOptions struct {
 	persist  bool
 	expireAt int64 // unix ms; 0: none
 	compare  comparison
-	recent   bool // versions before command.VersionOfRedis8 refuse these options
 }
 
 // The commands have different options.
@@ -46,15 +45,12 @@ func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o s
 		switch {
 		case allowed != allowedGetEX && resp.EqualFold(word, "nx") && o.flags&command.IfPresent == 0:
 			o.flags |= command.IfAbsent
-			o.recent = o.compare.test != noTest
 		case allowed != allowedGetEX && resp.EqualFold(word, "xx") && o.flags&command.IfAbsent == 0:
 			o.flags |= command.IfPresent
-			o.recent = o.compare.test != noTest
 		case allowed == allowedSet && resp.EqualFold(word, "get"):
 			o.flags |= command.ReturnOld
 		case allowed == allowedSet && i+1 < len(args) && o.accepts(testOf(word)):
 			i++
-			o.recent = o.compare.test != noTest || testOf(word) != ifEqual
 			o.compare = comparison{testOf(word), args[i]}
 		case allowed != allowedGetEX && resp.EqualFold(word, "keepttl") && chosen == parse.NoExpiry:
 			o.flags |= command.KeepTTL

@@ -32,7 +32,6 @@ func sortedCombinations() []*command.Spec {
 			Name: name, Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: do,
-			PeerVersionOf: countVersion(1),
 		}
 	}
 	write := func(name, since, complexity, syntax, summary string, op setOperation) *command.Spec {
@@ -48,8 +47,6 @@ func sortedCombinations() []*command.Spec {
 			Summary:    summary,
 			Do:         func(c *command.Call) { storeCombined(c, op) },
 			Growth:     command.GrowthOfResult,
-
-			PeerVersionOf: countVersion(2),
 		}
 	}
 	return []*command.Spec{
@@ -64,14 +61,6 @@ func sortedCombinations() []*command.Spec {
 		write("zunionstore", "2.0.0", union, sources+weights, "Stores "+inUnion+andNumber, inAny),
 		write("zinterstore", "2.0.0", inter, sources+weights, "Stores "+inAll+andNumber, inEach),
 		write("zdiffstore", "6.2.0", diff, sources, "Stores "+inFirst+andNumber, onlyFirst),
-	}
-}
-
-// countVersion returns Spec.PeerVersionOf for AGGREGATE COUNT. at is the place of the number of keys.
-func countVersion(at int) func(*command.Table, [][]byte) int {
-	return func(_ *command.Table, args [][]byte) int {
-		_, options, _ := parse.NumberedKeys(args, at)
-		return command.Redis8If(slices.ContainsFunc(options, isCount))
 	}
 }
 
@@ -172,7 +161,7 @@ func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptio
 			args = args[len(m.sources)+1:]
 		case weighted && len(args) > 1 && resp.EqualFold(word, "aggregate"):
 			m.aggregate, m.counts = aggregateOf(args[1]), isCount(args[1])
-			if m.aggregate == nil || m.counts && !c.Knows(command.VersionOfRedis8) {
+			if m.aggregate == nil {
 				return command.ErrSyntax
 			}
 			args = args[2:]

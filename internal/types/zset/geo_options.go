@@ -2,7 +2,6 @@ package zset
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -112,11 +111,6 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 }
 
 func isPolygon(word []byte) bool { return resp.EqualFold(word, "bypolygon") }
-
-// polygonVersion is Spec.PeerVersionOf for GEOSEARCH and GEOSEARCHSTORE.
-func (f geoForm) polygonVersion(_ *command.Table, args [][]byte) int {
-	return command.Redis8If(f.modern && slices.ContainsFunc(args[f.options:], isPolygon))
-}
 
 func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error {
 	for len(args) > 0 {

@@ -40,7 +40,7 @@ func geoSearches() []*command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update",
 			Since: since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: form.do,
-			Growth: command.GrowthOfResult, PeerVersionOf: form.polygonVersion,
+			Growth: command.GrowthOfResult,
 		}
 	}
 	read := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
@@ -144,9 +144,6 @@ func (f geoForm) do(c *command.Call) {
 	}
 	if err == nil {
 		err = g.check(c.Args[0])
-	}
-	if g.centre == centrePolygon && !c.Knows(command.VersionOfRedis8) {
-		err = command.ErrSyntax
 	}
 	if err != nil {
 		c.W.Error(err)

@@ -54,10 +54,10 @@ func (m *mesh) accept(l net.Listener, to *Node) {
 	}
 }
 
-// A node's first message on a connection is "VPEER", three bytes, and the ids of the cluster, the caller
+// A node's first message on a connection is "VNODE", three bytes, and the ids of the cluster, the caller
 // and the destination, 16 bytes each. See package transport.
 const (
-	helloMagic  = "VPEER"
+	helloMagic  = "VNODE"
 	helloCaller = 24 // offset of the caller's id
 	helloPeek   = 40 // end of the caller's id
 )

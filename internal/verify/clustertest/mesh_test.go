@@ -34,7 +34,7 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 		}
 	}()
 	n := &Node{Number: number, Peer: l.Addr().String(), dataDir: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(n.dataDir, "VEGA"), []byte("vega-data 1\nnode "+identity(number)+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(n.dataDir, "VEGA"), []byte("vegadb-data 1\nnode "+identity(number)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if advertised, err = m.advertise(n); err != nil {
@@ -54,7 +54,7 @@ func call(t *testing.T, from int, to string) *net.TCPConn {
 	}
 	t.Cleanup(func() { conn.Close() })
 	id, _ := hex.DecodeString(identity(from))
-	hello := append([]byte("VPEER\x01\x01\x03----the cluster-"), id...) // for a call, which is any bytes
+	hello := append([]byte("VNODE\x01\x01\x03----the cluster-"), id...) // for a call, which is any bytes
 	say(t, conn, string(hello)+"----the called---and the rest")
 	return conn.(*net.TCPConn)
 }

@@ -59,7 +59,7 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 	if frames := l.shuffle(false); frames != doubled+late {
 		t.Errorf("%d frames are counted, %d were doubled and %d late", frames, doubled, late)
 	}
-	if newShuffler(l, append([]byte("VPEER\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
+	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
 		t.Error("a snapshot is shuffled")
 	}
 }

@@ -60,8 +60,8 @@
 //
 //  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
 //     Every partition has the wanted number of replicas, on active nodes, in as many zones as
-//     possible. Moves and splits have ended. The cluster uses the newest peer protocol that all
-//     know (placement.go). With automatic splits, there are enough partitions for the nodes (autosplits.go).
+//     possible. Moves and splits have ended (placement.go).
+//     With automatic splits, there are enough partitions for the nodes (autosplits.go).
 //  6. All replicas of a partition hold the same data. No batch is pending for more than 5 seconds.
 //
 // # Not in the model

@@ -11,7 +11,6 @@ const (
 	featureAddresses = "addresses" // nodes come back at other addresses
 	featureTransfers = "transfers" // leader transfers
 	featureSplits    = "splits"    // partitions are split
-	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
 	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
 
 	featureAutoSplits = "auto-splits" // the cluster splits partitions for balance, size and load
@@ -43,7 +42,6 @@ var clusterFeatures = []feature{
 	{featureAddresses, 6, "single"},
 	{featureTransfers, 2, ""},
 	{featureSplits, 6, ""},
-	{featureVersions, 10, "single"},
 	{featureAutoSplits, 10, ""},
 	{featureLimits, 10, "single"},
 	{featureNeighbours, 12, ""},
@@ -94,5 +92,4 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.ApplyStopsRaft:      "-faults none -features long-command",
 	mutant.LeaderAgain:         "-faults none -features black-hole",
 	mutant.UntoldDamage:        "-nodes 3 -partitions 1 -every-ms 1500 -faults damage",
-	mutant.EarlyVersion:        "-faults kill -features versions",
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
@@ -34,7 +33,6 @@ type machine struct {
 	life    *life // nil: no process is running
 
 	id          string // of the node; "": it has never started
-	version     uint8  // newest peer protocol of its program
 	withoutJoin bool   // the node starts without --join
 	joined      bool   // the node has been ready
 	joinedAt    uint64 // an epoch of the cluster from that time
@@ -51,11 +49,7 @@ type life struct {
 }
 
 func newMachine(w *World, number int) *machine {
-	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number), version: transport.NewestVersion}
-	if w.cfg.uses(featureVersions) && number <= w.cfg.Nodes {
-		m.version = uint8(transport.OldestVersion +
-			w.cfg.random("version").IntN(transport.NewestVersion-transport.OldestVersion))
-	}
+	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number)}
 	m.disk, m.clock = newDisk(w, number), newClock(w, number)
 	return m
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
@@ -45,7 +44,6 @@ var actions = []struct {
 	{featureTransfers, 1000, (*operator).transfer},
 	{featureSplits, 1200, (*operator).split},
 	{featureAutoSplits, 1000, (*operator).allowSplits},
-	{featureVersions, 1500, (*operator).upgrade},
 	{featureLimits, 1000, (*operator).writeAboveLimit},
 }
 
@@ -138,15 +136,6 @@ func (o *operator) split(*machine) {
 	partition := o.rng.IntN(o.w.cfg.Partitions + 1 + o.rng.IntN(3))
 	if o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
 		o.w.witness.batches.reached(stepCopy)
-	}
-}
-
-// upgrade restarts a node with the newest peer protocol.
-func (o *operator) upgrade(m *machine) {
-	if m.version < transport.NewestVersion && m.ready() {
-		o.w.happened("upgrade")
-		m.version = transport.NewestVersion
-		m.restart()
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -50,7 +49,7 @@ func (w *World) misplaced(st *wire.ClusterStatus) string {
 		return err.Error()
 	}
 	v := status.New(st)
-	wrong := cmp.Or(w.wrongMembers(v), w.wrongVersion(st), wrongMetaVoters(v))
+	wrong := cmp.Or(w.wrongMembers(v), wrongMetaVoters(v))
 	for i := range st.Partitions {
 		wrong = cmp.Or(wrong, wrongZones(v, &st.Partitions[i]))
 	}
@@ -74,18 +73,6 @@ func (w *World) wrongMembers(v *status.View) string {
 		case n.Replicas != n.Target:
 			return fmt.Sprintf("node %d has %d replicas instead of %d", m.number, n.Replicas, n.Target)
 		}
-	}
-	return ""
-}
-
-// wrongVersion checks that the cluster uses the newest peer protocol that all nodes know.
-func (w *World) wrongVersion(st *wire.ClusterStatus) string {
-	known := transport.NewestVersion
-	for _, m := range w.present() {
-		known = min(known, int(m.version))
-	}
-	if st.PeerProtocol != known {
-		return fmt.Sprintf("the cluster uses peer protocol %d instead of %d", st.PeerProtocol, known)
 	}
 	return ""
 }

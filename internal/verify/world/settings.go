@@ -78,7 +78,7 @@ func (m *machine) adjust(o *node.Options) {
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod
 	}
-	o.Cluster.KeepBytes, o.Cluster.NewestVersion = 8<<10, m.version
+	o.Cluster.KeepBytes = 8 << 10
 	if m.w.cfg.uses(featureRelay) {
 		o.Cluster.LargeFrom = 3
 	}

@@ -67,7 +67,7 @@ func (v *witness) Applies(
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
 	o := &watched{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
-	if command.KeepsReplies(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
+	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
 	if g.ID() == 1 && sink != nil {

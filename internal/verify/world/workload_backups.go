@@ -83,8 +83,6 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		l.newest, l.dir = l.dir, ""
 	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
 		l.w.fail("%s has ended with the error %v, and cannot be opened: %v", l.dir, failed, err)
-	case errors.Is(failed, backup.ErrSplit):
-		l.dir = ""
 	default:
 		l.w.happened("backups: interrupted")
 	}

@@ -62,7 +62,7 @@ func (x *Sender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Erro
 	args := [][]byte{[]byte("config"), []byte("set")}
 	for i, p := range pairs {
 		if IsEvents(p) {
-			// Older nodes accept only this name, and the cluster stores only short values.
+			// The cluster stores only short values.
 			p = config.Pair{Name: Events, Value: config.ShortKeyspaceEvents(p.Value)}
 			pairs[i] = p
 		}

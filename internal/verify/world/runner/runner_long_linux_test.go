@@ -12,7 +12,7 @@ import (
 func TestFaults_FromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
 	for _, bug := range []mutant.Bug{
 		mutant.SecondCluster, mutant.StuckClock, mutant.FollowerLimit, mutant.FatalShortage,
-		mutant.QueuedHeartbeats, mutant.LeaderAgain, mutant.UntoldDamage, mutant.EarlyVersion,
+		mutant.QueuedHeartbeats, mutant.LeaderAgain, mutant.UntoldDamage,
 	} {
 		t.Run(bug.String(), func(t *testing.T) {
 			flags := world.MutantFlags(bug)

@@ -1,0 +1,66 @@
+package servercmd
+
+import (
+	"archive/zip"
+	"io/fs"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+// The programs of commit 7ffee22a have written the data directory, the backup and the archive in
+// the zip file. All three have a format with the version 1, as today's have.
+func TestDevelopmentFormats_AreRefusedAndLeftUntouched(t *testing.T) {
+	original, err := zip.OpenReader("testdata/7ffee22a.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer original.Close()
+	t.Chdir(t.TempDir())
+	if err := os.CopyFS("old", original); err != nil {
+		t.Fatal(err)
+	}
+	const ports = " --addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB"
+	for _, line := range []string{
+		"--data-dir old/data" + ports,
+		"check old/data",
+		"repair --apply old/data",
+		"recover old/data --to recovered",
+		"--data-dir a --import old/backup" + ports,
+		"--data-dir b --import old/archive" + ports,
+	} {
+		w := newWorld(strings.Fields(line)...)
+		w.FS = vfs.OS()
+		w.Launch = func(c vegadb.Config) (Node, error) { return vegadb.Launch(c) }
+		code := Run(&w.Env)
+		output := w.out.String() + w.err.String()
+		if code != 1 || !strings.Contains(output, version.ErrDevelopmentFormat.Error()) ||
+			strings.Contains(output, "damaged") {
+			t.Errorf("%s: exit code %d: %s", line, code, output)
+		}
+	}
+	if !maps.Equal(contentsOf(t, original), contentsOf(t, os.DirFS("old"))) {
+		t.Error("the files have changed")
+	}
+}
+
+func contentsOf(t *testing.T, files fs.FS) map[string]string {
+	contents := map[string]string{}
+	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+		var data []byte
+		if err == nil && !entry.IsDir() {
+			data, err = fs.ReadFile(files, path)
+		}
+		contents[path] = string(data)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return contents
+}
