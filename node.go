@@ -5,7 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Node is a running node. Its methods are safe for concurrent use.
@@ -58,10 +58,10 @@ func (n *Node) ProxyAddr() string { return n.app.ProxyAddr() }
 func (n *Node) PeerAddr() string { return n.app.PeerAddr() }
 
 // State returns for the admin API whether the node can serve data.
-func (n *Node) State() admin.State { return n.app.State() }
+func (n *Node) State() stats.State { return n.app.State() }
 
 // Facts returns all statistics of the node. The admin API and the native operation STATS return them.
-func (n *Node) Facts() admin.Facts { return n.app.Facts() }
+func (n *Node) Facts() stats.Facts { return n.app.Facts() }
 
 // Settings returns the present settings. The caller must not change them.
 func (n *Node) Settings() *config.Server { return n.app.Settings() }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -55,7 +55,7 @@ func (c *Config) openArchive(ctx context.Context, place string) (backup.Folder, 
 }
 
 // archiveFacts returns nil if the cluster has no archive.
-func (n *Node) archiveFacts() *admin.Archive {
+func (n *Node) archiveFacts() *stats.Archive {
 	if n.archiver == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (n *Node) archiveFacts() *admin.Archive {
 	if s == nil {
 		return nil
 	}
-	return &admin.Archive{
+	return &stats.Archive{
 		LagSeconds: float64(s.LagMs) / 1000, UploadedBytes: counts.Bytes, Failures: counts.Failures, Gaps: counts.Gaps,
 	}
 }

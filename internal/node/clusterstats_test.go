@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
@@ -28,10 +29,10 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 			n.worker.doAndWait(func() { time.Sleep(time.Millisecond) })
 		}
 		suite.Eventually(t, "the figures add up", func() bool {
-			var sum ClusterStats
+			sum := stats.Cluster{Reads: stats.Reads{ByLevel: map[string]uint64{}}}
 			for _, n := range c.nodes {
 				s := n.ClusterStats()
-				if len(s.Members) != 3 || s.Leaderless+s.Degraded+s.Endangered != 0 || !s.Member || s.Detached != "" || s.Contact == 0 || s.MetaLeader.IsZero() {
+				if len(s.Members) != 3 || s.Partitions.WithoutLeader+s.Partitions.Degraded+s.Partitions.WithoutMajority != 0 || !s.Member || s.Detached != "" || s.MetaContact.IsZero() || s.MetaLeader == "" {
 					return false
 				}
 				leads := 0
@@ -40,13 +41,13 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 						return false
 					}
 				}
-				if leads != partitions || len(s.Transport.Peers) != 2 || s.Worker.Turns == 0 || s.Worker.Busy == 0 {
+				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerTurns == 0 || s.Raft.WorkerBusySeconds == 0 {
 					return false
 				}
-				sum.Worker.Leaders += s.Worker.Leaders
-				sum.Worker.Followers += s.Worker.Followers
-				sum.Worker.Applied += s.Worker.Applied
-				sum.Reads.ByLevel[wire.Linearizable] += s.Reads.ByLevel[wire.Linearizable]
+				sum.Worker.Leaders += s.Raft.Leaders
+				sum.Worker.Followers += s.Raft.Followers
+				sum.Worker.Applied += s.Raft.Applied
+				sum.Reads.ByLevel["linearizable"] += s.Reads.ByLevel["linearizable"]
 				sum.Snapshots.Installed += s.Snapshots.Installed
 				sum.Snapshots.Received += s.Snapshots.Received
 				sum.Snapshots.ReceivedBytes += s.Snapshots.ReceivedBytes
@@ -56,7 +57,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 			}
 			x := &sum.Snapshots
 			return sum.Worker.Leaders == partitions+1 && sum.Worker.Followers == 2*(partitions+1) && sum.Worker.Applied >= 30 &&
-				sum.Reads.ByLevel[wire.Linearizable] >= 30 && x.Installed >= 2 && x.Installed == x.Received && x.Sent == x.Received &&
+				sum.Reads.ByLevel["linearizable"] >= 30 && x.Installed >= 2 && x.Installed == x.Received && x.Sent == x.Received &&
 				x.SentBytes == x.ReceivedBytes && x.SentBytes > 0 && x.Sending == 0
 		})
 	})
@@ -87,7 +88,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		}
 		suite.Eventually(t, "two of three nodes are missed", func() bool {
 			s := left.ClusterStats()
-			return s.Endangered == len(left.present()) && s.Degraded == s.Endangered
+			return s.Partitions.WithoutMajority == len(left.present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)

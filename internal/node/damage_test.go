@@ -143,7 +143,7 @@ func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 			}
 		}
 	}
-	if n.log.Stats().Truncated == 0 {
+	if n.log.Stats().TruncatedSegments == 0 {
 		t.Error("the log was never shortened: the test proves nothing")
 	}
 	closeNode(t, n)
@@ -209,7 +209,7 @@ func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	model := map[string]string{}
-	for n.log.Stats().Truncated == 0 {
+	for n.log.Stats().TruncatedSegments == 0 {
 		fill(t, n, rng, 100, model)
 		snapshotNow(t, n)
 	}
@@ -262,9 +262,9 @@ func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 }
 
 func snapshotTruncates(t *testing.T, n *Node) bool {
-	before := n.log.Stats().Truncated
+	before := n.log.Stats().TruncatedSegments
 	snapshotNow(t, n)
-	return n.log.Stats().Truncated > before
+	return n.log.Stats().TruncatedSegments > before
 }
 
 // TestDamage_CrashDuringRecoveryChangesNothing cuts the power at every boundary of a

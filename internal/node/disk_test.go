@@ -228,7 +228,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					if err := n.Snapshot(t.Context()); !errors.Is(err, fault) {
 						t.Errorf("the round ends with %v", err)
 					}
-					if st := n.SnapshotStatus(); st.Failed != 1 || st.LastErr == "" || st.Running {
+					if st := n.SnapshotStatus(); st.Failed != 1 || st.LastError == "" || st.Running {
 						t.Errorf("status %+v", st)
 					}
 					fill(t, n, rng, 10, model)

@@ -53,8 +53,8 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 			t.Fatalf("a key that is read all the time was evicted after %d writes", i)
 		}
 	}
-	if s := n.Stats(); s.Evicted < 50_000 || s.Keys < 5000 {
-		t.Errorf("%d keys evicted, %d left in %d bytes", s.Evicted, s.Keys, s.UsedBytes)
+	if s := n.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
+		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
 	n.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
 	for i := 0; !n.OverMemoryLimit(); i++ {
@@ -105,8 +105,8 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		}
 		time.Sleep(300 * time.Millisecond)
 		for _, n := range c.nodes[:2] {
-			if s := n.Stats(); s.Evicted > 0 {
-				t.Errorf("%d keys were evicted", s.Evicted)
+			if s := n.Stats(); s.Node.Evicted > 0 {
+				t.Errorf("%d keys were evicted", s.Node.Evicted)
 			}
 		}
 	})

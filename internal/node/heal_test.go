@@ -45,7 +45,7 @@ func written(t *testing.T) (c *peers, want map[string]string) {
 
 // shortened reports whether every node's log has lost its beginning.
 func (c *peers) shortened() bool {
-	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().Truncated == 0 })
+	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().TruncatedSegments == 0 })
 }
 
 // snapshotsOf are the paths of a group's snapshots on a disk.
@@ -294,8 +294,8 @@ func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 		roll := func(nodes ...int) { // until the log of every node has lost what it begins with now
 			t.Helper()
 			for _, i := range nodes {
-				from := c.nodes[i].log.Stats().Truncated
-				for round := 0; c.nodes[i].log.Stats().Truncated < from+2; round++ {
+				from := c.nodes[i].log.Stats().TruncatedSegments
+				for round := 0; c.nodes[i].log.Stats().TruncatedSegments < from+2; round++ {
 					for j := range 30 {
 						want[other] = strings.Repeat("w", 4000+round+j)
 						c.put(other, want[other])

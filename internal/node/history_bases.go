@@ -8,7 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -74,22 +74,13 @@ func (n *Node) NoteFlush(command, user, client string) {
 	n.recorder.Load().NoteRequest(history.Request{Time: n.Now(), Command: command, User: user, Client: client})
 }
 
-// HistoryStats describe the history on this node's disk.
-type HistoryStats struct {
-	recorder.Stats
-	// Since is the time from which on this node has bases and records for all its replicas, except WithoutBase.
-	// Zero: since the beginning.
-	Since       time.Time
-	WithoutBase int // replicas that have no base since their last gap
-}
-
 // historyStats returns nil if the node records none.
-func (n *Node) historyStats() *HistoryStats {
+func (n *Node) historyStats() *stats.History {
 	r := n.recorder.Load()
 	if r == nil {
 		return nil
 	}
-	st := &HistoryStats{Stats: r.Stats()}
+	st := r.Stats()
 	var since int64
 	newest := newestSpans(r.Spans())
 	for _, p := range n.present() {

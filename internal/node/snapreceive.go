@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -254,7 +255,7 @@ func (t *snapshotReceiver) load(a receivedSnapshot) error {
 }
 
 // addStats adds the snapshots that were received.
-func (t *snapshotReceiver) addStats(s *TransferStats) {
+func (t *snapshotReceiver) addStats(s *stats.Transfers) {
 	s.Received = t.received.Load()
 	s.ReceiveFailed = t.failed.Load()
 	s.ReceivedBytes = t.receivedBytes.Load()

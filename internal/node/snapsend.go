@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Sending snapshots to other nodes. If a replica needs entries that are no longer in the leader's memory,
@@ -128,15 +129,15 @@ func (t *snapshotSender) reports() (list []sendReport) {
 }
 
 // addStats adds the snapshots that were sent and that are being sent.
-func (t *snapshotSender) addStats(s *TransferStats) {
+func (t *snapshotSender) addStats(s *stats.Transfers) {
 	s.Sent = t.sent.Load()
 	s.SendFailed = t.failed.Load()
 	s.SentBytes = t.sentBytes.Load()
 	t.progress.Range(func(_, v any) bool {
 		if at := v.(*sendProgress); !at.ended.Load() {
 			s.Sending++
-			s.SendingSentBytes += at.bytes.Load()
-			s.SendingRemainingBytes += max(0, at.total-at.bytes.Load())
+			s.SendingSent += at.bytes.Load()
+			s.SendingPending += max(0, at.total-at.bytes.Load())
 		}
 		return true
 	})

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -41,12 +41,12 @@ type snapshotter struct {
 	hadBasesAt, wroteBasesAt time.Time // see wantsBase
 
 	mu          sync.Mutex
-	status      nodeapi.SnapshotStatus // guarded by mu
-	waiters     []chan error           // guarded by mu; notified when the present round ends
-	queued      []chan error           // guarded by mu; notified when the next round ends
-	cancelRound context.CancelFunc     // guarded by mu; nil between rounds
-	closed      bool                   // guarded by mu
-	truncator   *truncator             // used first by Load, then only by the snapshotter's goroutine
+	status      stats.Snapshot     // guarded by mu
+	waiters     []chan error       // guarded by mu; notified when the present round ends
+	queued      []chan error       // guarded by mu; notified when the next round ends
+	cancelRound context.CancelFunc // guarded by mu; nil between rounds
+	closed      bool               // guarded by mu
+	truncator   *truncator         // used first by Load, then only by the snapshotter's goroutine
 }
 
 func (s *snapshotter) init(n *Node) {
@@ -127,7 +127,7 @@ func (n *Node) CancelSnapshot() bool {
 }
 
 // SnapshotStatus returns the present state of the snapshotter and its last results.
-func (n *Node) SnapshotStatus() nodeapi.SnapshotStatus {
+func (n *Node) SnapshotStatus() stats.Snapshot {
 	n.snapshots.mu.Lock()
 	defer n.snapshots.mu.Unlock()
 	status := n.snapshots.status
@@ -215,11 +215,11 @@ func (s *snapshotter) round() (err error) {
 		case err == nil:
 			now := s.files.opts.Clock()
 			st.Written = st.Written + 1
-			st.LastErr = ""
+			st.LastError = ""
 			st.LastBytes = bytes
-			st.LastOK, st.LastDuration = now, max(now.Sub(began), 0)
+			st.LastOK, st.LastDurationSeconds = now, max(now.Sub(began), 0).Seconds()
 		case !errors.Is(err, ErrClosed) && err != ErrSnapshotCancelled:
-			st.Failed, st.LastErr = st.Failed+1, err.Error()
+			st.Failed, st.LastError = st.Failed+1, err.Error()
 		}
 		s.mu.Unlock()
 		s.finish(err)

@@ -253,12 +253,7 @@ func (c *statusCollector) describeLeaderless(part *wire.PartitionStatus, pl *met
 // snapshot's file may have another size.
 func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeID]nodeReport) wire.MoveStatus {
 	s := wire.MoveStatus{Partition: m.Partition, SecondsLeft: -1, BytesTotal: part.Bytes}
-	if !m.From.IsZero() {
-		s.From = m.From.String()
-	}
-	if !m.To.IsZero() {
-		s.To = m.To.String()
-	}
+	s.From, s.To = nodeName(m.From), nodeName(m.To)
 	switch m.Step {
 	case meta.Adding:
 		s.Step = wire.MoveLearner

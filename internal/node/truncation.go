@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -41,7 +42,7 @@ type truncatedLog interface {
 	Laggards() []uint32
 	Truncatable() bool
 	TruncateBefore(pos uint64) (removed int, err error)
-	Stats() wal.Stats
+	Stats() stats.Log
 }
 
 // truncatedNode is the part of the node that a truncator needs.

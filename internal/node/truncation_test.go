@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -60,7 +61,7 @@ func (w *notedNode) Truncatable() bool { return w.truncatable }
 func (w *notedNode) TruncateBefore(pos uint64) (int, error) {
 	return 1, w.tell("truncate before %d", pos)
 }
-func (w *notedNode) Stats() wal.Stats { return wal.Stats{RecordBytes: w.recordBytes} }
+func (w *notedNode) Stats() stats.Log { return stats.Log{RecordBytes: w.recordBytes} }
 
 func (w *notedNode) keeper(o truncationOptions) *truncator {
 	k := newTruncator(w, o)

@@ -249,7 +249,7 @@ func (w *worker) start() {
 // takeOver makes the calling goroutine the worker.
 func (w *worker) takeOver() {
 	w.detached++
-	w.meter.stats.LongApplies++
+	w.meter.longApplies++
 	w.notify()
 	w.run()
 }

@@ -14,7 +14,7 @@ import (
 func seconds(h *harness, command string) (float64, uint64) {
 	for _, c := range h.srv.Stats().Commands {
 		if c.Name == command {
-			return c.Seconds, c.Calls
+			return c.Latency.SumSeconds, c.Calls
 		}
 	}
 	return 0, 0

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
@@ -238,7 +238,7 @@ func awaitWhole(t *testing.T, nodes []*vegadb.Node) {
 }
 
 // everyMemberAt reports whether the members are known to be up where the nodes are.
-func everyMemberAt(c *admin.Cluster, nodes []*vegadb.Node) bool {
+func everyMemberAt(c *stats.Cluster, nodes []*vegadb.Node) bool {
 	at := map[string]bool{}
 	for i := range c.Members {
 		if c.Members[i].State == "active" {

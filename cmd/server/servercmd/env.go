@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Env is the environment of a command: arguments, variables, streams and signals. Tests replace it.
@@ -42,7 +42,7 @@ type Node interface {
 	ProxyAddr() string
 	WaitReady(context.Context) error
 	Progress() (what string, done, total int64)
-	Facts() admin.Facts
+	Facts() stats.Facts
 	Reload() error
 	Close(context.Context) error
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // buffer is a writer that may be read while others write.
@@ -42,7 +42,7 @@ type fakeNode struct {
 	reloads   chan struct{}         // one per Reload
 	progress  func() (int64, int64) // nil: 0 of 0
 	cfg       vegadb.Config
-	cluster   *admin.Cluster
+	cluster   *stats.Cluster
 	closeOnce sync.Once
 	closed    chan struct{}
 }
@@ -55,8 +55,8 @@ func (n *fakeNode) Addr() string      { return "127.0.0.1:8342" }
 func (n *fakeNode) AdminAddr() string { return n.cfg.AdminAddr }
 func (n *fakeNode) PeerAddr() string  { return "127.0.0.1:8344" }
 func (n *fakeNode) ProxyAddr() string { return "127.0.0.1:8345" }
-func (n *fakeNode) Facts() admin.Facts {
-	return admin.Facts{Node: admin.Node{Keys: 1, Partitions: 64, ClusterID: "0b7d3f1e9a8c4d6fb1a2c3d4e5f60718"}, Cluster: n.cluster}
+func (n *fakeNode) Facts() stats.Facts {
+	return stats.Facts{Node: stats.Node{Keys: 1, Partitions: 64, ClusterID: "0b7d3f1e9a8c4d6fb1a2c3d4e5f60718"}, Cluster: n.cluster}
 }
 func (n *fakeNode) Progress() (string, int64, int64) {
 	if n.progress == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
@@ -251,9 +251,9 @@ func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
 			tc.change(&c)
 			node := newFakeNode()
 			node.cfg.Server = c
-			node.cluster = &admin.Cluster{Replicas: 3, Members: make([]admin.Member, 1)}
+			node.cluster = &stats.Cluster{Replicas: 3, Members: make([]stats.Member, 1)}
 			if name == "member" {
-				node.cluster.Members = make([]admin.Member, 4)
+				node.cluster.Members = make([]stats.Member, 4)
 			}
 			var b strings.Builder
 			writeBanner(&b, c, node)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -54,9 +55,9 @@ func (l *Local) DurabilityName() string {
 }
 
 // Stats is Admin.Stats. All numbers are 0 without a node.
-func (l *Local) Stats() Stats {
+func (l *Local) Stats() stats.Facts {
 	if l.Admin == nil {
-		return Stats{}
+		return stats.Facts{}
 	}
 	return l.Admin.Stats()
 }
@@ -130,7 +131,7 @@ type Memory interface {
 // Admin is for commands of administrators.
 type Admin interface {
 	// Stats is fast enough to be called every second.
-	Stats() Stats
+	Stats() stats.Facts
 	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered, ErrUsersChanged and others.
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
 	// NoteFlush records the user and the client address of a flush or a swap. It does not block.
@@ -145,7 +146,7 @@ type Snapshots interface {
 	Start() (wait func(ctx context.Context) error, err error)
 	// Cancel ends the present snapshot, and those that wait. It reports whether there were any.
 	Cancel() bool
-	Status() SnapshotStatus
+	Status() stats.Snapshot
 	// Unsaved returns the number of log entries since the last snapshot. It locks each partition.
 	Unsaved() uint64
 }
@@ -161,4 +162,13 @@ type Backups interface {
 	Keep(ctx context.Context, token uint64, partition int) error
 	// End closes an image.
 	End(token uint64, partition int)
+}
+
+// BackupInfo describes an open image.
+type BackupInfo struct {
+	Token     uint64 // identifies the image; never 0
+	Partition int
+	Size      int64  // of the file, in bytes
+	Index     uint64 // log index of the partition at which the file is an image
+	Entries   uint64
 }

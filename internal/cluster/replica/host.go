@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Options configure a Host. All fields except Seed and SpareDelayMs are required.
@@ -57,7 +58,7 @@ type Host struct {
 	early    []earlyWait // oldest first
 	batches  fifo[*Raft] // groups with entries for NextBatch
 
-	counters Counters
+	counters stats.Raft
 	failed   error // error that every later Work returns
 }
 

@@ -333,7 +333,7 @@ func (r *Raft) work(fx *Effects) error {
 // setSoftState records a new role or leader.
 func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
 	was := r.role
-	r.host.counters.role(was, s.RaftState)
+	countRole(&r.host.counters, was, s.RaftState)
 	if s.Lead != 0 && s.Lead != r.lead {
 		r.host.counters.LeaderChanges++
 	}

@@ -309,8 +309,8 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	if b.yes(next[0]); !third.done {
 		t.Error("the third read has no leave")
 	}
-	if s := b.h.Stats(); s.ReadRounds != 3 || s.ReadRoundsOK != 3 || s.Reads != 0 {
-		t.Errorf("%d rounds, %d confirmed, %d reads", s.ReadRounds, s.ReadRoundsOK, s.Reads)
+	if s := b.h.Stats(); s.ReadRounds != 3 || s.ReadRoundsOK != 3 || s.ReadsPending != 0 {
+		t.Errorf("%d rounds, %d confirmed, %d reads", s.ReadRounds, s.ReadRoundsOK, s.ReadsPending)
 	}
 }
 
@@ -407,8 +407,8 @@ func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	if w.done {
 		t.Error("leave after it was refused")
 	}
-	if s := b.h.Stats(); s.Reads != 0 {
-		t.Errorf("%d reads wait", s.Reads)
+	if s := b.h.Stats(); s.ReadsPending != 0 {
+		t.Errorf("%d reads wait", s.ReadsPending)
 	}
 }
 

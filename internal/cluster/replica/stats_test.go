@@ -11,7 +11,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
 	l := c.mustLead()
 	c.run(500)
-	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.Won != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
+	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.ElectionsWon != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
 		t.Errorf("the leader counts %+v", s)
 	}
 	var wrote, lost told
@@ -19,7 +19,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	c.run(300)
 	l.host.Read(testGroup, &readTold{}, false)
 	c.run(300)
-	if s := l.host.Stats(); s.Applied != 1 || s.Refused+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogBytes == 0 || s.ApplyLag != 0 || s.Proposals != 0 {
+	if s := l.host.Stats(); s.Applied != 1 || s.Refused+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
 		t.Errorf("after a write and a read %+v", s)
 	}
 	if waiting := l.host.PendingBytes(); waiting != 0 {
@@ -30,7 +30,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	l.host.Propose(testGroup, putEntry("k", "lost"), &lost, false)
 	l.host.Read(testGroup, &readTold{}, false)
 	c.run(100)
-	if s := l.host.Stats(); s.Proposals != 1 || s.Reads != 1 {
+	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("with a write and a read under way %+v", s)
 	}
 	early := told{early: true}
@@ -43,11 +43,11 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	if waiting := l.host.PendingBytes(); waiting != 0 {
 		t.Errorf("%d bytes wait at the leader that was cut off", waiting)
 	}
-	if s := l.host.Stats(); s.Lost != 1 || s.Leaderless != 1 || s.Unknown+s.Refused != 1 || s.ReadsFailed != 1 || s.Proposals+s.Reads != 0 {
+	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Refused != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
 		t.Errorf("the leader that was cut off counts %+v", s)
 	}
 	next := c.mustLead()
-	if s := next.host.Stats(); next == l || s.Won != 1 || s.Laggards != 1 {
+	if s := next.host.Stats(); next == l || s.ElectionsWon != 1 || s.Laggards != 1 {
 		t.Errorf("the next leader counts %+v", s)
 	}
 	c.isolate(l, false)
@@ -57,7 +57,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	}
 	next.host.Transfer(testGroup, l.replica())
 	c.run(1000)
-	if s := next.host.Stats(); s.Transfers != 1 || s.Lost != 1 || s.Followers != 1 {
+	if s := next.host.Stats(); s.Transfers != 1 || s.LeadsLost != 1 || s.Followers != 1 {
 		t.Errorf("after handing over %+v", s)
 	}
 }

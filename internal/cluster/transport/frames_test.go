@@ -99,7 +99,7 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { <-release })
 	frame := make([]byte, 10<<10)
-	suite.Eventually(t, "a full queue", func() bool { return !a.Send(z.id, frame) && a.Connected(z.id) })
+	suite.Eventually(t, "a full queue", func() bool { return !a.Send(z.id, frame) && a.peerStats(z.id).Connected })
 	if s := a.peerStats(z.id); s.Dropped == 0 || s.QueueBytes > 1<<20 {
 		t.Errorf("%+v", s)
 	}
@@ -125,7 +125,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "before")
 	z.Close()
-	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.Connected(z.id) })
+	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.peerStats(z.id).Connected })
 	again := startNode(t, b, 2, withBoot(2)) // another port
 	sendUntilHeard(t, a, again, "after")
 	sendUntilHeard(t, again, a, "back")
@@ -229,7 +229,7 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	sendUntilHeard(t, a, z, "once")
 	before := z.peerStats(a.id).ReceivedBytes
 	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
-	if z.count("1 down") != 0 || !a.Connected(z.id) {
+	if z.count("1 down") != 0 || !a.peerStats(z.id).Connected {
 		t.Errorf("events:\n%s", z.all())
 	}
 }

@@ -291,7 +291,7 @@ func TestHandshake_SlowHandshakesKeepNobodyOut(t *testing.T) {
 		c.Write([]byte(magic)) // and no more
 		slow = append(slow, c)
 	}
-	suite.Eventually(t, "the bound to hold", func() bool { return z.Stats().Handshakes == 4 })
+	suite.Eventually(t, "the bound to hold", func() bool { return z.handshaking() == 4 })
 	a := startNode(t, b, 1)
 	sendUntilHeard(t, a, z, "hello")
 	for _, c := range slow[:16] { // the oldest had to go

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -180,13 +181,13 @@ func withBoot(boot uint64) func(*Options) { return func(o *Options) { o.Boot = b
 func withLimits(change func(*Limits)) func(*Options) { return func(o *Options) { change(&o.Limits) } }
 
 // stats returns what one node knows of another.
-func (n *testNode) peerStats(id ring.NodeID) PeerStats {
-	for _, p := range n.Stats().Peers {
-		if p.Node == id {
+func (n *testNode) peerStats(id ring.NodeID) stats.Peer {
+	for _, p := range n.Stats() {
+		if p.ID == id.String() {
 			return p
 		}
 	}
-	return PeerStats{}
+	return stats.Peer{}
 }
 
 // sendUntilHeard repeats a frame until the other side has it: Send promises nothing.
@@ -230,4 +231,18 @@ func shake(t *testing.T, c net.Conn, h hello) answer {
 		t.Fatal(err)
 	}
 	return a
+}
+
+// handshaking returns the number of incoming connections before the end of their handshake.
+func (t *Transport) handshaking() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.waiting)
+}
+
+// accepted returns the number of established incoming connections.
+func (t *Transport) accepted() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.established
 }

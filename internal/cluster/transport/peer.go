@@ -32,9 +32,7 @@ type peer struct {
 	mu        sync.Mutex
 	connected bool      // guarded by mu
 	addr      string    // guarded by mu; last dialled address
-	since     time.Time // guarded by mu; time of the last change of connected
 	lastErr   string    // guarded by mu
-	lastErrAt time.Time // guarded by mu
 	logged    string    // guarded by mu; error that was already logged
 	in        *incoming // guarded by mu
 	boot      uint64    // guarded by mu; newest process that has connected and sent a frame; zero: none
@@ -45,7 +43,7 @@ type peer struct {
 const maxStale = 8
 
 func newPeer(t *Transport, node ring.NodeID) *peer {
-	p := &peer{t: t, node: node, dialNow: make(chan struct{}, 1), since: t.now()}
+	p := &peer{t: t, node: node, dialNow: make(chan struct{}, 1)}
 	p.queue.wake, p.urgent.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	return p
 }
@@ -123,7 +121,6 @@ func (p *peer) up(addr string) {
 	p.mu.Lock()
 	p.connected = true
 	p.addr = addr
-	p.since = p.t.now()
 	p.lastErr = ""
 	p.logged = ""
 	p.mu.Unlock()
@@ -137,7 +134,7 @@ func (p *peer) failed(addr string, err error) (was bool) {
 	p.mu.Lock()
 	was = p.connected
 	if was {
-		p.connected, p.since = false, p.t.now()
+		p.connected = false
 	}
 	known := !was && (text == p.logged || !p.t.logLimiter.allow("dial "+p.node.String()))
 	if !known {
@@ -145,7 +142,6 @@ func (p *peer) failed(addr string, err error) (was bool) {
 	}
 	p.addr = addr
 	p.lastErr = text
-	p.lastErrAt = p.t.now()
 	p.mu.Unlock()
 	switch {
 	case known || err == ErrClosed:

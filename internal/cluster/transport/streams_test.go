@@ -37,7 +37,7 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	suite.Eventually(t, "the connections to be gone", func() bool { return z.Stats().Connections == 0 })
+	suite.Eventually(t, "the connections to be gone", func() bool { return z.accepted() == 0 })
 }
 
 func TestCall_StrangerMayCallAndNothingElse(t *testing.T) {

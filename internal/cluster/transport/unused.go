@@ -31,9 +31,7 @@ func (p *peer) unused() bool {
 // awaitFrame waits without a connection until there is a frame for the peer, or ctx ends.
 func (p *peer) awaitFrame(ctx context.Context) {
 	p.mu.Lock()
-	if p.connected {
-		p.connected, p.since = false, p.t.now()
-	}
+	p.connected = false
 	p.mu.Unlock()
 	for p.queue.size() == 0 {
 		select {

@@ -20,7 +20,7 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	for round := 1; round <= 3; round++ {
 		a.Send(z.id, fmt.Append(nil, round))
 		z.waitFor(t, fmt.Sprint("1: ", round), 1)
-		suite.Eventually(t, "both connections to close", func() bool { return !a.Connected(z.id) && z.Stats().Connections == 0 })
+		suite.Eventually(t, "both connections to close", func() bool { return !a.peerStats(z.id).Connected && z.accepted() == 0 })
 	}
 	if s := a.peerStats(z.id); lost.Load() > 0 || s.Dropped > 0 || s.LastError != "" {
 		t.Errorf("%d losses were reported: %+v", lost.Load(), s)
@@ -29,12 +29,19 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 
 func TestUnused_DeadPeerIsDialledOnlyForAFrame(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1, withLimits(soonUnused)), startNode(t, b, 2)
+	var lastAttempt atomic.Pointer[time.Time]
+	a := startNode(t, b, 1, withLimits(soonUnused), func(o *Options) {
+		o.Resolve = func(node ring.NodeID) (string, bool) {
+			lastAttempt.Store(new(time.Now()))
+			return b.resolve(node)
+		}
+	})
+	z := startNode(t, b, 2)
 	z.Close()
 	a.Send(z.id, []byte("lost"))
 	suite.Eventually(t, "the attempts to end", func() bool {
 		s := a.peerStats(z.id)
-		return s.Dropped == 1 && time.Since(s.LastErrorAt) > 5*a.limits.PauseMax
+		return s.Dropped == 1 && time.Since(*lastAttempt.Load()) > 5*a.limits.PauseMax
 	})
 	z = startNode(t, b, 2, withBoot(2))
 	suite.Eventually(t, "a frame to arrive", func() bool {

@@ -226,7 +226,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 				return
 			}
 		}
-		if w.log.Stats().Truncated == 0 {
+		if w.log.Stats().TruncatedSegments == 0 {
 			t.Errorf("seed %d: nothing was truncated: the test does not reach it", seed)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -196,14 +197,9 @@ func (r *Recorder) lose(partition int, cause error) {
 	}
 }
 
-// Stats describe the history of a node.
-type Stats struct {
-	DiskBytes, LimitBytes int64
-	BufferedBytes         int64
-	Losses                uint64 // times that records could not be stored or read
-}
-
 // Stats returns the present figures.
-func (r *Recorder) Stats() Stats {
-	return Stats{r.used(), r.limit.Load(), r.buffered.Load(), r.lost.Load()}
+func (r *Recorder) Stats() *stats.History {
+	return &stats.History{
+		DiskBytes: r.used(), LimitBytes: r.limit.Load(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),
+	}
 }

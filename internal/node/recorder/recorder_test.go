@@ -119,7 +119,7 @@ func TestRead_BeginsAtAnyIndexOfAnyFile(t *testing.T) {
 			}
 		}
 	}
-	if s := g.Stats(); s.BufferedBytes != 0 || s.Losses != 0 {
+	if s := g.Stats(); s.BufferedBytes != 0 || s.Gaps != 0 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -179,7 +179,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 	if _, err := out.WriteAt([]byte("!"), f.size-1); err != nil {
 		t.Fatal(err)
 	}
-	if last, err := g.read(0); last != 3 || !strings.Contains(fmt.Sprint(err), "gap after index 3") || g.Stats().Losses != 1 {
+	if last, err := g.read(0); last != 3 || !strings.Contains(fmt.Sprint(err), "gap after index 3") || g.Stats().Gaps != 1 {
 		t.Errorf("up to %d: %v", last, err)
 	}
 }

@@ -1,6 +1,9 @@
 package wire
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // Op is the operation of a request. The meaning of a number never changes.
 type Op uint8
@@ -243,6 +246,18 @@ const (
 	Bounded            Consistency = 4 // argument: the data may be at most this old, in ms
 	Local              Consistency = 5
 )
+
+// levels has the names of the consistency levels in settings and commands. Read only.
+var levels = [...]string{"default", "linearizable", "lease", "session", "bounded", "local"}
+
+// Name returns the name of a valid consistency level.
+func (c Consistency) Name() string { return levels[c] }
+
+// LevelOf returns the consistency level with a name in lower case.
+func LevelOf(name string) (level Consistency, ok bool) {
+	i := slices.Index(levels[:], name)
+	return Consistency(max(i, 0)), i >= 0
+}
 
 // Acks determines which replicas must confirm a write before the reply.
 type Acks uint8

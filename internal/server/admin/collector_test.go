@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 func TestMetrics_FollowPrometheusConventions(t *testing.T) {
@@ -83,13 +85,13 @@ func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 }
 
 func TestQuantile_IsTheBoundOfItsBucket(t *testing.T) {
-	h := Histogram{BoundsSeconds: []float64{1, 2, 4}, Counts: []uint64{50, 40, 9, 1}}
+	h := stats.Histogram{BoundsSeconds: []float64{1, 2, 4}, Counts: []uint64{50, 40, 9, 1}}
 	for q, want := range map[float64]float64{0: 1, .25: 1, .5: 1, .51: 2, .9: 2, .95: 4, .999: 4, 1: 4} {
 		if got := h.Quantile(q); math.Abs(got-want) > 1e-9 {
 			t.Errorf("Quantile(%v) = %v, want %v", q, got, want)
 		}
 	}
-	if got := (Histogram{}).Quantile(.5); got != 0 {
+	if got := (stats.Histogram{}).Quantile(.5); got != 0 {
 		t.Errorf("of nothing: %v", got)
 	}
 }

@@ -45,7 +45,7 @@ func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 
 const metricsHead = `# Metrics
 
-<!-- Generated from what /metrics says: change the texts in internal/server/admin, then run
+<!-- Generated from what /metrics says: change the texts in internal/protocol/stats, then run
      go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update -->
 
 Every metric of ` + "`vega-server`" + `, as its admin address serves them at ` + "`/metrics`" + ` for Prometheus; those of the Go runtime (` + "`go_…`" + `) and

@@ -12,53 +12,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // fake is a Source whose facts the test writes.
-type fake struct{ facts Facts }
+type fake struct{ facts stats.Facts }
 
-func (f *fake) Facts() Facts { return f.facts }
-func (f *fake) State() State { return f.facts.State }
+func (f *fake) Facts() stats.Facts { return f.facts }
+func (f *fake) State() stats.State { return f.facts.State }
 
 func busyNode() *fake {
-	latency := Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
-	return &fake{Facts{
-		State: State{Ready: true},
-		Node: Node{Version: "v1.2.3", NodeID: "n-7f", ClusterID: "c-11", Addr: "127.0.0.1:8342", StartedAt: time.Now().Add(-90 * time.Minute),
+	latency := stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
+	return &fake{stats.Facts{
+		State: stats.State{Ready: true},
+		Node: stats.Node{Version: "v1.2.3", NodeID: "n-7f", ClusterID: "c-11", Addr: "127.0.0.1:8342", StartedAt: time.Now().Add(-90 * time.Minute),
 			Durability: "always", Partitions: 64, Keys: 1234567, Types: map[string]int64{"hash": 34567, "string": 1200000}, Expiring: 89, Expired: 12, ClockJumps: 3, StandbyLag: new(0.25), Evicted: 4},
-		Memory: Memory{UsedBytes: 300 << 20, LimitBytes: 2 << 30, RefusedWrites: 3},
-		Log: Log{Segments: 3, DiskBytes: 192 << 20, LiveBytes: 100 << 20, Records: 55, Commits: 44, RefusedBusy: 1, RefusedNoSpace: 2,
-			Fsync: Histogram{BoundsSeconds: []float64{.001, .01}, Counts: []uint64{90, 9, 1}, SumSeconds: .2}},
-		History:  &History{DiskBytes: 4096, Since: time.Unix(1000, 0), Gaps: 2},
-		Snapshot: Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
-		Server: Server{Connections: map[string]int64{"resp": 40, "native": 2}, Closed: map[string]uint64{"peer": 10, "idle_timeout": 1},
+		Memory: stats.Memory{UsedBytes: 300 << 20, LimitBytes: 2 << 30, RefusedWrites: 3},
+		Log: stats.Log{Segments: 3, DiskBytes: 192 << 20, LiveBytes: 100 << 20, Records: 55, Commits: 44, RefusedBusy: 1, RefusedNoSpace: 2,
+			Fsync: stats.Histogram{BoundsSeconds: []float64{.001, .01}, Counts: []uint64{90, 9, 1}, SumSeconds: .2}},
+		History:  &stats.History{DiskBytes: 4096, Since: time.Unix(1000, 0), Gaps: 2},
+		Snapshot: stats.Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
+		Server: stats.Server{Connections: map[string]int64{"resp": 40, "native": 2}, Closed: map[string]uint64{"peer": 10, "idle_timeout": 1},
 			Accepted: 53, ReceivedBytes: 1000, SentBytes: 2000, Hits: 10, Misses: 4, CertificateExpiry: map[string]time.Time{"data": time.Unix(1_800_000_000, 0)}},
-		Archive:  &Archive{LagSeconds: 0.5, UploadedBytes: 1000, Failures: 2, Gaps: 1},
+		Archive:  &stats.Archive{LagSeconds: 0.5, UploadedBytes: 1000, Failures: 2, Gaps: 1},
 		Cluster:  busyCluster(),
-		Commands: []Command{{Name: "get", Latency: latency}, {Name: "set", Errors: 2, Latency: latency}},
+		Commands: []stats.Command{{Name: "get", Latency: latency}, {Name: "set", Errors: 2, Latency: latency}},
 	}}
 }
 
 // busyCluster is a cluster of three nodes, one of them down, with a move under way.
-func busyCluster() *Cluster {
+func busyCluster() *stats.Cluster {
 	a, b, c := strings.Repeat("a1", 16), strings.Repeat("b2", 16), strings.Repeat("c3", 16)
 	heard := time.Now().Add(-2 * time.Second)
-	return &Cluster{
-		Transactions: Transactions{Pending: 1, OldestSeconds: 0.002, Crossings: map[string]uint64{"MSET": 12}},
+	return &stats.Cluster{
+		Transactions: stats.Transactions{Pending: 1, OldestSeconds: 0.002, Crossings: map[string]uint64{"MSET": 12}},
 		Member:       true, Epoch: 42, Replicas: 3, MetaLeader: a, MetaTerm: 7, MetaContact: time.Now(), Sessions: 9,
-		Members: []Member{
+		Members: []stats.Member{
 			{ID: a, Self: true, Addr: "10.0.0.1:8342", AdminAddr: "10.0.0.1:8343", Zone: "east", State: "active", Meta: "voter", Leads: 33, Replicas: 64},
 			{ID: b, Addr: "10.0.0.2:8342", AdminAddr: "10.0.0.2:8343", Zone: "west", State: "active", Meta: "voter", Leads: 31, Replicas: 64, LastHeard: heard},
 			{ID: c, Addr: "10.0.0.3:8342", State: "down", Meta: "voter", Replicas: 64, LastHeard: heard.Add(-time.Minute)},
 		},
-		Moves:      []Move{{Partition: 5, From: c, To: b, Step: "copying", SentBytes: 1 << 20, TotalBytes: 4 << 20}, {Partition: 6, To: a, Step: "adding"}},
-		Partitions: Partitions{Total: 64, Degraded: 64, WithoutLeader: 2},
-		Raft: Raft{Leaders: 34, Followers: 31, Elections: 5, ElectionsWon: 4, LeaderChanges: 70, Applied: 1000, Unknown: 2, Busy: 3, ReadRounds: 50,
+		Moves:      []stats.Move{{Partition: 5, From: c, To: b, Step: "copying", SentBytes: 1 << 20, TotalBytes: 4 << 20}, {Partition: 6, To: a, Step: "adding"}},
+		Partitions: stats.Partitions{Total: 64, Degraded: 64, WithoutLeader: 2},
+		Raft: stats.Raft{Leaders: 34, Followers: 31, Elections: 5, ElectionsWon: 4, LeaderChanges: 70, Applied: 1000, Unknown: 2, Busy: 3, ReadRounds: 50,
 			ReadRoundsOK: 49, LogMemoryBytes: 1 << 20, ApplyLag: 3, Laggards: 33, WorkerTurns: 100000, WorkerBusySeconds: 1.5},
-		Reads:     Reads{ByLevel: map[string]uint64{"linearizable": 70, "lease": 20, "session": 5, "bounded": 4, "local": 1}, LeaseHits: 19, Waited: 71},
-		Snapshots: Transfers{Sent: 3, SendFailed: 1, SentBytes: 5000, Sending: 1, SendingSent: 1 << 20, SendingPending: 3 << 20},
-		Peers:     []Peer{{ID: b, Addr: "10.0.0.2:8344", Connected: true, LastHeard: heard, SentFrames: 10, SentBytes: 999}, {ID: c, Dropped: 8, LastError: "connection refused"}},
+		Reads:     stats.Reads{ByLevel: map[string]uint64{"linearizable": 70, "lease": 20, "session": 5, "bounded": 4, "local": 1}, LeaseHits: 19, Waited: 71},
+		Snapshots: stats.Transfers{Sent: 3, SendFailed: 1, SentBytes: 5000, Sending: 1, SendingSent: 1 << 20, SendingPending: 3 << 20},
+		Peers:     []stats.Peer{{ID: b, Addr: "10.0.0.2:8344", Connected: true, LastHeard: heard, SentFrames: 10, SentBytes: 999}, {ID: c, Dropped: 8, LastError: "connection refused"}},
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // handler routes requests. The package comment lists the paths and the necessary roles.
@@ -144,7 +145,7 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
-func (h *handler) state() State {
+func (h *handler) state() stats.State {
 	if h.opts.Program != nil {
 		return h.opts.Program.State()
 	}
@@ -162,7 +163,7 @@ func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	if strings.Contains(r.Header.Get("Accept"), "application/json") || r.URL.Query().Get("format") == "json" {
 		writeJSON(w, code, struct {
-			State
+			stats.State
 			Percent float64 `json:"percent"`
 		}{state, state.Percent()})
 		return
@@ -173,7 +174,7 @@ func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
 }
 
 // Describe says in a few words whether the program can serve clients.
-func Describe(s State) string {
+func Describe(s stats.State) string {
 	switch {
 	case s.Stopping:
 		return "stopping"

@@ -10,23 +10,24 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 	for _, tc := range []struct {
-		state State
+		state stats.State
 		code  int
 		text  string
 	}{
-		{State{}, 503, "loading\n"},
-		{State{What: "log"}, 503, "loading: log\n"},
-		{State{What: "snapshots", Done: 42, Total: 100}, 503, "loading: snapshots, 42 %\n"},
-		{State{Ready: true}, 200, "ready\n"},
-		{State{Joining: true, What: "joining the cluster"}, 503, "joining the cluster\n"},
-		{State{Reason: "no contact"}, 503, "not ready: no contact\n"},
-		{State{Ready: true, Stopping: true}, 503, "stopping\n"},
+		{stats.State{}, 503, "loading\n"},
+		{stats.State{What: "log"}, 503, "loading: log\n"},
+		{stats.State{What: "snapshots", Done: 42, Total: 100}, 503, "loading: snapshots, 42 %\n"},
+		{stats.State{Ready: true}, 200, "ready\n"},
+		{stats.State{Joining: true, What: "joining the cluster"}, 503, "joining the cluster\n"},
+		{stats.State{Reason: "no contact"}, 503, "not ready: no contact\n"},
+		{stats.State{Ready: true, Stopping: true}, 503, "stopping\n"},
 	} {
-		h := newHandler(options(&fake{Facts{State: tc.state}}))
+		h := newHandler(options(&fake{stats.Facts{State: tc.state}}))
 		w := get(t, h, "/readyz", "", "")
 		if w.Code != tc.code || w.Body.String() != tc.text {
 			t.Errorf("%+v: %d %q, want %d %q", tc.state, w.Code, w.Body, tc.code, tc.text)
@@ -37,7 +38,7 @@ func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 		for _, ask := range [][2]string{{"/readyz?format=json", "*/*"}, {"/readyz", "application/json"}} {
 			w := get(t, h, ask[0], "", "", "Accept", ask[1])
 			var got struct {
-				State
+				stats.State
 				Percent float64
 			}
 			if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || got.State != tc.state || got.Percent != tc.state.Percent() || w.Code != tc.code {
@@ -53,7 +54,7 @@ func TestStats_AreTheFacts(t *testing.T) {
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" {
 		t.Fatalf("%d, %v", w.Code, w.Header())
 	}
-	var got Facts
+	var got stats.Facts
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +66,8 @@ func TestStats_AreTheFacts(t *testing.T) {
 
 func TestIndex_NeedsNothingFromElsewhereAndEscapes(t *testing.T) {
 	o := options(nil)
-	o.Program = &Program{State: func() State { return State{Ready: true} }, Rows: func() [][2]string { return [][2]string{{"cluster", "<script>alert(1)</script>"}} },
-		Commands: func() []Command { return busyNode().facts.Commands }}
+	o.Program = &Program{State: func() stats.State { return stats.State{Ready: true} }, Rows: func() [][2]string { return [][2]string{{"cluster", "<script>alert(1)</script>"}} },
+		Commands: func() []stats.Command { return busyNode().facts.Commands }}
 	w := get(t, newHandler(o), "/", "", "")
 	body := w.Body.String()
 	if w.Code != 200 {
@@ -84,7 +85,7 @@ func TestIndex_NeedsNothingFromElsewhereAndEscapes(t *testing.T) {
 }
 
 func TestAbout_DescribesANode(t *testing.T) {
-	text := func(f Facts) (all string) {
+	text := func(f stats.Facts) (all string) {
 		for _, row := range About(f, time.Now()) {
 			all += row[0] + ": " + row[1] + "\n"
 		}
@@ -97,7 +98,7 @@ func TestAbout_DescribesANode(t *testing.T) {
 	if all := text(alone.facts); strings.Contains(all, "cluster") || !strings.Contains(all, "when it is on disk") {
 		t.Errorf("a node without peers shows a cluster:\n%s", all)
 	}
-	wantContains(t, text(Facts{}), "none since the start")
+	wantContains(t, text(stats.Facts{}), "none since the start")
 }
 
 // greeter is a Console that names its user.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // index serves the page that a person sees in a browser if the program has no console: its state, and links to
@@ -38,7 +39,7 @@ var indexText string
 
 var indexPage = template.Must(template.New("index").Funcs(template.FuncMap{
 	"thousands": thousands,
-	"quantile":  func(c Command, q float64) string { return roughSeconds(c.Latency.Quantile(q)) },
+	"quantile":  func(c stats.Command, q float64) string { return roughSeconds(c.Latency.Quantile(q)) },
 }).Parse(indexText))
 
 type indexData struct {
@@ -46,7 +47,7 @@ type indexData struct {
 	Status   string
 	Good     bool
 	Rows     [][2]string
-	Commands []Command
+	Commands []stats.Command
 	Debug    bool
 }
 
@@ -54,8 +55,8 @@ type indexData struct {
 const shownCommands = 20
 
 // busiest returns the commands with most calls.
-func busiest(all []Command) []Command {
-	slices.SortFunc(all, func(a, b Command) int { return cmp.Compare(b.Latency.Count(), a.Latency.Count()) })
+func busiest(all []stats.Command) []stats.Command {
+	slices.SortFunc(all, func(a, b stats.Command) int { return cmp.Compare(b.Latency.Count(), a.Latency.Count()) })
 	return all[:min(len(all), shownCommands)]
 }
 
@@ -68,7 +69,7 @@ func roughSeconds(s float64) string {
 }
 
 // About describes a node in rows of a name and a text, for people.
-func About(f Facts, now time.Time) (rows [][2]string) {
+func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row := func(name, text string) { rows = append(rows, [2]string{name, text}) }
 	row("version", f.Node.Version)
 	row("node", f.Node.NodeID)
@@ -100,7 +101,7 @@ func About(f Facts, now time.Time) (rows [][2]string) {
 
 // promiseOf says when a write is acknowledged. In a cluster, a majority of replicas must fulfil the same
 // condition as a single node.
-func promiseOf(f *Facts) string {
+func promiseOf(f *stats.Facts) string {
 	if f.Cluster == nil || len(f.Cluster.Members) < 2 {
 		return promise(f.Node.Durability)
 	}
@@ -115,7 +116,7 @@ func promiseOf(f *Facts) string {
 	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(uint64(replicas), "replica"), on)
 }
 
-func groupsText(r *Raft) string {
+func groupsText(r *stats.Raft) string {
 	text := fmt.Sprintf("leads %d of its %s (partitions and meta group); follows in %d",
 		r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners+r.Leaderless), "group"), r.Followers)
 	if r.Learners > 0 {
@@ -146,7 +147,7 @@ func promise(durability string) string {
 	}
 }
 
-func lastSnapshot(s Snapshot, now time.Time) string {
+func lastSnapshot(s stats.Snapshot, now time.Time) string {
 	var text string
 	switch {
 	case s.Running:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 const (
@@ -44,11 +45,11 @@ type Console interface {
 
 // Program provides the information about a program that is not a node: the router.
 type Program struct {
-	State    func() State
-	Stats    func() any         // the body of /api/v1/stats
-	Rows     func() [][2]string // rows of the index page: name and text
-	Commands func() []Command   // commands that were called
-	Metrics  Collector          // in addition to those of Go and the process
+	State    func() stats.State
+	Stats    func() any             // the body of /api/v1/stats
+	Rows     func() [][2]string     // rows of the index page: name and text
+	Commands func() []stats.Command // commands that were called
+	Metrics  Collector              // in addition to those of Go and the process
 }
 
 // HTTP is a running admin server.
@@ -130,4 +131,11 @@ func (c *countedConn) Close() error {
 		c.open.Add(-1)
 	}
 	return c.Conn.Close()
+}
+
+// Source provides the information: the running node. Its methods are called from many goroutines, also
+// while the node is loading.
+type Source interface {
+	Facts() stats.Facts
+	State() stats.State
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -174,7 +175,7 @@ func (c *Console) rights(user *auth.User) Rights {
 // Live is the reply to /console/live.
 type Live struct {
 	Rights  Rights             `json:"rights"`
-	Facts   admin.Facts        `json:"facts"` // without commands and cluster
+	Facts   stats.Facts        `json:"facts"` // without commands and cluster
 	State   string             `json:"state"`
 	About   [][2]string        `json:"about"`   // names and texts
 	Reports map[string]*Report `json:"reports"` // by node id; nodes that do not answer are missing
@@ -193,7 +194,7 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	reply.State, reply.About = admin.Describe(c.opts.Source.State()), admin.About(reply.Facts, c.opts.Clock())
 	reply.Facts.Commands = nil
 	reply.Facts.Cluster = nil
-	reply.Facts.Log.Fsync = admin.Histogram{}
+	reply.Facts.Log.Fsync = stats.Histogram{}
 	reply.Facts.State = c.opts.Source.State()
 	writeJSON(w, reply)
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -38,7 +38,7 @@ type eventFinder struct {
 }
 
 // look adds the events since the last call.
-func (e *eventFinder) look(f *admin.Facts, now time.Time) {
+func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	if f.Cluster == nil || !f.Cluster.Member || e.members == nil && !f.State.Ready {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -72,7 +73,7 @@ type Recorder struct {
 	events     eventFinder
 
 	mu       sync.Mutex
-	facts    admin.Facts // guarded by mu; of the last sample
+	facts    stats.Facts // guarded by mu; of the last sample
 	at       time.Time   // guarded by mu; time of facts
 	watched  time.Time   // guarded by mu; last request of a page
 	samples  []Sample    // guarded by mu; a ring
@@ -164,7 +165,7 @@ func (r *Recorder) take() {
 }
 
 // lastFacts returns the facts of the last sample. The caller must not change their maps and slices.
-func (r *Recorder) lastFacts() admin.Facts {
+func (r *Recorder) lastFacts() stats.Facts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.facts
@@ -185,7 +186,7 @@ func (r *Recorder) since(ms int64) ([]Sample, []Command) {
 }
 
 // compare returns what has happened between two moments.
-func compare(old, now *admin.Facts, seconds float64) (Sample, []Command) {
+func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	// CONFIG RESETSTAT sets counters back to zero.
 	rate := func(old, now uint64) float64 { return round(float64(now-min(old, now)) / seconds) }
 	s := Sample{
@@ -204,17 +205,17 @@ func compare(old, now *admin.Facts, seconds float64) (Sample, []Command) {
 	if now.Cluster != nil {
 		s.Lag = [2]uint64{now.Cluster.Raft.MostLag, now.Cluster.Raft.ApplyLag}
 	}
-	before := map[string]*admin.Command{}
+	before := map[string]*stats.Command{}
 	for i := range old.Commands {
 		before[old.Commands[i].Name] = &old.Commands[i]
 	}
-	var all admin.Histogram
+	var all stats.Histogram
 	commands := make([]Command, 0, len(now.Commands))
 	for i := range now.Commands {
 		c := &now.Commands[i]
 		was := before[c.Name]
 		if was == nil {
-			was = &admin.Command{}
+			was = &stats.Command{}
 		}
 		d := difference(was.Latency, c.Latency)
 		q := quantiles(d)
@@ -255,8 +256,8 @@ func largest(commands []Command, rate func(Command) float64) map[string]float64 
 }
 
 // difference returns the durations that were added to a histogram.
-func difference(old, now admin.Histogram) admin.Histogram {
-	d := admin.Histogram{BoundsSeconds: now.BoundsSeconds, Counts: slices.Clone(now.Counts)}
+func difference(old, now stats.Histogram) stats.Histogram {
+	d := stats.Histogram{BoundsSeconds: now.BoundsSeconds, Counts: slices.Clone(now.Counts)}
 	for i := range min(len(old.Counts), len(d.Counts)) {
 		d.Counts[i] -= min(old.Counts[i], d.Counts[i])
 	}
@@ -264,7 +265,7 @@ func difference(old, now admin.Histogram) admin.Histogram {
 }
 
 // sum adds two histograms with the same bounds. Either may be empty.
-func sum(a, b admin.Histogram) admin.Histogram {
+func sum(a, b stats.Histogram) stats.Histogram {
 	if len(a.Counts) == 0 {
 		return b
 	}
@@ -274,12 +275,12 @@ func sum(a, b admin.Histogram) admin.Histogram {
 	return a
 }
 
-func quantiles(h admin.Histogram) [2]float64 { return [2]float64{estimate(h, .5), estimate(h, .99)} }
+func quantiles(h stats.Histogram) [2]float64 { return [2]float64{estimate(h, .5), estimate(h, .99)} }
 
 // estimate returns the q-quantile in seconds, or 0 for an empty histogram. The buckets are wide, so
 // it assumes that the logarithms of the durations are spread evenly within a bucket. Otherwise a
 // chart would only show steps.
-func estimate(h admin.Histogram, q float64) float64 {
+func estimate(h stats.Histogram, q float64) float64 {
 	rank, seen := q*float64(h.Count()), 0.0
 	if rank == 0 {
 		return 0

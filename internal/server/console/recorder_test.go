@@ -6,35 +6,35 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // source is a node whose facts and time a test sets.
 type source struct {
-	facts admin.Facts
+	facts stats.Facts
 	now   time.Time
 }
 
-func (s *source) Facts() admin.Facts { return s.facts }
-func (s *source) State() admin.State { return s.facts.State }
+func (s *source) Facts() stats.Facts { return s.facts }
+func (s *source) State() stats.State { return s.facts.State }
 func (s *source) clock() time.Time   { return s.now }
 
-func latency(counts ...uint64) admin.Histogram {
-	return admin.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: counts}
+func latency(counts ...uint64) stats.Histogram {
+	return stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: counts}
 }
 
 func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
-	s.facts.Commands = []admin.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
+	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
 	r.take()
 	if all, _ := r.since(0); len(all) != 0 {
 		t.Errorf("the first look has nothing to compare with, and gives %+v", all)
 	}
 	s.now = s.now.Add(2 * time.Second)
 	s.facts.Node.Evicted, s.facts.Node.Expired, s.facts.Memory.UsedBytes = 6, 8, 77
-	s.facts.Cluster = &admin.Cluster{Raft: admin.Raft{MostLag: 5, ApplyLag: 6}}
-	s.facts.Commands = []admin.Command{{Name: "get", Latency: latency(10, 100, 0, 0)}, {Name: "set", Errors: 2, Latency: latency(0, 0, 4, 0)}}
+	s.facts.Cluster = &stats.Cluster{Raft: stats.Raft{MostLag: 5, ApplyLag: 6}}
+	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 100, 0, 0)}, {Name: "set", Errors: 2, Latency: latency(0, 0, 4, 0)}}
 	r.take()
 	all, commands := r.since(0)
 	if len(all) != 1 {
@@ -59,10 +59,10 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
-	s.facts.Commands = []admin.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
+	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
 	s.facts.Node.Expired = 9
 	r.take()
-	s.now, s.facts = s.now.Add(time.Second), admin.Facts{Commands: []admin.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
+	s.now, s.facts = s.now.Add(time.Second), stats.Facts{Commands: []stats.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
 	r.take()
 	all, _ := r.since(0)
 	if len(all) != 1 || all[0].Expired != 0 || all[0].Operations["get"] != 0 {
@@ -106,7 +106,7 @@ func TestRecorder_NodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
 
 func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
 	for _, c := range []struct {
-		h         admin.Histogram
+		h         stats.Histogram
 		q         float64
 		low, high float64
 	}{
@@ -128,7 +128,7 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	r.take()
 	s.now = s.now.Add(time.Second)
 	for i := range uint64(operationsKept + 3) {
-		s.facts.Commands = append(s.facts.Commands, admin.Command{Name: fmt.Sprint("c", i), Latency: latency(i+1, 0, 0, 0)})
+		s.facts.Commands = append(s.facts.Commands, stats.Command{Name: fmt.Sprint("c", i), Latency: latency(i+1, 0, 0, 0)})
 	}
 	r.take()
 	all, _ := r.since(0)
@@ -139,8 +139,8 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 
 func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
-	c := &admin.Cluster{Member: true, Members: []admin.Member{{ID: nodeA, Self: true, State: "active"}}}
-	s.facts = admin.Facts{State: admin.State{Ready: true}, Node: admin.Node{Partitions: 4}, Cluster: c}
+	c := &stats.Cluster{Member: true, Members: []stats.Member{{ID: nodeA, Self: true, State: "active"}}}
+	s.facts = stats.Facts{State: stats.State{Ready: true}, Node: stats.Node{Partitions: 4}, Cluster: c}
 	r := newRecorder(s, s.clock)
 	const b = "node b2b2b2b2 (b:1) "
 	for i, step := range []struct {
@@ -148,7 +148,7 @@ func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 		want   string
 	}{
 		{func() {}, ""},
-		{func() { c.Members = append(c.Members, admin.Member{ID: nodeB, Addr: "b:1", State: "active"}) }, b + "has joined"},
+		{func() { c.Members = append(c.Members, stats.Member{ID: nodeB, Addr: "b:1", State: "active"}) }, b + "has joined"},
 		{func() { c.Raft.ElectionsWon = 3 }, "won 3 elections (each partition and the meta group elect their own leader)"},
 		{func() { s.facts.Node.Partitions = 5 }, "the cluster has 5 partitions, after 1 split"},
 		{func() { c.Members[1].LastHeard = s.now.Add(-time.Minute) }, b + "is down"},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -16,13 +17,13 @@ type Node interface {
 	Partitions() []*node.Partition
 	Leads(p *node.Partition) bool
 	Holds(p *node.Partition) bool
-	Stats() node.Stats
+	Stats() stats.Facts
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	NoteFlush(command, user, client string)
 	Snapshot(ctx context.Context) error
 	StartSnapshot() (<-chan error, error)
 	CancelSnapshot() bool
-	SnapshotStatus() nodeapi.SnapshotStatus
+	SnapshotStatus() stats.Snapshot
 	BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
 	ReadBackup(ctx context.Context, token uint64, partition int, off int64, buf []byte) (nodeapi.BackupInfo, int, error)
 	KeepBackup(ctx context.Context, token uint64, partition int) error
@@ -69,11 +70,25 @@ func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	return reply, withStatus(err)
 }
 
+func (a admin) Stats() stats.Facts { return a.node.Stats() }
+
 type snapshots struct{ node Node }
+
+func (s snapshots) Unsaved() (entries uint64) {
+	if !s.node.Ready() {
+		return 0
+	}
+	for _, p := range s.node.Partitions()[:s.node.Slots().Load().Len()] {
+		if s.node.Holds(p) {
+			entries += p.SinceSnapshot()
+		}
+	}
+	return entries
+}
 
 func (s snapshots) Write(ctx context.Context) error { return withStatus(s.node.Snapshot(ctx)) }
 func (s snapshots) Cancel() bool                    { return s.node.CancelSnapshot() }
-func (s snapshots) Status() nodeapi.SnapshotStatus  { return s.node.SnapshotStatus() }
+func (s snapshots) Status() stats.Snapshot          { return s.node.SnapshotStatus() }
 
 func (s snapshots) Start() (wait func(context.Context) error, err error) {
 	done, err := s.node.StartSnapshot()

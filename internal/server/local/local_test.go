@@ -32,7 +32,7 @@ func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 			t.Errorf("%v with the status %v, want %v", c.got, coded, c.want)
 		}
 	}
-	if st := l.Stats(); st.Led != 2 || st.Replicated != 2 || st.Cluster != nil {
+	if st := l.Stats(); st.Node.Led != 2 || st.Node.Replicated != 2 || st.Cluster != nil {
 		t.Errorf("a single node with two partitions: %+v", st)
 	}
 }

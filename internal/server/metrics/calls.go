@@ -3,6 +3,8 @@ package metrics
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Calls holds the counters of a command or operation. It is safe for concurrent use.
@@ -44,15 +46,15 @@ func (c *Calls) Reset() {
 func (c *Calls) Name() string { return c.name }
 
 // Stats returns a copy of the counters. called is false if all of them are zero.
-func (c *Calls) Stats() (st CommandStats, called bool) {
-	st = CommandStats{Name: c.name, Calls: c.calls.Load(), Errors: c.errors.Load()}
+func (c *Calls) Stats() (st stats.Command, called bool) {
+	st = stats.Command{Name: c.name, Calls: c.calls.Load(), Errors: c.errors.Load()}
 	if st.Calls == 0 && st.Errors == 0 {
 		return st, false
 	}
-	st.Seconds = time.Duration(c.nanos.Load()).Seconds()
-	st.Buckets = make([]uint64, latencyBuckets)
-	for i := range st.Buckets {
-		st.Buckets[i] = c.buckets[i].Load()
+	st.Latency.BoundsSeconds = LatencyBounds()
+	st.Latency.SumSeconds = time.Duration(c.nanos.Load()).Seconds()
+	for i := range latencyBuckets {
+		st.Latency.Counts = append(st.Latency.Counts, c.buckets[i].Load())
 	}
 	return st, true
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -49,49 +50,18 @@ func (c *Counters) eachCommand(f func(*Calls)) {
 	}
 }
 
-// CommandStats holds the statistics of one command.
-type CommandStats struct {
-	Name    string   `json:"name"`
-	Calls   uint64   `json:"calls"`
-	Errors  uint64   `json:"errors"`
-	Seconds float64  `json:"seconds"` // sum of all calls
-	Buckets []uint64 `json:"buckets"` // number of calls per bucket, not cumulative; see LatencyBounds
-}
-
-// Server holds statistics of the data port.
-type Server struct {
-	Connections   map[string]int64  `json:"connections"` // by protocol
-	Accepted      uint64            `json:"accepted_total"`
-	Closed        map[string]uint64 `json:"closed_total"` // by reason
-	ReceivedBytes uint64            `json:"received_bytes_total"`
-	SentBytes     uint64            `json:"sent_bytes_total"`
-	OutputBytes   int64             `json:"output_bytes"` // replies that clients have not read yet
-	InFlight      int64             `json:"in_flight"`
-	Blocked       int64             `json:"blocked_clients"`
-	Watching      int64             `json:"watching"`              // requests that wait for changes of keys
-	ChangesSent   uint64            `json:"watch_changes_total"`   // to them
-	Compacted     uint64            `json:"watch_compacted_total"` // requests whose changes were forgotten
-	Undone        uint64            `json:"undone_attempts_total"` // scripts that could not run at once
-	AuthFailures  uint64            `json:"auth_failures_total"`
-	SlowCommands  uint64            `json:"slow_commands_total"` // that took 100 ms or more
-	Hits          uint64            `json:"hits_total"`
-	Misses        uint64            `json:"misses_total"`
-	// CertificateExpiry has an entry for each port with TLS: "data", "peer". Counters leaves it empty.
-	CertificateExpiry map[string]time.Time `json:"certificate_expiry"`
-}
-
 // Stats holds the server's statistics for INFO, the admin API and metrics.
 type Stats struct {
-	Server
+	stats.Server
 	StartedAt time.Time
 	Addr      string
 	Calls     uint64
-	Commands  []CommandStats // only commands that were called
+	Commands  []stats.Command // only commands that were called
 }
 
 // Stats returns a copy of the counters. The caller fills in the fields that have no counter here.
 func (c *Counters) Stats() Stats {
-	out := Stats{StartedAt: c.StartedAt, Server: Server{
+	out := Stats{StartedAt: c.StartedAt, Server: stats.Server{
 		Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(),
 		Connections: map[string]int64{}, Closed: map[string]uint64{},
 		ReceivedBytes: c.BytesIn.Load(), SentBytes: c.BytesOut.Load(),

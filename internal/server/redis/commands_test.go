@@ -138,7 +138,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 
 func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 	for level := wire.ConsistencyDefault; level <= wire.Local; level++ {
-		line := "VEGA CONSISTENCY " + request.LevelName(level)
+		line := "VEGA CONSISTENCY " + level.Name()
 		if level == wire.Bounded {
 			line += " 250"
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -142,16 +143,16 @@ func infoClients(s infoView, b *infoText) {
 
 func infoPersistence(s infoView, b *infoText) {
 	st := s.Local.Stats()
-	b.Flag("loading", !st.Ready)
-	b.Field("durability", st.Durability)
+	b.Flag("loading", !s.Local.Ready())
+	b.Field("durability", st.Node.Durability)
 	b.Field("rdb_changes_since_last_save", s.Local.Snapshots.Unsaved())
 	b.Flag("rdb_bgsave_in_progress", st.Snapshot.Running)
 	b.Field("rdb_last_save_time", s.lastSaveUnix())
-	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastErr == ""))
-	b.Field("rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDuration.Seconds()))
+	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastError == ""))
+	b.Field("rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDurationSeconds))
 	b.Field("rdb_current_bgsave_time_sec", -1)
 	b.Field("rdb_saves", st.Snapshot.Written)
-	b.Flag("aof_enabled", st.Durability != "in-memory")
+	b.Flag("aof_enabled", st.Node.Durability != "in-memory")
 	b.Field("aof_rewrite_in_progress", 0)
 	b.Field("aof_rewrite_scheduled", 0)
 	b.Field("aof_last_rewrite_time_sec", -1)
@@ -175,8 +176,8 @@ func infoStats(s infoView, b *infoText) {
 	b.Field("instantaneous_output_kbps", s.Rates.KBOut.Load())
 	b.Field("rejected_connections",
 		st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
-	b.Field("expired_keys", n.Expired)
-	b.Field("evicted_keys", n.Evicted)
+	b.Field("expired_keys", n.Node.Expired)
+	b.Field("evicted_keys", n.Node.Evicted)
 	b.Field("keyspace_hits", st.Hits)
 	b.Field("keyspace_misses", st.Misses)
 	b.Field("pubsub_channels", len(s.Hub.Names(pubsub.Channel, nil)))
@@ -192,7 +193,7 @@ func infoStats(s infoView, b *infoText) {
 	b.Field("acl_access_denied_db", denied.Databases.Load())
 	b.Field("slowlog_commands_count", st.SlowCommands)
 	b.Field("undone_attempts", st.Undone)
-	b.Field("writes_refused_over_memory_limit", n.Refused)
+	b.Field("writes_refused_over_memory_limit", n.Memory.RefusedWrites)
 }
 
 // infoReplication reports every node as a master, because each leads partitions or could do so.
@@ -208,13 +209,14 @@ func infoReplication(s infoView, b *infoText) {
 	if c == nil || !c.Clustered {
 		return
 	}
-	b.Field("peers_connected", c.PeersConnected)
-	b.Field("raft_groups_led", c.GroupsLed)
-	b.Field("raft_groups_followed", c.GroupsFollowed)
-	b.Field("raft_groups_leaderless", c.GroupsLeaderless)
-	b.Field("raft_apply_lag_entries", c.ApplyLag)
-	b.Field("raft_laggards", c.Laggards)
-	b.Field("raft_log_memory_bytes", c.LogMemoryBytes)
+	connected := slices.DeleteFunc(c.Peers, func(p stats.Peer) bool { return !p.Connected })
+	b.Field("peers_connected", len(connected))
+	b.Field("raft_groups_led", c.Raft.Leaders)
+	b.Field("raft_groups_followed", c.Raft.Followers+c.Raft.Learners)
+	b.Field("raft_groups_leaderless", c.Raft.Leaderless)
+	b.Field("raft_apply_lag_entries", c.Raft.ApplyLag)
+	b.Field("raft_laggards", c.Raft.Laggards)
+	b.Field("raft_log_memory_bytes", c.Raft.LogMemoryBytes)
 }
 
 func infoCPU(_ infoView, b *infoText) {
@@ -225,9 +227,9 @@ func infoCPU(_ infoView, b *infoText) {
 
 func infoCommandStats(s infoView, b *infoText) {
 	st := s.Stats()
-	slices.SortFunc(st.Commands, func(x, y metrics.CommandStats) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(st.Commands, func(x, y stats.Command) int { return strings.Compare(x.Name, y.Name) })
 	for _, c := range st.Commands {
-		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Seconds*1e9))
+		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Latency.SumSeconds*1e9))
 	}
 }
 
@@ -241,20 +243,20 @@ func infoCluster(s infoView, b *infoText) {
 	b.Field("cluster_epoch", t.Epoch)
 	b.Field("cluster_nodes", len(t.Nodes))
 	b.Field("partitions", s.PartitionCount())
-	b.Field("partitions_led", st.Led)
-	b.Field("partitions_held", st.Replicated)
+	b.Field("partitions_led", st.Node.Led)
+	b.Field("partitions_held", st.Node.Replicated)
 	c := st.Cluster
 	if c == nil {
 		return
 	}
-	b.Field("cluster_nodes_down", c.NodesDown)
+	b.Field("cluster_nodes_down", c.CountMembers(wire.NodeDown))
 	b.Field("cluster_meta_leader", c.MetaLeader)
 	b.Field("cluster_detached", c.Detached)
 	b.Field("cluster_replicas_wanted", c.Replicas)
-	b.Field("partitions_without_leader", c.Leaderless)
-	b.Field("partitions_degraded", c.Degraded)
-	b.Field("partitions_without_majority", c.Endangered)
-	b.Field("partitions_moving", c.Moving)
+	b.Field("partitions_without_leader", c.Partitions.WithoutLeader)
+	b.Field("partitions_degraded", c.Partitions.Degraded)
+	b.Field("partitions_without_majority", c.Partitions.WithoutMajority)
+	b.Field("partitions_moving", len(c.Moves))
 	b.Field("sessions", c.Sessions)
 }
 
@@ -270,7 +272,7 @@ func infoKeyspace(s infoView, b *infoText) {
 	}
 }
 
-func errorsOf(commands []metrics.CommandStats) (n uint64) {
+func errorsOf(commands []stats.Command) (n uint64) {
 	for i := range commands {
 		n += commands[i].Errors
 	}
@@ -319,7 +321,7 @@ func infoErrorStats(s infoView, b *infoText) {
 }
 
 func infoMemory(s infoView, b *infoText) {
-	st, m := s.Local.Stats(), s.memoryFigures()
+	st, m := s.Local.Stats().Memory, s.memoryFigures()
 	b.Field("used_memory", st.UsedBytes)
 	b.Field("used_memory_human", humanSize(st.UsedBytes))
 	scripts, size := s.Scripts.Cached()
@@ -371,7 +373,7 @@ func (s *Service) memoryFigures() memoryFigures {
 	var rt runtime.MemStats
 	runtime.ReadMemStats(&rt)
 	m := memoryFigures{heap: int64(rt.HeapAlloc)}
-	m.resident = max(metrics.ResidentBytes(), s.Local.Stats().UsedBytes)
+	m.resident = max(metrics.ResidentBytes(), s.Local.Stats().Memory.UsedBytes)
 	m.peak = max(metrics.PeakBytes(), m.resident)
 	return m
 }

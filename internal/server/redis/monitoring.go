@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -199,7 +200,7 @@ func handleLatencyDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 }
 
 func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
-	var all []metrics.CommandStats
+	var all []stats.Command
 	for _, c := range s.shared.Stats().Commands {
 		asked := func(name []byte) bool {
 			container, _, _ := strings.Cut(c.Name, "|")
@@ -213,7 +214,7 @@ func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
 	s.conn.Out.Map(len(all))
 	for _, c := range all {
 		s.conn.Out.BulkString(c.Name)
-		s.conn.Out.Pairs("calls", c.Calls, "histogram_usec", func() { writeHistogram(&s.conn.Out, c.Buckets) })
+		s.conn.Out.Pairs("calls", c.Calls, "histogram_usec", func() { writeHistogram(&s.conn.Out, c.Latency.Counts) })
 	}
 }
 
@@ -234,7 +235,8 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 }
 
 func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	st, m := s.shared.Local.Stats(), s.service.memoryFigures()
+	all, m := s.shared.Local.Stats(), s.service.memoryFigures()
+	st := all.Memory
 	s.conn.Out.Pairs(
 		"peak.allocated", m.peak,
 		"total.allocated", st.UsedBytes+m.heap,
@@ -245,8 +247,8 @@ func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
 		"cluster.links", 0,
 		"aof.buffer", 0,
 		"overhead.total", m.heap,
-		"keys.count", st.Keys,
-		"keys.bytes-per-key", st.UsedBytes/max(st.Keys, 1),
+		"keys.count", all.Node.Keys,
+		"keys.bytes-per-key", st.UsedBytes/max(all.Node.Keys, 1),
 		"dataset.bytes", st.UsedBytes,
 		"allocator.allocated", st.UsedBytes+m.heap,
 		"allocator.resident", m.resident,
@@ -254,7 +256,7 @@ func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
 }
 
 func handleMemoryDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	st := s.shared.Local.Stats()
+	st := s.shared.Local.Stats().Memory
 	text := "The data takes " + strconv.FormatInt(st.UsedBytes, 10) + " bytes"
 	switch {
 	case st.LimitBytes == 0:

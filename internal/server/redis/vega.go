@@ -38,7 +38,7 @@ func consistency(s *frontEnd) string {
 
 func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	t, _ := s.shared.Local.Topology()
-	st := s.shared.Local.Stats()
+	st := s.shared.Local.Stats().Node
 	nodeID, clusterID := s.shared.Identity()
 	var b infoText
 	b.Field("vegadb_version", s.shared.Options.Version)
@@ -77,9 +77,9 @@ type readLevel struct {
 // String returns the level in the form that VEGA CONSISTENCY accepts.
 func (r readLevel) String() string {
 	if r.Level == wire.Bounded {
-		return request.LevelName(r.Level) + " " + strconv.FormatUint(r.MaxAgeMs, 10)
+		return r.Level.Name() + " " + strconv.FormatUint(r.MaxAgeMs, 10)
 	}
-	return request.LevelName(r.Level)
+	return r.Level.Name()
 }
 
 // maxReadAgeMs is the maximum age for level Bounded: one hour, as in the setting read-max-age.
@@ -87,7 +87,7 @@ const maxReadAgeMs = 3_600_000
 
 // parseReadLevel parses the arguments of VEGA CONSISTENCY. There must be at least one.
 func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
-	level, ok := request.LevelOf(strings.ToLower(string(args[2])))
+	level, ok := wire.LevelOf(strings.ToLower(string(args[2])))
 	if !ok {
 		return r, resp.Errorf("ERR",
 			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
@@ -13,12 +14,12 @@ import (
 // Facts is everything that is known about a router at one moment. It is the body of /api/v1/stats and of
 // STATS in the native protocol. Counters start with the process. Fields may be added, but never renamed.
 type Facts struct {
-	State    admin.State     `json:"state"`
+	State    stats.State     `json:"state"`
 	Router   Self            `json:"router"`
 	Cluster  *Cluster        `json:"cluster,omitempty"` // nil before the first contact with the cluster
-	Server   admin.Server    `json:"server"`
+	Server   stats.Server    `json:"server"`
 	Forwards proxy.Stats     `json:"forwards"`
-	Commands []admin.Command `json:"commands"` // only commands that were called
+	Commands []stats.Command `json:"commands"` // only commands that were called
 }
 
 // Self describes the router.
@@ -48,7 +49,7 @@ func (r *Router) Facts() Facts {
 		Router:   Self{Version: r.opts.Version, ID: r.server.ID(), Addr: st.Addr, StartedAt: st.StartedAt},
 		Server:   st.Server,
 		Forwards: r.cluster.Stats(),
-		Commands: admin.CommandsOf(&st),
+		Commands: st.Commands,
 	}
 	if v := r.cluster.View(); v != nil {
 		f.Cluster = &Cluster{
@@ -71,7 +72,7 @@ func (r *Router) serveAdmin(ln net.Listener) *admin.HTTP {
 	return admin.Serve(ln, admin.Options{
 		Program: &admin.Program{
 			State: r.State, Stats: func() any { return r.Facts() }, Rows: r.indexRows,
-			Commands: func() []admin.Command { return r.Facts().Commands },
+			Commands: func() []stats.Command { return r.Facts().Commands },
 			Metrics:  admin.Collector{Prefix: "vegadb_router_", Report: r.report},
 		},
 		Hosts: r.opts.Settings.Front.AdminNames(), Users: r.users, Limiter: r.server.LoginLimiter(),
@@ -139,10 +140,5 @@ func (r *Router) report(s admin.Scrape) {
 		s.Counter("forward_failures_total", "Requests to the cluster that ended with a failure, by status.", float64(n),
 			"status", status)
 	}
-	for _, cmd := range f.Commands {
-		s.Counter("command_errors_total", "Calls answered with an error, by command.", float64(cmd.Errors),
-			"command", cmd.Name)
-		s.Histogram("command_duration_seconds", "Time of calls from their arrival to their reply, by command.",
-			cmd.Latency, "command", cmd.Name)
-	}
+	s.Fields(f.Commands)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -182,9 +183,9 @@ func (r *Router) Reload() error {
 }
 
 // State reports whether the router can execute requests.
-func (r *Router) State() admin.State {
+func (r *Router) State() stats.State {
 	err := r.cluster.Err()
-	s := admin.State{Stopping: r.server.Draining(), Ready: err == nil}
+	s := stats.State{Stopping: r.server.Draining(), Ready: err == nil}
 	if err != nil {
 		s.What = "waiting for the cluster: " + firstLine(err)
 	}

@@ -122,7 +122,7 @@ func BenchmarkAlways(b *testing.B) {
 			b.StopTimer()
 			s := l.Stats()
 			b.ReportMetric(float64(s.Records)/float64(max(1, s.Fsyncs)), "records/sync")
-			b.ReportMetric(float64(s.FsyncLatency.SumMicros)/float64(max(1, s.Fsyncs)), "µs/sync")
+			b.ReportMetric(float64(s.Fsync.SumSeconds*1e6)/float64(max(1, s.Fsyncs)), "µs/sync")
 		})
 	}
 }

@@ -120,7 +120,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 				}
 			}
 			mustSync(t, l) // what was admitted has its room
-			if s := l.Stats(); !s.NoSpace || s.NoSpaceRefused == 0 || s.DurablePos != s.AppendedPos {
+			if s := l.Stats(); !s.NoSpace || s.RefusedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
 				t.Errorf("stats on a full disk: %+v", s)
 			}
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // Log is an open log. All methods are safe for concurrent use.
@@ -248,22 +249,20 @@ func (l *Log) closeFiles() {
 }
 
 // Stats returns the log's figures.
-func (l *Log) Stats() Stats {
-	s := Stats{
-		DurablePos:   l.durable.Load(),
-		Batches:      l.count.batches.Load(),
-		WrittenBytes: l.count.writtenBytes.Load(),
-		Fsyncs:       l.count.fsyncs.Load(),
-		FsyncLatency: l.count.syncTime.read(),
-		Truncated:    l.count.truncated.Load(),
+func (l *Log) Stats() stats.Log {
+	s := stats.Log{
+		Commits:           l.count.batches.Load(),
+		WrittenBytes:      l.count.writtenBytes.Load(),
+		Fsyncs:            l.count.fsyncs.Load(),
+		Fsync:             l.count.syncTime.read(),
+		TruncatedSegments: l.count.truncated.Load(),
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.AppendedPos = l.pos
 	s.Records = l.records
 	s.RecordBytes = l.recordBytes
-	s.QueueBytes, s.Busy = l.queued, l.busy
-	s.NoSpace, s.NoSpaceRefused = l.noSpace, l.refused
+	s.QueueBytes, s.RefusedBusy = l.queued, l.busy
+	s.NoSpace, s.RefusedNoSpace = l.noSpace, l.refused
 	s.Segments = len(l.segments)
 	for i, seg := range l.segments {
 		s.DiskBytes += seg.capacity

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -14,15 +15,15 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	}
 	got := h.read()
 	n := len(got.Counts)
-	if got.Counts[0] != 2 || got.Counts[1] != 1 || got.Counts[n-2] != 1 || got.Counts[n-1] != 1 || got.Total() != 5 {
+	if got.Counts[0] != 2 || got.Counts[1] != 1 || got.Counts[n-2] != 1 || got.Counts[n-1] != 1 || got.Count() != 5 {
 		t.Errorf("counts %v", got.Counts)
 	}
-	if got.SumMicros != 20_000_102 || len(got.BoundsMicros) != n-1 {
-		t.Errorf("sum %d, %d bounds for %d buckets", got.SumMicros, len(got.BoundsMicros), n)
+	if math.Round(got.SumSeconds*1e6) != 20_000_102 || len(got.BoundsSeconds) != n-1 {
+		t.Errorf("sum %d, %d bounds for %d buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)
 	}
-	for i := 1; i < len(got.BoundsMicros); i++ {
-		if got.BoundsMicros[i] <= got.BoundsMicros[i-1] {
-			t.Errorf("bounds do not ascend: %v", got.BoundsMicros)
+	for i := 1; i < len(got.BoundsSeconds); i++ {
+		if got.BoundsSeconds[i] <= got.BoundsSeconds[i-1] {
+			t.Errorf("bounds do not ascend: %v", got.BoundsSeconds)
 		}
 	}
 }
@@ -31,12 +32,12 @@ func TestStats_CountWhatHappened(t *testing.T) {
 	l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))
 	s := l.Stats()
-	if s.QueueBytes != recordSize(100)+recordSize(4) || s.Records != 2 || s.AppendedPos != 1 || s.DurablePos != 0 {
+	if s.QueueBytes != recordSize(100)+recordSize(4) || s.Records != 2 || l.AppendedPos() != 1 || l.durable.Load() != 0 {
 		t.Errorf("before the sync: %+v", s)
 	}
 	mustSync(t, l)
 	s = l.Stats()
-	if s.QueueBytes != 0 || s.DurablePos != 1 || s.Fsyncs != 1 || s.FsyncLatency.Total() != 1 || s.Batches != 1 ||
+	if s.QueueBytes != 0 || l.durable.Load() != 1 || s.Fsyncs != 1 || s.Fsync.Count() != 1 || s.Commits != 1 ||
 		s.WrittenBytes != s.RecordBytes+commitBytes || s.DiskBytes < 16<<10 || s.LiveBytes != headerBytes+int64(s.WrittenBytes) {
 		t.Errorf("after the sync: %+v", s)
 	}

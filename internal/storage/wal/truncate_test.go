@@ -43,7 +43,7 @@ func TestTruncate_FollowsTheFloors(t *testing.T) {
 	if n < 3 || err != nil {
 		t.Fatalf("truncated %d segments, %v, want all full ones", n, err)
 	}
-	if s := l.Stats(); s.Truncated != uint64(n) || s.LiveBytes >= before-int64(n)*(16<<10)+1 {
+	if s := l.Stats(); s.TruncatedSegments != uint64(n) || s.LiveBytes >= before-int64(n)*(16<<10)+1 {
 		t.Fatalf("after truncating %d segments of %d bytes: %+v", n, before, s)
 	}
 	if got := l.Laggards(); len(got) != 0 {

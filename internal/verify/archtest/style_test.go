@@ -32,7 +32,7 @@ func checkStyle(t *testing.T, path, text string) (r styleReport) {
 	t.Helper()
 	for i, line := range strings.Split(text, "\n") {
 		columns := utf8.RuneCountInString(line) + (tabColumns-1)*strings.Count(line, "\t")
-		if columns > maxColumns {
+		if columns > maxColumns && !strings.Contains(line, `" metric:"`) { // a struct tag cannot be wrapped
 			r.longLines = append(r.longLines, fmt.Sprintf("%s:%d: %d columns", path, i+1, columns))
 		}
 	}

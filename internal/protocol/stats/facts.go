@@ -1,0 +1,175 @@
+package stats
+
+import "time"
+
+// State says whether the node can serve clients.
+type State struct {
+	Ready    bool   `json:"ready" metric:"ready" help:"1 when data can be served."`
+	Stopping bool   `json:"stopping"`
+	Joining  bool   `json:"joining,omitempty"` // waiting to join a cluster
+	Reason   string `json:"reason,omitempty"`  // why a node with all its data is not ready
+	What     string `json:"what,omitempty"`    // what is being loaded: "snapshots", "log"
+	Done     int64  `json:"done,omitempty"`    // part of Total that is done; What defines the unit
+	Total    int64  `json:"total,omitempty"`
+}
+
+// Percent returns how much of What is loaded, or 0 if its size is unknown.
+func (s State) Percent() float64 {
+	if s.Ready || s.Reason != "" { // everything is loaded
+		return 100
+	}
+	if s.Total <= 0 {
+		return 0
+	}
+	return 100 * float64(min(s.Done, s.Total)) / float64(s.Total)
+}
+
+// Facts is everything that is known about a running server at one moment. Counters start with the process.
+type Facts struct {
+	State    State     `json:"state"`
+	Node     Node      `json:"node"`
+	Memory   Memory    `json:"memory"`
+	Log      Log       `json:"log"`
+	Snapshot Snapshot  `json:"snapshot"`
+	Archive  *Archive  `json:"archive,omitempty"` // nil: the cluster has none
+	History  *History  `json:"history,omitempty"` // nil: the node records none, or is not ready
+	Server   Server    `json:"server"`
+	Cluster  *Cluster  `json:"cluster,omitempty"` // nil: the node has no peer address
+	Commands []Command `json:"commands"`          // only commands that were called
+}
+
+// Node describes the node and its data.
+type Node struct {
+	Version    string           `json:"version"`
+	NodeID     string           `json:"node_id"`
+	ClusterID  string           `json:"cluster_id"`
+	Addr       string           `json:"addr"`
+	StartedAt  time.Time        `json:"started_at"`
+	Durability string           `json:"durability"` // always, everysec, never or in-memory
+	Led        int              `json:"-"`          // partitions that the node leads
+	Replicated int              `json:"-"`          // partitions of which it has a replica
+	Partitions int              `json:"partitions" metric:"partitions" help:"Partitions of the node."`
+	Keys       int64            `json:"keys" metric:"keys" help:"Keys, including expired ones that are not deleted yet."`
+	Types      map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Keys by type, including expired ones that are not deleted yet."`
+	Expiring   int64            `json:"expiring_keys" metric:"expiring_keys" help:"Keys with an expiry."`
+	Expired    uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Expired keys deleted."`
+	ClockJumps uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Times that the system clock was set by more than 10 s, or the machine was suspended. Keys expire by the new time."`
+	Evicted    uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Keys deleted because of the memory limit, by the setting eviction."`
+	Watched    int              `json:"watched" metric:"watched_keys" help:"Keys and prefixes whose changes are remembered because clients watch them, in each partition."`
+	WatchBytes int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory for these changes, at most 8 MiB for each partition."`
+	StandbyLag *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
+}
+
+// Archive describes the node's uploads to the archive.
+type Archive struct {
+	LagSeconds    float64 `json:"lag_seconds" metric:"archive_lag_seconds" help:"Age of the oldest write that the archive may lack, in the partitions that this node leads. Usually up to 1. Only with the setting archive."`
+	UploadedBytes uint64  `json:"uploaded_bytes_total" metric:"archive_uploaded_bytes_total" help:"Bytes of records and snapshots stored in the archive."`
+	Failures      uint64  `json:"failures_total" metric:"archive_failures_total" help:"Attempts to upload to the archive, or to delete from it, that failed."`
+	Gaps          uint64  `json:"gaps_total" metric:"archive_gaps_total" help:"Times that this node lacked the next records for the archive."`
+}
+
+// Memory is the memory usage of the data.
+type Memory struct {
+	UsedBytes     int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
+	LimitBytes    int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data; 0: no limit."`
+	RefusedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Writes refused because of the memory limit."`
+}
+
+// Log is the state of the log. All fields are zero if there is none.
+type Log struct {
+	Segments          int       `json:"segments" metric:"log_segments" help:"Files of the log."`
+	DiskBytes         int64     `json:"disk_bytes" metric:"log_disk_bytes" help:"Disk space of the log's files."`
+	LiveBytes         int64     `json:"live_bytes" metric:"log_live_bytes" help:"Part of the log that is in use."`
+	QueueBytes        int64     `json:"queue_bytes" metric:"log_queue_bytes" help:"Bytes appended and not yet written."`
+	Records           uint64    `json:"records_total" metric:"log_records_total" help:"Records appended."`
+	RecordBytes       uint64    `json:"record_bytes_total" metric:"log_record_bytes_total" help:"Bytes of the records appended."`
+	Commits           uint64    `json:"commits_total" metric:"log_commits_total" help:"Batches committed."`
+	WrittenBytes      uint64    `json:"written_bytes_total" metric:"log_written_bytes_total" help:"Bytes written to the log's files."`
+	RefusedBusy       uint64    `json:"refused_busy_total" metric:"log_refused_writes_total reason=busy" help:"Writes that the log refused, by reason."`
+	RefusedNoSpace    uint64    `json:"refused_no_space_total" metric:"log_refused_writes_total reason=no_space"`
+	NoSpace           bool      `json:"no_space" metric:"log_no_space" help:"1 while the disk is full and writes are refused."`
+	TruncatedSegments uint64    `json:"truncated_segments_total" metric:"log_truncated_segments_total" help:"Files of the log removed because snapshots cover them."`
+	Fsyncs            uint64    `json:"-"`
+	Fsync             Histogram `json:"fsync" metric:"log_fsync_duration_seconds" help:"Time of each fsync of the log, with the write before it."`
+}
+
+// Snapshot is the state of the snapshotter.
+type Snapshot struct {
+	Running             bool      `json:"running" metric:"snapshot_running" help:"1 while snapshots are being taken."`
+	Progress            float64   `json:"progress" metric:"snapshot_progress_ratio" help:"Progress of the running round of snapshots, 0 to 1."`
+	LastOK              time.Time `json:"last_ok" metric:"snapshot_last_success_timestamp_seconds" help:"Time of the last successful round of snapshots; 0: none since the start."`
+	LastDurationSeconds float64   `json:"last_duration_seconds" metric:"snapshot_last_duration_seconds" help:"Time the last round took."`
+	LastBytes           int64     `json:"last_bytes" metric:"snapshot_last_size_bytes" help:"Size of the last round's files."`
+	LastError           string    `json:"last_error,omitempty"`
+	Written             uint64    `json:"written_total" metric:"snapshots_total result=ok" help:"Rounds of snapshots that ended, by result."`
+	Failed              uint64    `json:"failed_total" metric:"snapshots_total result=failed"`
+}
+
+// History is the state of the history on this node, for undo and the change feed.
+type History struct {
+	DiskBytes     int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the history's records and old snapshots."`
+	LimitBytes    int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now."`
+	BufferedBytes int64     `json:"buffered_bytes" metric:"history_buffered_bytes" help:"Records of the history that wait for the disk."`
+	Since         time.Time `json:"since" metric:"history_since_timestamp_seconds" help:"Time back to which this node can restore its replicas that have a base; 0: the beginning."`
+	WithoutBase   int       `json:"replicas_without_base" metric:"history_replicas_without_base" help:"Replicas on this node without a snapshot since their history's last gap."`
+	Gaps          uint64    `json:"gaps_total" metric:"history_gaps_total" help:"Times that records of the history could not be stored or read."`
+}
+
+// Server holds statistics of the data port.
+type Server struct {
+	Connections   map[string]int64  `json:"connections" metric:"connections protocol" help:"Open connections by protocol."`
+	Accepted      uint64            `json:"accepted_total" metric:"connections_accepted_total" help:"Connections accepted."`
+	Closed        map[string]uint64 `json:"closed_total" metric:"connections_closed_total reason" help:"Connections ended, by reason."`
+	ReceivedBytes uint64            `json:"received_bytes_total" metric:"received_bytes_total" help:"Bytes received from clients."`
+	SentBytes     uint64            `json:"sent_bytes_total" metric:"sent_bytes_total" help:"Bytes sent to clients."`
+	OutputBytes   int64             `json:"output_bytes" metric:"output_bytes" help:"Memory of replies that clients have not read yet."`
+	InFlight      int64             `json:"in_flight" metric:"commands_in_flight" help:"Commands that wait for other nodes or for long work."`
+	Blocked       int64             `json:"blocked_clients" metric:"blocked_clients" help:"Clients that wait for keys, in commands such as BLPOP."`
+	Watching      int64             `json:"watching" metric:"watch_requests" help:"Requests that wait for changes of keys (WATCH of the native protocol)."`
+	ChangesSent   uint64            `json:"watch_changes_total" metric:"watch_changes_total" help:"Changes sent to clients that watch keys."`
+	Compacted     uint64            `json:"watch_compacted_total" metric:"watch_compacted_total" help:"Requests for changes that were not remembered any more, for example because a client reads too slowly."`
+	Undone        uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run at once, and took the slower way."`
+	AuthFailures  uint64            `json:"auth_failures_total" metric:"auth_failures_total" help:"Logins that failed."`
+	SlowCommands  uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`
+	Hits          uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
+	Misses        uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`
+	// CertificateExpiry has an entry for each port with TLS: "data", "peer".
+	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`
+}
+
+// Command holds the statistics of a command, for both protocols together.
+type Command struct {
+	Name    string    `json:"name" label:"command"`
+	Errors  uint64    `json:"errors_total" metric:"command_errors_total" help:"Calls answered with an error, by command."`
+	Calls   uint64    `json:"-"`
+	Latency Histogram `json:"latency" metric:"command_duration_seconds" help:"Time of calls inside the server, by command. Writes include the time until they are as durable as promised: on the disk, and in a cluster on a majority."`
+}
+
+// Histogram counts durations. A duration is counted in the first bucket whose bound is not lower. Counts
+// has one more element than Bounds, for durations above all bounds.
+type Histogram struct {
+	BoundsSeconds []float64 `json:"bounds_seconds"`
+	Counts        []uint64  `json:"counts"`
+	SumSeconds    float64   `json:"sum_seconds"`
+}
+
+// Count returns the number of durations.
+func (h Histogram) Count() (n uint64) {
+	for _, c := range h.Counts {
+		n += c
+	}
+	return n
+}
+
+// Quantile returns an upper estimate of the q-quantile in seconds: the bound of its bucket, or the largest
+// bound. It returns 0 for an empty histogram.
+func (h Histogram) Quantile(q float64) float64 {
+	rank, seen := uint64(q*float64(h.Count())), uint64(0)
+	for i, c := range h.Counts {
+		seen += c
+		if seen > rank || seen == rank && c > 0 {
+			return h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
+		}
+	}
+	return 0
+}
