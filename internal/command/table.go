@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command/names"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,7 +17,7 @@ import (
 type Table struct {
 	commands   []*Spec // without subcommands
 	byID       []*Spec // commands and subcommands
-	index      *names.Index[Spec]
+	index      *nameIndex
 	types      []*Type
 	byKind     [store.Kinds]*Type
 	groups     []Group
@@ -44,7 +43,7 @@ func NewTable(types []*Type, others ...Family) (*Table, error) {
 		}
 		t.addFamily(family)
 	}
-	t.index = names.New[Spec](len(t.commands))
+	t.index = newNameIndex(len(t.commands))
 	for _, s := range t.commands {
 		if err := t.addCommand(s); err != nil {
 			return nil, fmt.Errorf("command: %s: %w", s.Name, err)
@@ -113,10 +112,10 @@ func (t *Table) addCommand(s *Spec) error {
 	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz_.") != "" {
 		return errors.New("a name consists of lower-case letters, underscores and dots")
 	}
-	if t.index.Find([]byte(s.Name)) != nil {
+	if t.index.find([]byte(s.Name)) != nil {
 		return errors.New("the table has this name twice")
 	}
-	t.index.Add(s.Name, s)
+	t.index.add(s.Name, s)
 	if err := t.add(s); err != nil {
 		return err
 	}
@@ -185,7 +184,7 @@ func (s *Spec) check() error {
 }
 
 // Lookup finds a command by its name, in upper or lower case. It returns nil if there is none.
-func (t *Table) Lookup(name []byte) *Spec { return t.index.Find(name) }
+func (t *Table) Lookup(name []byte) *Spec { return t.index.find(name) }
 
 // All returns every command, without subcommands, in the order of the table. The slice must not be changed.
 func (t *Table) All() []*Spec { return t.commands }

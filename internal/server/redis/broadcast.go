@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
-	"github.com/prakashpandey/vegadb/internal/server/redis/settings"
 )
 
 // Each node has its own subscribers, running scripts, script cache and settings. The proxy port and the
@@ -76,7 +75,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	spec *command.Spec, args [][]byte, toAll bool,
 ) {
 	c := broadcastOf(spec)
-	if user != auth.Everybody() && settings.SetsRequirePass(spec.FullName(), args) {
+	if user != auth.Everybody() && setsRequirePass(spec.FullName(), args) {
 		w.Error(errRequirePassForwarded) // only a node that has stored the password sends it
 		return
 	}

@@ -3,7 +3,6 @@ package redis
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server/redis/cluster"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -18,12 +17,12 @@ func clusterHandlers() map[string]handler {
 		"cluster|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.conn.Out.BulkString(s.service.MyRedisID())
 		},
-		"cluster|myshardid":       fromView(cluster.View.WriteMyShardID),
-		"cluster|info":            fromView(cluster.View.WriteInfo),
-		"cluster|nodes":           fromView(cluster.View.WriteNodes),
+		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
+		"cluster|info":            fromView(clusterView.WriteInfo),
+		"cluster|nodes":           fromView(clusterView.WriteNodes),
 		"cluster|slots":           handleClusterSlots,
-		"cluster|shards":          fromView(cluster.View.WriteShards),
-		"cluster|links":           fromView(cluster.View.WriteLinks),
+		"cluster|shards":          fromView(clusterView.WriteShards),
+		"cluster|links":           fromView(clusterView.WriteLinks),
 		"cluster|replicas":        handleClusterReplicas,
 		"cluster|slaves":          handleClusterReplicas,
 		"cluster|countkeysinslot": handleOnBackend,
@@ -45,25 +44,25 @@ func clusterHandlers() map[string]handler {
 
 func (s *Service) MyRedisID() string {
 	id, _ := s.Identity()
-	return cluster.NodeID(id)
+	return redisNodeID(id)
 }
 
 // clusterView returns the cluster as the client is shown it.
-func clusterView(s *frontEnd) cluster.View {
+func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
-	return cluster.View{Topology: session.ShardsOf(s.conn).Topology(), Self: self, TLS: s.shared.Options.TLS != nil}
+	return clusterView{Topology: session.ShardsOf(s.conn).Topology(), Self: self, TLS: s.shared.Options.TLS != nil}
 }
 
 // fromView returns the handler for a subcommand without arguments.
-func fromView(write func(cluster.View, *resp.Writer)) handler {
-	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(clusterView(s), &s.conn.Out) }
+func fromView(write func(clusterView, *resp.Writer)) handler {
+	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), &s.conn.Out) }
 }
 
 func handleClusterSlots(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	session.ShardsOf(s.conn).NoteSlotsRead()
-	clusterView(s).WriteSlots(&s.conn.Out)
+	viewOf(s).WriteSlots(&s.conn.Out)
 }
 
 func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {
-	clusterView(s).WriteReplicas(&s.conn.Out, args[2])
+	viewOf(s).WriteReplicas(&s.conn.Out, args[2])
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/redis/settings"
 )
 
 // argsOf splits a command into arguments.
@@ -194,7 +193,7 @@ func TestConfigGet_MatchesInAnyCase(t *testing.T) {
 		}
 		return pairs
 	}
-	got := reply(func(w *resp.Writer) { settings.Write(w, parameters(settings.Match(argsOf("CONFIG GET ADDR fs*")))) })
+	got := reply(func(w *resp.Writer) { writeSettings(w, parameters(matchSettings(argsOf("CONFIG GET ADDR fs*")))) })
 	if want := "*4\r\n$4\r\naddr\r\n$1\r\nv\r\n$5\r\nfsync\r\n$1\r\nv\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/redis/settings"
 )
 
 func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
@@ -17,14 +16,14 @@ func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
 		handleBroadcast(s, spec, args)
 		return
 	}
-	settings.Write(&s.conn.Out, s.shared.Options.Parameters(settings.Match(args)))
+	writeSettings(&s.conn.Out, s.shared.Options.Parameters(matchSettings(args)))
 }
 
 func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
-	pairs, err := settings.Parse(args)
+	pairs, err := parseSettings(args)
 	switch {
 	case err != nil:
-	case s.shared.HasNode() && slices.ContainsFunc(pairs, settings.IsRequirePass):
+	case s.shared.HasNode() && slices.ContainsFunc(pairs, isRequirePass):
 		setRequirePass(s, spec, pairs)
 		return
 	default:
@@ -48,7 +47,7 @@ func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
 
 // changeSettings changes all of the settings or none, and returns the error of CONFIG SET.
 func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
-	return settings.Error(s.Live.Set(pairs, s.applySettings))
+	return settingError(s.Live.Set(pairs, s.applySettings))
 }
 
 func handleConfigRewrite(s *frontEnd, spec *command.Spec, args [][]byte) {

@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server/redis/settings"
 )
 
 // The commands of this file are for package settings, and for the processes that use it.
@@ -26,7 +25,7 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 	if slices.ContainsFunc(pairs, func(p config.Pair) bool { return s.isOfRouter(p.Name) }) {
 		return errRouterSettings
 	}
-	return settings.Check(pairs)
+	return checkSettings(pairs)
 }
 
 // isOfRouter reports whether a name is that of a router's own setting, which hides the one of the nodes.
@@ -36,12 +35,12 @@ func (s *Service) isOfRouter(name string) bool {
 
 // setHere executes CONFIG SET for another process.
 func setHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
-	pairs, err := settings.Parse(args)
+	pairs, err := parseSettings(args)
 	if err == nil {
 		s.eventsMu.Lock()
 		defer s.eventsMu.Unlock()
 		err = s.changeSettings(pairs)
-		if err == nil && slices.ContainsFunc(pairs, settings.IsEvents) {
+		if err == nil && slices.ContainsFunc(pairs, isEventsSetting) {
 			s.clusterEvents = s.Local.State.KeyspaceEvents() // it may be an earlier value, which must not follow
 		}
 	}
@@ -50,7 +49,7 @@ func setHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 
 // setEverywhere executes CONFIG SET for a native client of the proxy port or the router.
 func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	pairs, err := settings.Parse(args)
+	pairs, err := parseSettings(args)
 	if err == nil {
 		err = s.acceptSettings(pairs)
 	}
@@ -67,13 +66,13 @@ func rewriteEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][
 
 // getHere executes CONFIG GET for another process.
 func getHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
-	settings.Write(w, s.Options.Parameters(settings.Match(args)))
+	writeSettings(w, s.Options.Parameters(matchSettings(args)))
 }
 
 // nodeParameters returns the names that a router's CONFIG GET has to ask a node for: those that match, and
 // that CONFIG SET changes on the nodes.
 func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
-	for _, p := range config.Parameters(new(config.Default()), settings.Match(args)) {
+	for _, p := range config.Parameters(new(config.Default()), matchSettings(args)) {
 		if config.CanChange(p.Name) && !s.isOfRouter(p.Name) {
 			names = append(names, []byte(p.Name))
 		}
@@ -84,7 +83,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 // getWithNodes executes CONFIG GET at the proxy port or the router. A router adds the settings of one
 // node to its own. If no node answers, that is an error unless the router has a setting that matches.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	pairs := s.Options.Parameters(settings.Match(args))
+	pairs := s.Options.Parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
 		ofNode, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
 		if err != nil && len(pairs) == 0 {
@@ -93,7 +92,7 @@ func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte
 		}
 		pairs = append(pairs, ofNode...)
 	}
-	settings.Write(w, pairs)
+	writeSettings(w, pairs)
 }
 
 // FollowEventsSetting applies the setting of the cluster if it has changed. The pusher calls it.
@@ -105,7 +104,7 @@ func (s *Service) FollowEventsSetting() {
 		return
 	}
 	s.clusterEvents = letters
-	if err := s.changeSettings([]config.Pair{{Name: settings.Events, Value: letters}}); err != nil {
+	if err := s.changeSettings([]config.Pair{{Name: eventsSetting, Value: letters}}); err != nil {
 		s.Logger.Warn("the cluster's setting keyspace-events is not applied", "err", err)
 	}
 }

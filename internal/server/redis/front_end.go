@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/redis/rdbsync"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -34,7 +33,7 @@ type frontEnd struct {
 	last             uint16          // ID of the last command, and 1
 	calls            int64           // commands executed
 	monitor          *monitor        // nil: the client does not see the commands of others
-	download         rdbsync.Download
+	download         download
 
 	scratch resp.Writer // for a reply that cannot go to the output yet
 	limit   resp.Limit  // of the present reply

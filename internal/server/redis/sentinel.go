@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/redis/cluster"
 )
 
 // Clients that find their server through Redis Sentinel get the address of a proxy port, and a
@@ -174,7 +173,7 @@ func writeSentinels(s *frontEnd) {
 		if n.State == wire.StateDown {
 			flags = "s_down,sentinel,disconnected"
 		}
-		id := cluster.NodeID(n.ID)
+		id := redisNodeID(n.ID)
 		s.conn.Out.Pairs("name", id, "ip", host, "port", port, "runid", id,
 			"flags", flags, "link-pending-commands", "0", "link-refcount", "1",
 			"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000",

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
-	"github.com/prakashpandey/vegadb/internal/server/redis/settings"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -24,7 +23,7 @@ type Service struct {
 
 	usersMu sync.Mutex // held while a client changes the users
 
-	sender settings.Sender
+	sender settingsSender
 
 	eventsMu      sync.Mutex
 	clusterEvents string // the cluster's setting as this node has last seen it; guarded by eventsMu

@@ -50,11 +50,8 @@ var mayImport = map[string]string{
 	"server/console": "auth request server/... cluster/status command/... types",
 	"server/router":  "auth request server/... client command/... types",
 
-	"server/redis/cluster":  "cluster/ring request",
-	"server/redis/clients":  "command request server/metrics server/pubsub server/session storage/store",
-	"server/redis/hotkeys":  "cluster/ring request server/metrics",
-	"server/redis/rdbsync":  "request server/metrics server/session",
-	"server/redis/settings": "request server/proxy server/session",
+	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
+	"server/redis/hotkeys": "cluster/ring request server/metrics",
 
 	// The middle: from a request to the log. Data types do not import each other.
 	"auth":    "command",
@@ -64,7 +61,7 @@ var mayImport = map[string]string{
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
-	"command":     "command/names command/syntax storage/store",
+	"command":     "command/syntax storage/store",
 	"command/...": "command/... storage/store",
 
 	// Replication and storage.

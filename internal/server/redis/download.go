@@ -1,4 +1,4 @@
-package rdbsync
+package redis
 
 import (
 	"context"
@@ -15,6 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file has the part of Redis's replication that redis-cli --rdb uses:
+//
+//	REPLCONF capa eof      +OK
+//	REPLCONF rdb-only 1    +OK
+//	SYNC                   $EOF:MARK\r\n, a snapshot file, MARK; the server closes the connection
+//
+// MARK is 40 random characters. So the file is sent while it is made, and needs no disk. The session
+// takes one piece at a time, when the client has read the earlier ones. If the transfer fails after
+// its first piece, the connection ends without the mark, and the log has the reason.
+//
+// A client that wants the later writes too is refused: vega-client lead serves replicas.
+
 const (
 	// pieceBytes is the most that one step adds to the session's output.
 	pieceBytes = 256 << 10
@@ -24,8 +36,8 @@ const (
 var errReplica = &resp.Error{Code: "ERR", Text: "SYNC is only for redis-cli --rdb of version 6.2 or later: " +
 	"vega-client lead serves replicas"}
 
-// Download is the state of one connection. Only the session's goroutine may use it.
-type Download struct {
+// download is the state of one connection. Only the session's goroutine may use it.
+type download struct {
 	acceptsMark, fileOnly, functionsOnly bool // set by REPLCONF
 
 	transfer *transfer // nil: none is in progress
@@ -41,7 +53,7 @@ type transfer struct {
 }
 
 // Configure executes REPLCONF.
-func (d *Download) Configure(out *resp.Writer, args [][]byte) {
+func (d *download) Configure(out *resp.Writer, args [][]byte) {
 	if len(args)%2 == 0 {
 		out.Error(request.ErrSyntax)
 		return
@@ -64,7 +76,7 @@ func (d *Download) Configure(out *resp.Writer, args [][]byte) {
 }
 
 // Begin executes SYNC. Until Active is false, the front end must call Continue as its postponed request.
-func (d *Download) Begin(conn *session.Session) {
+func (d *download) Begin(conn *session.Session) {
 	if !d.acceptsMark || !d.fileOnly {
 		conn.Out.Error(errReplica)
 		return
@@ -83,10 +95,10 @@ func (d *Download) Begin(conn *session.Session) {
 }
 
 // Active reports whether a file is being sent.
-func (d *Download) Active() bool { return d.transfer != nil }
+func (d *download) Active() bool { return d.transfer != nil }
 
 // Continue pauses the session, and adds the next piece to its output when that is made.
-func (d *Download) Continue(conn *session.Session) {
+func (d *download) Continue(conn *session.Session) {
 	t := d.transfer
 	var n int
 	var err error
@@ -102,7 +114,7 @@ func (d *Download) Continue(conn *session.Session) {
 	conn.Paused, conn.Postponed = true, true
 }
 
-func (d *Download) send(conn *session.Session, piece []byte, err error) {
+func (d *download) send(conn *session.Session, piece []byte, err error) {
 	t, out := d.transfer, &conn.Out
 	if err == nil {
 		if !t.begun {
@@ -126,7 +138,7 @@ func (d *Download) send(conn *session.Session, piece []byte, err error) {
 }
 
 // Close ends a transfer, if there is one.
-func (d *Download) Close() {
+func (d *download) Close() {
 	if d.transfer != nil {
 		d.transfer.cancel()
 		d.transfer = nil

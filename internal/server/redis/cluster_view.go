@@ -1,4 +1,4 @@
-package cluster
+package redis
 
 import (
 	"cmp"
@@ -13,15 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// View is a cluster as one client is shown it.
-type View struct {
+// clusterView is a cluster as one client is shown it.
+type clusterView struct {
 	Topology *wire.Topology
 	Self     string // id of the node that answers
 	TLS      bool   // the ports use TLS
 }
 
-// NodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
-func NodeID(id string) string { return id + "00000000" }
+// redisNodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
+func redisNodeID(id string) string { return id + "00000000" }
 
 // portOf returns the port of an address, or 0.
 func portOf(addr string) int64 {
@@ -31,7 +31,7 @@ func portOf(addr string) int64 {
 }
 
 // WriteInfo answers CLUSTER INFO.
-func (v View) WriteInfo(w *resp.Writer) {
+func (v clusterView) WriteInfo(w *resp.Writer) {
 	t := v.Topology
 	leaderless, failed := 0, 0 // number of slots
 	table := slotsOf(t)
@@ -64,7 +64,7 @@ func (v View) WriteInfo(w *resp.Writer) {
 }
 
 // nodeLine returns a node's line in CLUSTER NODES.
-func (v View) nodeLine(m *shardMap, n uint16) string {
+func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 	t := v.Topology
 	node := &t.Nodes[n]
 	var flags []string
@@ -76,14 +76,14 @@ func (v View) nodeLine(m *shardMap, n uint16) string {
 		flags = append(flags, "master")
 	} else {
 		flags = append(flags, "slave")
-		master = NodeID(t.Nodes[of].ID)
+		master = redisNodeID(t.Nodes[of].ID)
 	}
 	if node.State == wire.StateDown {
 		flags = append(flags, "fail")
 		link = "disconnected"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", NodeID(node.ID), request.RedisAddress(node.Address),
+	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisNodeID(node.ID), request.RedisAddress(node.Address),
 		portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
 	for _, r := range m.rangesOf(n) {
 		if r.first == r.last {
@@ -96,7 +96,7 @@ func (v View) nodeLine(m *shardMap, n uint16) string {
 }
 
 // WriteNodes answers CLUSTER NODES.
-func (v View) WriteNodes(w *resp.Writer) {
+func (v clusterView) WriteNodes(w *resp.Writer) {
 	t := v.Topology
 	m := shardsOf(t)
 	var b strings.Builder
@@ -108,19 +108,19 @@ func (v View) WriteNodes(w *resp.Writer) {
 }
 
 // WriteMyShardID returns the id of the shard's master as the id of the shard.
-func (v View) WriteMyShardID(w *resp.Writer) {
+func (v clusterView) WriteMyShardID(w *resp.Writer) {
 	t := v.Topology
 	id := v.Self
 	if me := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return n.ID == id }); me >= 0 {
 		id = t.Nodes[shardsOf(t).masterOf(uint16(me))].ID
 	}
-	w.BulkString(NodeID(id))
+	w.BulkString(redisNodeID(id))
 }
 
 // WriteReplicas lists the replicas of a master.
-func (v View) WriteReplicas(w *resp.Writer, master []byte) {
+func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	t := v.Topology
-	at := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return NodeID(n.ID) == string(master) })
+	at := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return redisNodeID(n.ID) == string(master) })
 	if at < 0 {
 		w.Errorf("ERR", "Unknown node %.100s", master)
 		return
@@ -141,7 +141,7 @@ func (v View) WriteReplicas(w *resp.Writer, master []byte) {
 }
 
 // WriteSlots answers CLUSTER SLOTS.
-func (v View) WriteSlots(w *resp.Writer) {
+func (v clusterView) WriteSlots(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
 	ranges := 0
@@ -164,11 +164,11 @@ func (v View) WriteSlots(w *resp.Writer) {
 
 func writeSlotNode(w *resp.Writer, n *wire.TopologyNode) {
 	host, _ := request.SplitAddress(n.Address)
-	w.List(host, portOf(n.Address), NodeID(n.ID), []string{})
+	w.List(host, portOf(n.Address), redisNodeID(n.ID), []string{})
 }
 
 // WriteShards answers CLUSTER SHARDS.
-func (v View) WriteShards(w *resp.Writer) {
+func (v clusterView) WriteShards(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
 	w.Array(len(shards))
@@ -190,7 +190,7 @@ func (v View) WriteShards(w *resp.Writer) {
 	}
 }
 
-func (v View) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) {
+func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) {
 	host, _ := request.SplitAddress(n.Address)
 	role := "replica"
 	health := "online"
@@ -208,7 +208,7 @@ func (v View) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) 
 		port = "tls-port"
 	}
 	w.Pairs(
-		"id", NodeID(n.ID),
+		"id", redisNodeID(n.ID),
 		port, portOf(n.Address),
 		"ip", host,
 		"endpoint", host,
@@ -220,7 +220,7 @@ func (v View) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) 
 
 // WriteLinks lists the peers from which this node receives messages. Redis's statistics about each
 // link are missing.
-func (v View) WriteLinks(w *resp.Writer) {
+func (v clusterView) WriteLinks(w *resp.Writer) {
 	t := v.Topology
 	me := v.Self
 	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool {
@@ -229,6 +229,6 @@ func (v View) WriteLinks(w *resp.Writer) {
 	slices.SortFunc(peers, func(a, b wire.TopologyNode) int { return cmp.Compare(a.ID, b.ID) })
 	w.Array(len(peers))
 	for _, n := range peers {
-		w.Pairs("direction", "to", "node", NodeID(n.ID), "events", "rw")
+		w.Pairs("direction", "to", "node", redisNodeID(n.ID), "events", "rw")
 	}
 }

@@ -1,4 +1,4 @@
-package names
+package command
 
 import (
 	"encoding/binary"
@@ -16,10 +16,10 @@ type packedName struct{ head, tail uint64 }
 
 const lowerCase = 0x2020202020202020
 
-// pack packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it
+// packName packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it
 // also changes other bytes, but no other byte becomes a letter. So DEL stands for an underscore,
 // and byte 14 for a dot. No client sends them.
-func pack(name []byte) packedName {
+func packName(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
 		return packedName{
@@ -36,47 +36,43 @@ func pack(name []byte) packedName {
 	}
 }
 
-// Index is a hash table of names. At most an eighth of it is used, so nearly
+// nameIndex finds a command by its name, in upper or lower case, without a copy of the name.
+// It is a hash table. At most an eighth of it is used, so nearly
 // every name is at its place, or is not there at all. A perfect hash would need no comparison with
 // the next place, but finding one takes seconds for some hundred names.
-type Index[T any] struct {
+type nameIndex struct {
 	shift  uint
-	places []namePlace[T]
-	long   []longName[T] // the few with names of more than maxName letters
+	places []namePlace
+	long   []*Spec // the few with names of more than maxName letters
 }
 
-type longName[T any] struct {
-	name  string
-	value *T
-}
-
-type namePlace[T any] struct {
+type namePlace struct {
 	name  packedName
 	n     int
-	value *T
+	value *Spec
 }
 
-// New returns an empty Index with room for a number of names.
-func New[T any](names int) *Index[T] {
+// newNameIndex returns an empty nameIndex with room for a number of names.
+func newNameIndex(names int) *nameIndex {
 	size := 1
 	for size < 8*names {
 		size *= 2
 	}
-	return &Index[T]{shift: uint(64 - bits.TrailingZeros(uint(size))), places: make([]namePlace[T], size)}
+	return &nameIndex{shift: uint(64 - bits.TrailingZeros(uint(size))), places: make([]namePlace, size)}
 }
 
-// Add adds a new name in lower case.
-func (x *Index[T]) Add(name string, value *T) {
+// add adds a new name in lower case.
+func (x *nameIndex) add(name string, value *Spec) {
 	if len(name) > maxName {
-		x.long = append(x.long, longName[T]{name, value})
+		x.long = append(x.long, value)
 		return
 	}
-	packed := pack([]byte(name))
-	*x.place(packed, len(name)) = namePlace[T]{packed, len(name), value}
+	packed := packName([]byte(name))
+	*x.place(packed, len(name)) = namePlace{packed, len(name), value}
 }
 
 // place returns the place of a name, or the free place where it belongs.
-func (x *Index[T]) place(name packedName, n int) *namePlace[T] {
+func (x *nameIndex) place(name packedName, n int) *namePlace {
 	h := ((name.head ^ bits.RotateLeft64(name.tail, 23)) + uint64(n)) * 0x9e3779b97f4a7c15 >> x.shift
 	for {
 		p := &x.places[h]
@@ -87,19 +83,19 @@ func (x *Index[T]) place(name packedName, n int) *namePlace[T] {
 	}
 }
 
-// Find returns the value of a name in upper or lower case; nil: none.
-func (x *Index[T]) Find(name []byte) *T {
+// find returns the value of a name in upper or lower case; nil: none.
+func (x *nameIndex) find(name []byte) *Spec {
 	n := len(name)
 	if uint(n-1) >= maxName {
 		return x.findLong(name)
 	}
-	return x.place(pack(name), n).value
+	return x.place(packName(name), n).value
 }
 
-func (x *Index[T]) findLong(name []byte) *T {
+func (x *nameIndex) findLong(name []byte) *Spec {
 	for _, s := range x.long {
-		if resp.EqualFold(name, s.name) {
-			return s.value
+		if resp.EqualFold(name, s.Name) {
+			return s
 		}
 	}
 	return nil

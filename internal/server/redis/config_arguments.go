@@ -1,4 +1,4 @@
-package settings
+package redis
 
 import (
 	"errors"
@@ -12,8 +12,8 @@ import (
 
 const configFailed = "CONFIG SET failed (possibly related to argument '%s') - %s"
 
-// Parse returns the arguments of CONFIG SET, with the names in lower case.
-func Parse(args [][]byte) (pairs []config.Pair, err *resp.Error) {
+// parseSettings returns the arguments of CONFIG SET, with the names in lower case.
+func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	if len(args)%2 != 0 {
 		return nil, resp.Errorf("ERR", "wrong number of arguments for 'config|set' command")
 	}
@@ -46,22 +46,22 @@ func ownName(p config.Pair) string {
 	return p.Name
 }
 
-// Check returns the error that each node has for these changes, whatever its other settings are.
-func Check(pairs []config.Pair) *resp.Error {
+// checkSettings returns the error that each node has for these changes, whatever its other settings are.
+func checkSettings(pairs []config.Pair) *resp.Error {
 	scratch := config.Default()
 	for _, p := range pairs {
 		if s := config.Lookup(p.Name); s != nil && !s.Runtime {
-			return Error(p.Name, config.ErrFixed)
+			return settingError(p.Name, config.ErrFixed)
 		}
 		if err := config.SetParameter(&scratch, p.Name, p.Value); err != nil {
-			return Error(p.Name, err)
+			return settingError(p.Name, err)
 		}
 	}
 	return nil
 }
 
-// Error returns the error of CONFIG SET for the results of config.Live.Set.
-func Error(name string, err error) *resp.Error {
+// settingError returns the error of CONFIG SET for the results of config.Live.Set.
+func settingError(name string, err error) *resp.Error {
 	switch {
 	case err == nil:
 		return nil
@@ -74,8 +74,8 @@ func Error(name string, err error) *resp.Error {
 	}
 }
 
-// Match returns a function that reports whether CONFIG GET asks for a name.
-func Match(args [][]byte) func(name string) bool {
+// matchSettings returns a function that reports whether CONFIG GET asks for a name.
+func matchSettings(args [][]byte) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(args[2:], func(pattern []byte) bool {
 			return glob.Match([]byte(strings.ToLower(string(pattern))), []byte(name))
@@ -83,8 +83,8 @@ func Match(args [][]byte) func(name string) bool {
 	}
 }
 
-// Write answers CONFIG GET.
-func Write(w *resp.Writer, pairs []config.Pair) {
+// writeSettings answers CONFIG GET.
+func writeSettings(w *resp.Writer, pairs []config.Pair) {
 	w.Map(len(pairs))
 	for _, p := range pairs {
 		w.BulkString(p.Name)
@@ -92,22 +92,22 @@ func Write(w *resp.Writer, pairs []config.Pair) {
 	}
 }
 
-// IsRequirePass reports whether p sets the password of the user default.
-func IsRequirePass(p config.Pair) bool { return p.Name == "requirepass" }
+// isRequirePass reports whether p sets the password of the user default.
+func isRequirePass(p config.Pair) bool { return p.Name == "requirepass" }
 
-// SetsRequirePass reports whether a command, with its full name, is a valid CONFIG SET with requirepass.
-func SetsRequirePass(command string, args [][]byte) bool {
+// setsRequirePass reports whether a command, with its full name, is a valid CONFIG SET with requirepass.
+func setsRequirePass(command string, args [][]byte) bool {
 	if command != "config|set" {
 		return false
 	}
-	pairs, _ := Parse(args)
-	return slices.ContainsFunc(pairs, IsRequirePass)
+	pairs, _ := parseSettings(args)
+	return slices.ContainsFunc(pairs, isRequirePass)
 }
 
-// Events is the name of the setting that is also stored in the cluster.
-const Events = "notify-keyspace-events"
+// eventsSetting is the name of the setting that is also stored in the cluster.
+const eventsSetting = "notify-keyspace-events"
 
-// IsEvents reports whether p sets Events, by either of its names.
-func IsEvents(p config.Pair) bool {
-	return p.Name == Events || p.Name == "keyspace-events"
+// isEventsSetting reports whether p sets eventsSetting, by either of its names.
+func isEventsSetting(p config.Pair) bool {
+	return p.Name == eventsSetting || p.Name == "keyspace-events"
 }

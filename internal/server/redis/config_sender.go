@@ -1,4 +1,4 @@
-package settings
+package redis
 
 import (
 	"bytes"
@@ -16,8 +16,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Sender keeps the changes of one process in their order on the way to the nodes.
-type Sender struct {
+// This file sends CONFIG SET and CONFIG GET to the nodes of a cluster.
+//
+// Each node has its own settings. The proxy port and the router look like one server, so they send
+// CONFIG SET to all nodes, and answer OK only if each node has. A restart undoes the change, as in Redis.
+//
+// Applications set notify-keyspace-events once, at their start, and would lose events after a restart of
+// one node. So that setting is also stored in the cluster, for nodes that are down, restart or join later.
+
+// settingsSender keeps the changes of one process in their order on the way to the nodes.
+type settingsSender struct {
 	Shared *session.Shared
 
 	sending longlock.Mutex // held while changes are sent; it is locked before mu
@@ -27,7 +35,7 @@ type Sender struct {
 }
 
 // SendLater is Send for a transaction, which cannot wait. An error is only logged.
-func (x *Sender) SendLater(pairs []config.Pair) {
+func (x *settingsSender) SendLater(pairs []config.Pair) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.unsent) == 0 {
@@ -41,7 +49,7 @@ func (x *Sender) SendLater(pairs []config.Pair) {
 }
 
 // Send changes settings on all nodes, after the changes that transactions have left.
-func (x *Sender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
+func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	x.sending.Lock()
 	defer x.sending.Unlock()
 	x.mu.Lock()
@@ -54,26 +62,26 @@ func (x *Sender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	return x.setOnNodes(ctx, pairs)
 }
 
-func (x *Sender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Error {
+func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Error {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p config.Pair) bool { return config.IsTuning(p.Name) })
 	if len(pairs) == 0 {
 		return nil
 	}
 	args := [][]byte{[]byte("config"), []byte("set")}
 	for i, p := range pairs {
-		if IsEvents(p) {
+		if isEventsSetting(p) {
 			// The cluster stores only short values.
-			p = config.Pair{Name: Events, Value: config.ShortKeyspaceEvents(p.Value)}
+			p = config.Pair{Name: eventsSetting, Value: config.ShortKeyspaceEvents(p.Value)}
 			pairs[i] = p
 		}
 		args = append(args, []byte(p.Name), []byte(p.Value))
 	}
-	if len(pairs) == 1 && IsRequirePass(pairs[0]) {
+	if len(pairs) == 1 && isRequirePass(pairs[0]) {
 		// The password is already stored with the users. The nodes need the setting for CONFIG REWRITE:
 		// the old one in a file would become valid again at the next start.
 		return x.Execute(ctx, args, false)
 	}
-	events := slices.IndexFunc(pairs, IsEvents)
+	events := slices.IndexFunc(pairs, isEventsSetting)
 	if events < 0 {
 		return x.setUntilEqual(ctx, args, pairs)
 	}
@@ -85,7 +93,7 @@ func (x *Sender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Erro
 	if err := x.Shared.Options.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
 		return x.sendError(err)
 	}
-	return x.Execute(ctx, [][]byte{args[0], args[1], []byte(Events), []byte(pairs[events].Value)}, false)
+	return x.Execute(ctx, [][]byte{args[0], args[1], []byte(eventsSetting), []byte(pairs[events].Value)}, false)
 }
 
 // maxRounds limits how often setUntilEqual sends a change.
@@ -96,11 +104,11 @@ var errContended = resp.Errorf("ERR",
 
 // setUntilEqual sends the CONFIG SET in args to all nodes. The changes of two processes can reach the
 // nodes in different orders. So each process then reads the values, and the last one sees a difference.
-func (x *Sender) setUntilEqual(ctx context.Context, args [][]byte, pairs []config.Pair) *resp.Error {
+func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs []config.Pair) *resp.Error {
 	get := [][]byte{[]byte("config"), []byte("get")}
 	for _, p := range pairs {
-		// The cluster orders the changes of Events. Derived parameters depend on each node's other settings.
-		if config.Lookup(p.Name) != nil && !IsEvents(p) && !IsRequirePass(p) {
+		// The cluster orders the changes of eventsSetting. Derived parameters depend on each node's other settings.
+		if config.Lookup(p.Name) != nil && !isEventsSetting(p) && !isRequirePass(p) {
 			get = append(get, []byte(p.Name))
 		}
 	}
@@ -124,7 +132,7 @@ func (x *Sender) setUntilEqual(ctx context.Context, args [][]byte, pairs []confi
 
 // Execute sends a command whose reply is OK to all nodes. If all is set, it is an error if a
 // node does not answer.
-func (x *Sender) Execute(ctx context.Context, args [][]byte, all bool) *resp.Error {
+func (x *settingsSender) Execute(ctx context.Context, args [][]byte, all bool) *resp.Error {
 	replies, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, &wire.Request{
 		Op:   wire.OpCommand,
 		Body: proxy.CommandBody(2, args),
@@ -156,7 +164,7 @@ func (x *Sender) Execute(ctx context.Context, args [][]byte, all bool) *resp.Err
 
 // sendError is proxyError for a change. A node changes its own settings before it sends them, so the error
 // must not only say that nothing was done.
-func (x *Sender) sendError(err error) *resp.Error {
+func (x *settingsSender) sendError(err error) *resp.Error {
 	cause := proxyError(err)
 	if !x.Shared.HasNode() {
 		return cause
@@ -179,7 +187,7 @@ func proxyError(err error) *resp.Error {
 }
 
 // Get returns the reply of one node to a CONFIG GET.
-func (x *Sender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
+func (x *settingsSender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
 	req := wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(2, args)}
 	replies, err := x.Shared.Options.Cluster.ForwardToAll(ctx, &req)
 	if err != nil {
