@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -248,14 +247,14 @@ func (c *Client) onLeaders(
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout)
 		defer cancel()
 	}
-	var pause retry.Pause
+	var pause backoff.Pause
 	for {
 		again, err := c.onLeadersOnce(ctx, op, opts, allowed, prepare, done)
 		if !again {
 			return err
 		}
 		c.refreshSoon()
-		if !timeutil.Sleep(ctx, pause.Take(retry.ElectPauses(), rand.Uint64())) {
+		if !pause.Sleep(ctx, retry.ElectPauses) {
 			return err
 		}
 	}

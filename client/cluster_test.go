@@ -76,7 +76,7 @@ func TestRouting_LeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
 		if time.Since(began) != 0 || fc.refusals() != 1 {
 			t.Errorf("took %v, %d refusals", time.Since(began), fc.refusals())
 		}
-		time.Sleep(2 * retry.RefreshPauses().Last)
+		time.Sleep(2 * retry.RefreshPauses.Last)
 		// The whole map was refreshed behind it: the other partition needs no refusal.
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)

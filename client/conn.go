@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -339,10 +340,7 @@ func (cn *conn) fail(err error) {
 	for _, d := range abandoned {
 		d.release()
 	}
-	select {
-	case cn.wake <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(cn.wake)
 	wake(lost)
 }
 

@@ -113,7 +113,7 @@ func TestConnection_ServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) 
 		if n := len(dials); n < 1000 || n > 4000 { // at most every second, at least every two
 			t.Errorf("%d dials in an hour", n)
 		}
-		longest := retry.DialPauses().Last
+		longest := retry.DialPauses.Last
 		for i := 20; i < len(dials)-1; i++ {
 			if gap := dials[i+1].Sub(dials[i]); gap < longest/2 || gap > longest {
 				t.Errorf("gap of %v", gap)

@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -81,10 +83,7 @@ func (n *node) startLocked() {
 	}
 	if n.retired.CompareAndSwap(true, false) {
 		for _, l := range n.links {
-			select {
-			case l.needed <- struct{}{}:
-			default:
-			}
+			timeutil.Signal(l.needed)
 		}
 	}
 }
@@ -239,7 +238,7 @@ func (l *link) park() {
 // run connects, reads and connects again until the node is removed.
 func (l *link) run() {
 	defer l.node.client.wg.Done()
-	var pause retry.Pause
+	var pause backoff.Pause
 	for l.park(); l.ctx.Err() == nil; l.park() {
 		cn, err := l.dial()
 		if err != nil {
@@ -259,7 +258,7 @@ func (l *link) run() {
 			}
 		}
 		var e *Error
-		wait := pause.Take(retry.DialPauses(), rand.Uint64())
+		wait := pause.Take(retry.DialPauses, rand.Uint64())
 		if errors.As(err, &e) && e.RetryAfter > wait {
 			wait = e.RetryAfter
 		}

@@ -2,9 +2,9 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -16,16 +16,13 @@ const topologyTimeout = time.Second
 
 // refreshSoon requests the topology in the background. Several calls cause only one request.
 func (c *Client) refreshSoon() {
-	select {
-	case c.stale <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(c.stale)
 }
 
 // refreshLoop is the goroutine that sends topology requests.
 func (c *Client) refreshLoop() {
 	defer c.wg.Done()
-	var pause retry.Pause
+	var pause backoff.Pause
 	var last time.Time
 	for {
 		select {
@@ -42,7 +39,7 @@ func (c *Client) refreshLoop() {
 		if c.topologyChanges() != before {
 			pause.Reset()
 		}
-		if !timeutil.Sleep(c.ctx, pause.Take(retry.RefreshPauses(), rand.Uint64())) {
+		if !pause.Sleep(c.ctx, retry.RefreshPauses) {
 			return
 		}
 	}

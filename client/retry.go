@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -143,7 +144,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 
 // connection waits for a connection to a node that can execute the call.
 func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
-	var poll retry.Pause
+	var poll backoff.Pause
 	for {
 		changed := c.changes()
 		n := c.route(cl)
@@ -171,7 +172,7 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		var again <-chan time.Time
 		if clustered { // the leader may have changed
 			c.refreshSoon()
-			timer = time.NewTimer(poll.Take(retry.ElectPauses(), rand.Uint64()))
+			timer = time.NewTimer(poll.Take(retry.ElectPauses, rand.Uint64()))
 			again = timer.C
 		}
 		ended := false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -23,10 +24,7 @@ func (cl *call) lacksRoom() bool {
 // signalRoom wakes the write that has waited longest, after a large reply has arrived. Otherwise the
 // receiver of that reply would take the room again with its next write.
 func (cn *conn) signalRoom() {
-	select {
-	case cn.room <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(cn.room)
 }
 
 // awaitRoom waits before the next attempt of a write that has been retried since began. It returns

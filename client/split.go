@@ -9,6 +9,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -387,14 +388,14 @@ func (b *batchRun) outcome() ([]Result, error) {
 
 // awaitRoutes waits until the routes are known. It returns nil if ctx ends first.
 func (c *Client) awaitRoutes(ctx context.Context) *routes {
-	var pause retry.Pause
+	var pause backoff.Pause
 	for {
 		changed := c.changes()
 		if r := c.routes.Load(); r != nil || ctx.Err() != nil {
 			return r
 		}
 		c.refreshSoon()
-		timer := time.NewTimer(pause.Take(retry.ElectPauses(), rand.Uint64()))
+		timer := time.NewTimer(pause.Take(retry.ElectPauses, rand.Uint64()))
 		select {
 		case <-changed:
 		case <-timer.C:

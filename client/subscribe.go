@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"math/rand/v2"
 	"os"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -135,14 +134,14 @@ func (s *Subscription) next(ctx context.Context) (Publication, error) {
 		s.rc.close()
 		s.rc = nil
 	}
-	var pause retry.Pause
+	var pause backoff.Pause
 	for ctx.Err() == nil {
 		if err := s.connect(ctx); err == nil {
 			return Publication{Gap: true}, nil
 		} else if !isTransient(err) {
 			return Publication{}, err
 		}
-		timeutil.Sleep(ctx, pause.Take(retry.DialPauses(), rand.Uint64()))
+		pause.Sleep(ctx, retry.DialPauses)
 	}
 	return Publication{}, s.named(s.c.interrupted(ctx, nil))
 }

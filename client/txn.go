@@ -3,13 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // Txn is a transaction in progress: see Client.Transact. It is for one goroutine, and only until
@@ -66,14 +64,14 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout)
 		defer cancel()
 	}
-	var pause retry.Pause
+	var pause backoff.Pause
 	for {
 		tx := &Txn{c: c}
 		again, err := tx.end(ctx, fn(tx))
 		if !again {
 			return err
 		}
-		if !timeutil.Sleep(ctx, pause.Take(txnPauses(), rand.Uint64())) {
+		if !pause.Sleep(ctx, txnPauses()) {
 			return tx.annotate(&Error{
 				Status:  Status(wire.Timeout),
 				Cause:   ctx.Err(),
@@ -84,8 +82,8 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 }
 
 // txnPauses are the pauses after another client has changed a key.
-func txnPauses() retry.Bounds {
-	return retry.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
+func txnPauses() backoff.Bounds {
+	return backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 }
 
 // end commits the collected writes, if fn has returned no error. again is true if another client

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Limiter limits how often something happens, in all programs together. For each key it allows Rate
@@ -63,9 +64,7 @@ func (l Limiter) Wait(ctx context.Context, key string, n int) error {
 		if err != nil || wait == 0 {
 			return err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, wait) {
 			return ctx.Err()
 		}
 	}

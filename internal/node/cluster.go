@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
@@ -355,10 +356,7 @@ func (c *cluster) metaChanged() {
 }
 
 func (c *cluster) notifyController() {
-	select {
-	case c.wakeController <- struct{}{}:
-	default: // the controller will run anyway
-	}
+	timeutil.Signal(c.wakeController)
 }
 
 // publishUsers passes the cluster's users to the server if they have changed.

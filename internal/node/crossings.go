@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -135,14 +136,7 @@ func (c *Crossings) lastPeriod() wire.TransactionCounts { return c.meter.Recent(
 func (c *Crossings) run(stop <-chan struct{}) {
 	cluster := c.t.n.cluster
 	var policy crossing.Policy
-	tick := time.NewTicker(crossing.Period)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-		}
+	for range timeutil.Ticks(stop, crossing.Period) {
 		c.meter.EndPeriod(c.totals())
 		view := cluster.meta.view.Load()
 		if leader, _ := cluster.leaders.get(0); leader != cluster.self || view == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -180,9 +181,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 				return // continued after the next start
 			}
 			r.logger.Error("cannot remove a damaged replica; will try again", "partition", p.Number, "err", err)
-			select {
-			case <-time.After(dropAgainAfter):
-			case <-r.ctx.Done():
+			if !timeutil.Sleep(r.ctx, dropAgainAfter) {
 				return
 			}
 		}
@@ -245,9 +244,7 @@ func (r *remover) remove(p *Partition) {
 		}
 		// Until this succeeds, the partition cannot come back to this node.
 		r.logger.Error("cannot drop a replica's data; it is tried again", "partition", p.Number, "err", err)
-		select {
-		case <-time.After(dropAgainAfter):
-		case <-r.ctx.Done():
+		if !timeutil.Sleep(r.ctx, dropAgainAfter) {
 			return // the next start completes this
 		}
 	}

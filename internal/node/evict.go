@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -83,10 +84,7 @@ func (e *evictor) enabled() bool { return e.policy.Load() != nil && !e.n.standby
 func (e *evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
 func (e *evictor) notify() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(e.wake)
 }
 
 // makesRoom reports whether eviction frees memory for a write, so that the write may continue at

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -80,9 +81,7 @@ func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 		case !queued:
 			return st.Last, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, pause) {
 			return 0, ctx.Err()
 		}
 	}

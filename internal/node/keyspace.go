@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -63,13 +64,9 @@ func (n *Node) submitTo(ctx context.Context, partitions []*Partition, encode fun
 // submitAndWait submits the node's own entries and waits until they are applied and safe in the
 // log. If the log's queue is full, it tries again.
 func (n *Node) submitAndWait(ctx context.Context, parts []Part, done entryWaiter) error {
-	retry := time.NewTicker(time.Millisecond)
-	defer retry.Stop()
 	pos, err := n.SubmitAll(n.Now(), parts)
 	for errors.Is(err, wal.ErrBusy) {
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return ctx.Err()
 		}
 		pos, err = n.SubmitAll(n.Now(), parts)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -128,16 +129,11 @@ func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
 func (s *membership) awaitState(ctx context.Context) bool {
-	deadline := time.After(callTimeout)
-	tick := time.NewTicker(joinPause / 10)
-	defer tick.Stop()
+	waiting, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	for s.meta.view.Load() == nil {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			return false
-		case <-ctx.Done():
-			return true
+		if !timeutil.Sleep(waiting, joinPause/10) {
+			return ctx.Err() != nil
 		}
 	}
 	return true

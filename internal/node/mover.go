@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -180,8 +181,6 @@ func (c *cluster) handOver(ctx context.Context) {
 	c.worker.do(c.broadcastLeaders)
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		left := 0
 		if !c.worker.doAndWait(func() {
@@ -190,9 +189,7 @@ func (c *cluster) handOver(ctx context.Context) {
 		}) || left == 0 {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			c.logger.Warn("leadership was not handed over in time; other nodes will elect", "groups", left)
 			return
 		}

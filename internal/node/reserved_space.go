@@ -3,6 +3,7 @@ package node
 import (
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -45,10 +46,7 @@ func (s *snapshotter) reservedBytes(appended int64) int64 {
 // requestRound starts a round of snapshots, because the log cannot grow on a full disk. A snapshot
 // may then allow truncation. It runs on a goroutine of the log.
 func (s *snapshotter) requestRound() {
-	select {
-	case s.request <- struct{}{}:
-	default: // a round is about to start anyway
-	}
+	timeutil.Signal(s.request)
 }
 
 // logHasNoSpace reports whether the log cannot grow because the disk is full.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
@@ -144,10 +145,7 @@ func (s *Sharding) beginCounting() {
 }
 
 func (s *Sharding) notify() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(s.wake)
 }
 
 // run stores what NoteOneShardClient has learned. On the leader of the meta group, it also collects the

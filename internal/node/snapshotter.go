@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -83,10 +84,7 @@ func (s *snapshotter) start() (<-chan error, error) {
 	if closed {
 		return nil, ErrClosed
 	}
-	select {
-	case s.request <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(s.request)
 	return done, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -267,14 +268,15 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		return err == nil && !slices.Equal(ready, []byte{1})
 	}
 	reading := &c.parent.reading
-	for pause := copyEvery; ; pause = min(2*pause, pollAtLeast) {
+	var pause backoff.Pause
+	for {
 		if reading.Leads() && !slices.ContainsFunc(reading.Configuration().Replicas(), copying) {
 			c.allReady.Store(true)
 			s.worker.maintainSoon.Store(true)
 			s.worker.notify()
 			return
 		}
-		if !timeutil.Sleep(ctx, pause) {
+		if !pause.Sleep(ctx, backoff.Bounds{First: copyEvery, Last: pollAtLeast}) {
 			return
 		}
 	}

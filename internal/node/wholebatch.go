@@ -9,8 +9,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -24,7 +24,6 @@ const (
 	// A batch stops all writes while a vote is missing. So its first attempt waits only briefly. Each further
 	// one waits twice as long, after a pause.
 	firstPatience, lastPatience = 200 * time.Millisecond, 2 * time.Second
-	firstPause, lastPause       = 5 * time.Millisecond, 500 * time.Millisecond
 )
 
 // errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.
@@ -37,7 +36,8 @@ var errSplitting = &wire.Error{
 // the coordinator. body returns the part of a partition. done is called after a vote of no, and reports whether
 // the batch is no longer needed; then the id is zero.
 func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte, done func() bool) (txn.ID, error) {
-	for patience, pause := firstPatience, firstPause; ; pause = min(2*pause, lastPause) {
+	var pause backoff.Pause
+	for patience := firstPatience; ; {
 		id, err := n.attemptWhole(ctx, body, patience)
 		silent, isSilent := errors.AsType[*coordinator.UnavailableError](err)
 		switch {
@@ -53,7 +53,7 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 		default:
 			err = ErrLocked
 		}
-		if !timeutil.Sleep(ctx, pause) {
+		if !pause.Sleep(ctx, wholePauses) {
 			return txn.ID{}, err
 		}
 	}
@@ -124,7 +124,8 @@ func (n *Node) changeDatabases(ctx context.Context, c databaseChange, by *comman
 	}
 	deadline := time.Now().Add(flushTimeout)
 	uncertain := false
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	var pause backoff.Pause
+	for {
 		err := n.changeAtCoordinator(ctx, c)
 		if err == nil {
 			return nil
@@ -132,7 +133,7 @@ func (n *Node) changeDatabases(ctx context.Context, c databaseChange, by *comman
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
 		passes := err.Status.Retry() != wire.RetryNone || err.Status == wire.UnknownOutcome
 		switch {
-		case passes && time.Now().Before(deadline) && n.Ready() && timeutil.Sleep(ctx, pause):
+		case passes && time.Now().Before(deadline) && n.Ready() && pause.Sleep(ctx, wholePauses):
 		case uncertain:
 			return ErrUnknownOutcome
 		case err.Status == wire.NotLeader:
@@ -216,3 +217,6 @@ func (n *Node) commitChange(ctx context.Context, c databaseChange) error {
 	}
 	return err
 }
+
+// wholePauses are those between two attempts of a batch in all partitions. Read only.
+var wholePauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -113,10 +114,7 @@ func (o *Options) messageBytes() int {
 func (w *worker) nowMs() int64 { return w.clock().Milliseconds() }
 
 func (w *worker) notify() {
-	select {
-	case w.wake <- struct{}{}:
-	default: // the worker will wake up anyway
-	}
+	timeutil.Signal(w.wake)
 }
 
 // propose queues an entry for the group. It copies the entry, unless copied is set. It returns

@@ -3,6 +3,7 @@ package retry
 import (
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -29,7 +30,7 @@ type State struct {
 	redirects uint8 // consecutive NOT_LEADER replies; counts up to 2
 	doubts    uint8 // UNKNOWN_OUTCOME replies
 	renewals  uint8 // SESSION_EXPIRED replies
-	pause     Pause
+	pause     backoff.Pause
 }
 
 // Decided reports whether the last attempt returned the result of a write.
@@ -95,7 +96,7 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		return Decision{Again: true, Refresh: true}
 	}
 	l := Decision{Again: true}
-	pauses := ElectPauses()
+	pauses := ElectPauses
 	redirects := s.redirects
 	s.redirects = 0
 	switch s.Status {
@@ -118,7 +119,7 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		s.redirects = redirects
 		return l
 	case wire.Busy, wire.Loading:
-		pauses = RetryPauses()
+		pauses = RetryPauses
 	default:
 		s.AtLeader, l.Refresh = true, true
 	}

@@ -208,10 +208,10 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 		}
 		return d
 	}
-	if d, want := longest(wire.Busy), RetryPauses().Last; d > want || d < want/2 {
+	if d, want := longest(wire.Busy), RetryPauses.Last; d > want || d < want/2 {
 		t.Errorf("busy: %v, want %v", d, want)
 	}
-	if d, want := longest(wire.Unavailable), ElectPauses().Last; d > want || d < want/2 {
+	if d, want := longest(wire.Unavailable), ElectPauses.Last; d > want || d < want/2 {
 		t.Errorf("no leader: %v, want %v", d, want)
 	}
 }

@@ -1,8 +1,9 @@
-// Package timeutil has a sleep that a context can interrupt.
+// Package timeutil has the ways in which goroutines wait, and wake each other.
 package timeutil
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
@@ -15,5 +16,30 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// Ticks yields once in each period, until stop is closed.
+func Ticks(stop <-chan struct{}, period time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		for tick := time.Tick(period); ; {
+			select {
+			case <-stop:
+				return
+			case now := <-tick:
+				if !yield(now) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Signal wakes the goroutine that waits for c, whose capacity is 1. It never blocks: signals that
+// were not received yet count as one.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

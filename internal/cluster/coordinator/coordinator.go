@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 )
 
@@ -71,10 +72,7 @@ func New(n Node, x *exchange.Exchange) *Coordinator {
 
 // Changed must be called when a method of Node may return something new. It does not block.
 func (c *Coordinator) Changed() {
-	select {
-	case c.changed <- struct{}{}:
-	default: // Run will look anyway
-	}
+	timeutil.Signal(c.changed)
 }
 
 // Run recovers the batches of earlier coordinators whenever this node becomes the coordinator. It

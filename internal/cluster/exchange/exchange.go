@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -130,7 +131,8 @@ func (x *Exchange) Notify(r Request) { x.Start(r).Drop() }
 func (c *Call) send() {
 	o, r := &c.x.o, c.request
 	c.to = o.Leader(r.Partition)
-	c.resendAt = time.Now().Add(resendAfter<<min(c.attempts, 4) + TravelTime(len(r.Body)))
+	pause := backoff.Bounds{First: resendAfter, Last: 16 * resendAfter}.After(c.attempts + 1)
+	c.resendAt = time.Now().Add(pause + TravelTime(len(r.Body)))
 	c.attempts++
 	switch {
 	case c.to.IsZero():

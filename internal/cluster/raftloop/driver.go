@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -163,12 +164,6 @@ const (
 	// overheadPerMessage is the approximate size of the hard state and the commit record that
 	// follow the entries of a message.
 	overheadPerMessage = 96
-	// pauseFirst and pauseLast are the first and the longest pause between two attempts to append to a busy
-	// log.
-	pauseFirst, pauseLast = time.Millisecond, 250 * time.Millisecond
-	// pauseSegment is the longest pause while the log prepares a segment. Large values need that
-	// often, and no heartbeat leaves meanwhile.
-	pauseSegment = 16 * time.Millisecond
 	// stallTimeoutMs is how long records may wait for the disk before the node transfers its
 	// leaderships. Otherwise a leader with a hanging disk would continue to send heartbeats, and
 	// its groups would be blocked.
@@ -459,7 +454,7 @@ func (d *Driver) batchBytes() int64 {
 }
 
 func (d *Driver) appendSome() (uint64, error) {
-	pause := pauseFirst
+	var pause backoff.Pause
 	for {
 		pos, err := d.log.AppendReserved(d.recs...)
 		if !errors.Is(err, wal.ErrBusy) {
@@ -468,9 +463,11 @@ func (d *Driver) appendSome() (uint64, error) {
 		if err := d.log.Flush(d.log.AppendedPos()); err != nil {
 			return 0, err
 		}
-		if err := d.node.Pause(pause); err != nil {
+		if err := d.node.Pause(pause.Next(busyPauses)); err != nil {
 			return 0, err
 		}
-		pause = min(2*pause, pauseLast)
 	}
 }
+
+// busyPauses are those between two attempts to append to a busy log. Read only.
+var busyPauses = backoff.Bounds{First: time.Millisecond, Last: 250 * time.Millisecond}

@@ -3,9 +3,11 @@ package raftloop
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -75,7 +77,8 @@ func (d *Driver) claim(keep int64, sizes ...int) error {
 			need += size
 		}
 	}
-	for pause := pauseFirst; need > d.room || largest > d.batchBytes(); pause = min(2*pause, pauseSegment) {
+	var pause backoff.Pause
+	for need > d.room || largest > d.batchBytes() {
 		err := d.log.Prepare(need, largest)
 		if err == nil {
 			d.room = max(d.room, need)
@@ -84,7 +87,7 @@ func (d *Driver) claim(keep int64, sizes ...int) error {
 		if !errors.Is(err, wal.ErrBusy) {
 			return err
 		}
-		if err := d.node.Pause(pause); err != nil {
+		if err := d.node.Pause(pause.Next(segmentPauses)); err != nil {
 			return err
 		}
 	}
@@ -260,3 +263,7 @@ func (d *Driver) Record(recs ...wal.Record) error {
 	_, _, err := d.append(recs)
 	return err
 }
+
+// segmentPauses are those while the log prepares a segment. They are short: large values need that
+// often, and no heartbeat leaves meanwhile. Read only.
+var segmentPauses = backoff.Bounds{First: time.Millisecond, Last: 16 * time.Millisecond}

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
@@ -26,7 +29,7 @@ const (
 // impediment is the state of the pause after such a failure.
 type impediment struct {
 	until int64 // end of the pause, on the host's clock
-	pause int64 // length of the last pause, ms
+	pause backoff.Pause
 }
 
 // Impeded reports whether a leader here has recently failed to commit. This node should lead no
@@ -73,10 +76,10 @@ func (h *Host) beginPause() {
 		return
 	}
 	if h.now > i.until+lastPauseMs { // the last one was long ago
-		i.pause = 0
+		i.pause.Reset()
 	}
-	i.pause = min(max(2*i.pause, firstPauseMs), lastPauseMs)
-	i.until = h.now + i.pause
+	pauses := backoff.Bounds{First: firstPauseMs * time.Millisecond, Last: lastPauseMs * time.Millisecond}
+	i.until = h.now + i.pause.Next(pauses).Milliseconds()
 }
 
 // abstains reports whether a message would make this replica the leader during the pause.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -132,9 +133,7 @@ func host(c *conn) string {
 
 // acceptHello does the first half of the handshake on the accepting side, after a pause.
 func (c *conn) acceptHello(pause time.Duration) (hello, error) {
-	select {
-	case <-time.After(pause):
-	case <-c.t.ctx.Done():
+	if !timeutil.Sleep(c.t.ctx, pause) {
 		return hello{}, ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(c.t.ctx, c.t.limits.Handshake)

@@ -2,11 +2,13 @@ package transport
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -54,9 +56,8 @@ func (p *peer) run(ctx context.Context) {
 	t := p.t
 	defer p.discard(&p.queue)
 	defer p.queue.stop()
-	pause := t.limits.PauseMin
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	var pause backoff.Pause
+	pauses := backoff.Bounds{First: t.limits.PauseMin, Last: t.limits.PauseMax}
 	p.usage.at = time.Now()
 	for ctx.Err() == nil {
 		addr, ok := t.options.Resolve(p.node)
@@ -77,7 +78,7 @@ func (p *peer) run(ctx context.Context) {
 			end()
 			c.release()
 			if time.Since(began) > t.limits.PauseMax {
-				pause = t.limits.PauseMin
+				pause.Reset()
 			}
 		}
 		if ctx.Err() != nil {
@@ -92,16 +93,14 @@ func (p *peer) run(ctx context.Context) {
 		}
 		if err == errUnused || p.unused() {
 			p.awaitFrame(ctx)
-			pause = t.limits.PauseMin
+			pause.Reset()
 			continue
 		}
-		timer.Reset(time.Duration((0.5 + 0.5*t.random()) * float64(pause)))
-		pause = min(2*pause, t.limits.PauseMax)
 		select {
 		case <-ctx.Done():
-		case <-timer.C:
+		case <-time.After(pause.Take(pauses, rand.Uint64())):
 		case <-p.dialNow:
-			pause = t.limits.PauseMin
+			pause.Reset()
 		}
 	}
 }

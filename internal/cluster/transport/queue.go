@@ -3,6 +3,8 @@ package transport
 import (
 	"hash/crc32"
 	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // chunkSize is the size of the buffers for queued bytes.
@@ -114,10 +116,7 @@ func (q *queue) count(size int) {
 
 // notify wakes the sender.
 func (q *queue) notify() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(q.wake)
 }
 
 // put copies b into the chunks. mu is held.

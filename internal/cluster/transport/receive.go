@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // errReplaced closes the connection of a process that is refused with DuplicateID when it dials again.
@@ -35,10 +37,7 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
-	select {
-	case p.dialNow <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(p.dialNow)
 	var err error
 	c.withKeepalives(t.ctx, func(context.Context) { err = p.deliver(c, h.boot) })
 	if err == io.EOF {

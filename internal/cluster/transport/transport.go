@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -86,7 +85,6 @@ type Options struct {
 	Limits Limits
 	Logger *slog.Logger     // nil: no log
 	Now    func() time.Time // nil: time.Now. Only for statistics
-	Random func() float64   // nil: rand.Float64. For the jitter of pauses between dials
 }
 
 // Transport sends messages between this node and its peers. See the package comment.
@@ -95,7 +93,6 @@ type Transport struct {
 	limits     Limits
 	log        *slog.Logger
 	now        func() time.Time
-	random     func() float64
 	listener   net.Listener    // nil: no peer port
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -129,7 +126,7 @@ func New(options Options) (*Transport, error) {
 		return nil, fmt.Errorf("transport: a secret of %d bytes, not %d", len(options.Secret), SecretBytes)
 	}
 	t := &Transport{
-		options: options, limits: options.Limits, log: options.Logger, now: options.Now, random: options.Random,
+		options: options, limits: options.Limits, log: options.Logger, now: options.Now,
 		cluster: options.Cluster, peers: map[ring.NodeID]*peer{}, conns: map[*conn]struct{}{},
 	}
 	t.limits.setDefaults()
@@ -141,9 +138,6 @@ func New(options Options) (*Transport, error) {
 	}
 	if t.now == nil {
 		t.now = time.Now
-	}
-	if t.random == nil {
-		t.random = rand.Float64
 	}
 	t.logLimiter.now, t.failures.now = t.now, t.now
 	t.ctx, t.cancel = context.WithCancel(context.Background())

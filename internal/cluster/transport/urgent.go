@@ -3,8 +3,10 @@ package transport
 import (
 	"context"
 	"io"
+	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -62,7 +64,7 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(time.Duration((0.5 + 0.5*t.random()) * float64(t.limits.PauseMax))):
+		case <-time.After(backoff.Jitter(t.limits.PauseMax, rand.Uint64())):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -195,7 +196,7 @@ func (t *Track) charge(bytes int64) bool {
 		return false
 	}
 	if r.buffered.Add(bytes-t.newest.charged) >= writeBytes {
-		signal(r.due)
+		timeutil.Signal(r.due)
 	}
 	t.newest.charged = bytes
 	return true

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -155,14 +156,7 @@ func (r *Recorder) Run(ctx context.Context) {
 
 // sealRegularly has its own goroutine, so that a slow fsync does not fill the buffers.
 func (r *Recorder) sealRegularly(ctx context.Context) {
-	tick := time.NewTicker(sealEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range timeutil.Ticks(ctx.Done(), sealEvery) {
 		for _, t := range r.all() {
 			t.sealClosed(ctx)
 		}
@@ -170,14 +164,7 @@ func (r *Recorder) sealRegularly(ctx context.Context) {
 }
 
 // GiveWay deletes all files soon, because the log lacks space. It does not block.
-func (r *Recorder) GiveWay() { signal(r.noSpace) }
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (r *Recorder) GiveWay() { timeutil.Signal(r.noSpace) }
 
 // Close writes the buffers, for programs that read the files. Call it after the last Apply.
 func (r *Recorder) Close() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
@@ -36,7 +37,7 @@ func (r *Recorder) NoteRequest(request history.Request) {
 	defer q.mu.Unlock()
 	q.all = append(q.all[max(len(q.all)+1-maxRequests, 0):], request)
 	q.unsaved = true
-	signal(r.due) // so that a kill rarely loses it
+	timeutil.Signal(r.due) // so that a kill rarely loses it
 }
 
 // Requests returns the last requests, oldest first.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -127,10 +128,7 @@ func (f *Files) queue(v *Value) {
 	f.unwritten.Add(1)
 	f.waiting = append(f.waiting, *v)
 	v.Held = nil
-	select {
-	case f.Due <- struct{}{}:
-	default:
-	}
+	timeutil.Signal(f.Due)
 }
 
 // keep frees a value that has a file, and remembers the file.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -123,10 +124,7 @@ func (r *Recorder) watch() {
 	r.watched = now
 	r.mu.Unlock()
 	if idle {
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
+		timeutil.Signal(r.wake)
 	}
 }
 

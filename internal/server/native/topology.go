@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -14,10 +15,7 @@ import (
 // noteTopology wakes the pusher after a change of the topology. The node calls it, so it must return
 // quickly.
 func (s *Service) noteTopology() {
-	select {
-	case s.topologyChanged <- struct{}{}:
-	default: // the pusher will run anyway
-	}
+	timeutil.Signal(s.topologyChanged)
 }
 
 func serveTopology(s *frontEnd, req *wire.Request) error {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // streamConn is one connection of a Streams, with two goroutines. The reader passes input to the
@@ -52,8 +54,8 @@ func (l *streamConn) Deliver(result any) {
 	l.mail.Unlock()
 	switch {
 	case !ended:
-		signal(l.wake)
-		signal(l.more)
+		timeutil.Signal(l.wake)
+		timeutil.Signal(l.more)
 	case l.mu.TryLock():
 		l.completeDelivered()
 		l.mu.Unlock()
@@ -73,21 +75,14 @@ func (l *streamConn) completeDelivered() {
 	}
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Close implements Conn.
 func (l *streamConn) Close() {
 	l.mu.Lock()
 	l.broken = true
-	signal(l.more)
+	timeutil.Signal(l.more)
 	l.mu.Unlock()
 	l.raw.Close()
-	signal(l.wake)
+	timeutil.Signal(l.wake)
 }
 
 // Do implements Conn.
@@ -103,7 +98,7 @@ func (l *streamConn) drain() {
 	defer l.mu.Unlock()
 	l.stopping, l.draining = true, true
 	l.raw.SetReadDeadline(time.Unix(1, 0))
-	signal(l.more)
+	timeutil.Signal(l.more)
 }
 
 // closeStalled closes the connection if replies are waiting, the client has received nothing since
@@ -203,7 +198,7 @@ func (l *streamConn) advance() State {
 		st = l.settle()
 	}
 	l.ses.Unsent(Unsent{Bytes: l.unread(st)}) // the writer cannot count it while the client reads nothing
-	signal(l.wake)
+	timeutil.Signal(l.wake)
 	return st
 }
 
@@ -226,7 +221,7 @@ func (l *streamConn) stash() State {
 	if heldUntil != 0 && !l.awaits.Swap(true) {
 		l.driver.opts.Log.NotifyDurable(heldUntil, func() {
 			l.awaits.Store(false)
-			signal(l.wake)
+			timeutil.Signal(l.wake)
 		})
 	}
 	return l.ses.State()
@@ -248,7 +243,7 @@ func (l *streamConn) checkRoomLater() {
 				l.ses.Fail(why, err)
 			}
 		}
-		signal(l.more)
+		timeutil.Signal(l.more)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // write sends the session's output, and finally closes the connection.
@@ -42,7 +43,7 @@ func (l *streamConn) linger() {
 	allRead := l.draining && l.driver.opts.Host.IdleFor(l.ses) > lingerTime
 	lingers := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
 	l.raw.SetReadDeadline(time.Unix(1, 0))
-	signal(l.more)
+	timeutil.Signal(l.more)
 	l.mu.Unlock()
 	<-l.gone
 	if lingers {
@@ -78,9 +79,9 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 		return nil, true
 	}
 	if l.unsent.len() > 0 || st.Is(CanResume) && st.Held < l.room.size() {
-		signal(l.wake) // there is more output, or the session was only waiting for space
+		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
-	signal(l.more)
+	timeutil.Signal(l.more)
 	return out, l.broken || l.unsent.len() == 0 && (st.Over() || readerGone && st.Idle())
 }
 
@@ -115,7 +116,7 @@ func (l *streamConn) fail() {
 	defer l.mu.Unlock()
 	l.ses.Fail(FailedWrite, errors.New("the client did not read its replies in time, or has disconnected"))
 	l.broken = true
-	signal(l.more)
+	timeutil.Signal(l.more)
 }
 
 // end closes the connection and removes it from the host after the reader has ended.
@@ -123,7 +124,7 @@ func (l *streamConn) end() {
 	l.conn.Close()
 	l.mu.Lock()
 	l.broken = true
-	signal(l.more)
+	timeutil.Signal(l.more)
 	l.mu.Unlock()
 	<-l.gone
 	d := l.driver

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -168,7 +170,7 @@ func (c *Cluster) RequestTimeout() time.Duration { return c.o.RequestTimeout }
 
 // connect opens the client and then updates the view until Close.
 func (c *Cluster) connect() {
-	pause := connectFirst
+	var pauses backoff.Pause
 	for c.ctx.Err() == nil {
 		client, err := c.o.Open(c.ctx)
 		if err == nil {
@@ -180,9 +182,9 @@ func (c *Cluster) connect() {
 			return
 		}
 		c.failure.Store(&err)
+		pause := pauses.Next(backoff.Bounds{First: connectFirst, Last: connectLast})
 		c.o.Logger.Warn("the cluster cannot be reached; trying again", "in", pause.String(), "err", err)
-		c.sleep(pause)
-		pause = min(2*pause, connectLast)
+		timeutil.Sleep(c.ctx, pause)
 	}
 }
 
@@ -194,7 +196,7 @@ func (c *Cluster) watch(client Client) {
 		if c.ctx.Err() == nil {
 			c.note(v, err)
 		}
-		c.sleep(c.o.Poll)
+		timeutil.Sleep(c.ctx, c.o.Poll)
 	}
 }
 
@@ -219,14 +221,5 @@ func (c *Cluster) note(v *View, err error) {
 	case old.Epoch != v.Epoch || old.NodesDown != v.NodesDown || (old.Leaderless == 0) != (v.Leaderless == 0):
 		c.o.Logger.Info("the cluster has changed", "epoch", v.Epoch, "nodes", v.Nodes,
 			"down", v.NodesDown, "partitions_without_leader", v.Leaderless)
-	}
-}
-
-func (c *Cluster) sleep(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-c.ctx.Done():
 	}
 }

@@ -164,7 +164,7 @@ func (c *Cluster) ForwardToAll(ctx context.Context, req *wire.Request) (replies 
 // awaitClient connects to the cluster. It returns nil if that fails.
 func (c *Cluster) awaitClient() *Client {
 	for c.Connect(); c.client.Load() == nil && c.Connecting(); {
-		c.sleep(connectPoll)
+		timeutil.Sleep(c.ctx, connectPoll)
 	}
 	return c.client.Load()
 }

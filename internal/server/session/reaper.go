@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -63,14 +64,7 @@ func (s *Shared) noteEnd(ses *Session) {
 
 // RunReaper closes connections that exceed a time limit.
 func (s *Shared) RunReaper() {
-	tick := time.NewTicker(reapEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-s.Ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
 		s.ReapAll(s.NowMs())
 		s.CheckLeaders()
 		s.Rates.Update(&s.Counters)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Pacer is a rate limit, in bytes per second, for all the snapshot writes that share it. A nil *Pacer does
@@ -34,18 +36,10 @@ func (p *Pacer) Wait(ctx context.Context, n int) error {
 	if err := ctx.Err(); err != nil || p == nil {
 		return err
 	}
-	d := p.reserve(n)
-	if d <= 0 {
-		return nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if d := p.reserve(n); d > 0 && !timeutil.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // reserve books n bytes and returns how long to wait before writing them. Unused time does not accumulate:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -142,10 +143,7 @@ func (l *Log) Kick() {
 }
 
 func (l *Log) wakeRun() {
-	select {
-	case l.wake <- struct{}{}:
-	default: // a wake-up is already on its way
-	}
+	timeutil.Signal(l.wake)
 }
 
 // AppendedPos returns the position of the last Append.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -37,10 +38,7 @@ func (z zeroRange) overlaps(s *segment, from, to int64) bool {
 }
 
 func (l *Log) wakePreparer() {
-	select {
-	case l.prepareWake <- struct{}{}:
-	default: // a wake-up is already on its way
-	}
+	timeutil.Signal(l.prepareWake)
 }
 
 // prepare is the goroutine that keeps segments ready.

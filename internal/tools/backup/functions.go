@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -37,10 +37,11 @@ func (t *taker) addFunctions(ctx context.Context) error {
 // dumpFunctions tries for Options.Patience, because the meta group may be electing a leader.
 func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
-	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
+	var pause backoff.Pause
+	for {
 		payload, err := function(ctx, t.db, []byte("DUMP"))
 		final := err == nil || errors.Is(err, client.ErrPermission)
-		if final || t.o.Now().Sub(begun) > t.o.Patience || !timeutil.Sleep(ctx, pause) {
+		if final || t.o.Now().Sub(begun) > t.o.Patience || !pause.Sleep(ctx, pauses) {
 			return payload, err
 		}
 	}

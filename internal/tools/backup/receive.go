@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -22,10 +22,10 @@ const (
 	pieceWithin = time.Minute
 	// startsMost is how often a backup is restarted because a leader has changed.
 	startsMost = 10
-
-	pauseFirst = 50 * time.Millisecond
-	pauseLast  = 2 * time.Second
 )
+
+// pauses are those between two attempts of a request. Read only.
+var pauses = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
 
 // errGone means that the node does not know the token: another node is now the leader, or the node was
 // restarted.
@@ -112,17 +112,17 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 		within = beginWithin
 	}
 	req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
-	pause, begun := pauseFirst, r.t.o.Now()
+	var pause backoff.Pause
+	begun := r.t.o.Now()
 	for {
 		piece, again, err := r.askOnce(ctx, within, &req)
 		if err == nil || !again || flags&wire.BackupEnd != 0 ||
 			r.t.o.Now().Sub(begun) > r.t.o.Patience || ctx.Err() != nil {
 			return piece, err
 		}
-		if !timeutil.Sleep(ctx, pause) {
+		if !pause.Sleep(ctx, pauses) {
 			return piece, context.Cause(ctx)
 		}
-		pause = min(2*pause, pauseLast)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -107,12 +109,9 @@ func (f *Follower) Run(ctx context.Context) error {
 		if f.status.phase.Load() == Following || time.Since(began) > time.Minute {
 			attempt = 0 // it has worked
 		}
-		wait := min(250*time.Millisecond<<min(attempt, 6), 10*time.Second)
+		wait := backoff.Bounds{First: 250 * time.Millisecond, Last: 10 * time.Second}.After(attempt + 1)
 		f.o.Tell("%v; trying again in %v", err, wait)
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		timeutil.Sleep(ctx, wait)
 	}
 }
 
@@ -258,17 +257,16 @@ func (f *Follower) reopen() error {
 	old := f.target
 	old.close()
 	f.o.Tell("the connection to VegaDB has ended: %v", old.err)
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	var pause backoff.Pause
+	for {
 		t, err := openTarget(f.ctx, &f.o.Target, &f.status.applied)
 		if err == nil {
 			t.failed = old.takeFailed()
 			f.target = t
 			return nil
 		}
-		select {
-		case <-f.ctx.Done():
+		if !pause.Sleep(f.ctx, backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}) {
 			return f.ctx.Err()
-		case <-time.After(wait):
 		}
 	}
 }

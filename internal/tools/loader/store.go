@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 )
 
 // StoreIn returns a Store for a VegaDB. ifAbsent leaves out records whose keys exist.
@@ -140,7 +141,8 @@ func forNow(err error) bool {
 func Retry(err error, attempt int) (time.Duration, bool) {
 	const attempts = 20
 	again := forNow(err) && !errors.Is(err, client.ErrMemoryLimit) // waiting does not help there
-	return min(100*time.Millisecond<<min(attempt-1, 5), 2*time.Second), again && attempt <= attempts
+	pauses := backoff.Bounds{First: 100 * time.Millisecond, Last: 2 * time.Second}
+	return pauses.After(attempt), again && attempt <= attempts
 }
 
 // restore stores a value of any type.

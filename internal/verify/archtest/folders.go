@@ -82,7 +82,7 @@ var mayImport = map[string]string{
 	"storage/...":   "storage/store",
 	"protocol/glob": "protocol/resp",
 	"protocol/...":  "base/... protocol/wire",
-	"base/...":      "base/database base/invariants base/mutant base/vfs",
+	"base/...":      "base/database base/invariants base/mutant base/timeutil base/vfs",
 
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command history/... storage/snapshot " +

@@ -1,4 +1,4 @@
-package retry
+package backoff
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
-	b := DialPauses()
+	b := Bounds{5 * time.Millisecond, 2 * time.Second}
 	var p Pause
 	for want := b.First; ; want *= 2 {
 		want = min(want, b.Last)
@@ -33,9 +33,9 @@ func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 func TestPause_GoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
 	var p Pause
 	for range 20 {
-		p.Take(RetryPauses(), 0)
+		p.Take((Bounds{time.Millisecond, time.Minute}), 0)
 	}
-	if d, want := p.Take(ElectPauses(), 1<<64-1), RetryPauses().Last; d != want {
+	if d, want := p.Take(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
 		t.Errorf("%v, want %v", d, want)
 	}
 }
@@ -50,5 +50,13 @@ func TestPause_JitterIsSpreadOverTheUpperHalf(t *testing.T) {
 	})
 	if Jitter(2*time.Second, 1<<63) != 1500*time.Millisecond {
 		t.Error("the middle is not in the middle")
+	}
+}
+
+func TestBounds_AfterCountsFromTheFirstFailure(t *testing.T) {
+	for failures, want := range map[int]time.Duration{1: 3, 2: 6, 3: 12, 4: 20, 1 << 30: 20} {
+		if got := (Bounds{3, 20}).After(failures); got != want {
+			t.Errorf("after %d failures: %d, want %d", failures, got, want)
+		}
 	}
 }
