@@ -53,6 +53,12 @@ type commandShape struct {
 	reads             bool
 }
 
+// The shapes of most commands: their first argument is their only key. Read only.
+var (
+	readsKey  = commandShape{first: 1, last: 1, step: 1, reads: true}
+	writesKey = commandShape{first: 1, last: 1, step: 1}
+)
+
 // connectionCommands change the state of their connection. The value is what to use instead. Read only.
 var connectionCommands = map[string]string{
 	"multi": "Transact", "exec": "Transact", "discard": "Transact", "watch": "Transact", "unwatch": "Transact",

@@ -32,6 +32,8 @@ func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
 		native := (s.Kind == command.KindRead || s.Kind == command.KindWrite) && s.FirstKey != 0 && s.Wait == nil &&
 			s.FindKeys == nil && s.FindPatterns == nil && s.TargetDatabase == nil && s.Variant == nil
 		switch {
+		case native && s.FirstKey == 1 && s.LastKey == 1:
+			lines = append(lines, fmt.Sprintf("%q: %s,", s.Name, map[bool]string{true: "readsKey", false: "writesKey"}[reads]))
 		case native:
 			lines = append(lines, fmt.Sprintf("%q: {%d, %d, %d, %v},", s.Name, s.FirstKey, s.LastKey, s.KeyStep, reads))
 		case reads:

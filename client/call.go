@@ -1,9 +1,10 @@
 package client
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"encoding/binary"
 	"math"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -192,12 +193,7 @@ func (cl *call) appendBody(dst []byte) []byte {
 }
 
 // setFrameID writes the request id into an encoded frame.
-func setFrameID(frame []byte, id uint32) {
-	frame[8] = byte(id)
-	frame[9] = byte(id >> 8)
-	frame[10] = byte(id >> 16)
-	frame[11] = byte(id >> 24)
-}
+func setFrameID(frame []byte, id uint32) { binary.LittleEndian.PutUint32(frame[8:], id) }
 
 // apply adds options to the request. It refuses options that are not in allowed.
 func (cl *call) apply(opts []Option, allowed optionKind) error {
@@ -206,42 +202,15 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 		if o.kind&allowed == 0 {
 			return cl.invalidArgument("option " + o.kind.String() + " does not apply here")
 		}
+		cl.req.OpFlags |= o.flag
 		switch o.kind {
 		case optTTL, optExpireAt:
 			if o.n == 0 {
 				return cl.invalidArgument("WithTTL needs a positive duration")
 			}
-			flag := wire.WriteTTL
-			if o.kind == optExpireAt {
-				flag = wire.WriteExpireAt
-			}
-			cl.req.OpFlags |= flag
 			cl.expiry = o.n
-		case optKeepTTL:
-			cl.req.OpFlags |= wire.WriteKeepTTL
-		case optIfAbsent:
-			cl.req.OpFlags |= wire.WriteIfAbsent
-		case optIfPresent:
-			cl.req.OpFlags |= wire.WriteIfPresent
 		case optIfVersion:
-			cl.req.OpFlags |= wire.WriteIfVersion
 			cl.ifVersion = o.n
-		case optIfNoExpiry:
-			cl.req.OpFlags |= wire.ExpireIfNone
-		case optIfExpiry:
-			cl.req.OpFlags |= wire.ExpireIfSome
-		case optIfLater:
-			cl.req.OpFlags |= wire.ExpireIfLater
-		case optIfEarlier:
-			cl.req.OpFlags |= wire.ExpireIfEarlier
-		case optKeysOnly:
-			cl.req.OpFlags |= wire.ScanKeysOnly
-		case optAllTypes:
-			cl.req.OpFlags |= wire.ScanAllTypes
-		case optNoLarge:
-			cl.req.OpFlags |= wire.ScanNoLarge
-		case optWait:
-			cl.req.OpFlags |= wire.SnapshotWait
 		case optNode: // see applyAt
 		case optDatabase:
 			cl.value = []byte{byte(min(o.n, math.MaxUint8))}
@@ -276,7 +245,6 @@ func (cl *call) applyHeader(o *Option) {
 		cl.req.Flags |= wire.FlagReceipt | wire.FlagTiming
 		cl.receipt = o.receipt
 	case optPrevious:
-		cl.req.OpFlags |= wire.WriteReturnOld
 		cl.previous = o.before
 	}
 }

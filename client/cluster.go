@@ -30,7 +30,7 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 		}
 		return nil
 	}
-	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, listPartitions, add)
+	err = c.onLeaders(ctx, opts, readOptions|optDatabase, 0, add)
 	return total, err
 }
 
@@ -40,10 +40,6 @@ type DatabaseCount = wire.DatabaseCount
 // CountByDatabase is Count for each database. The index of the result is the number of the database.
 func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]DatabaseCount, error) {
 	sums := make([]DatabaseCount, database.Count)
-	prepare := func(cl *call, leaders []*node) {
-		cl.req.OpFlags |= wire.CountByDatabase
-		listPartitions(cl, leaders)
-	}
 	add := func(calls []*call) error {
 		for _, cl := range calls {
 			if err := wire.AddDatabaseCounts(sums, cl.dst); err != nil {
@@ -52,7 +48,7 @@ func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]Databas
 		}
 		return nil
 	}
-	if err := c.onLeaders(ctx, wire.OpCount, opts, readOptions, prepare, add); err != nil {
+	if err := c.onLeaders(ctx, opts, readOptions, wire.CountByDatabase, add); err != nil {
 		return nil, err
 	}
 	return sums, nil
@@ -235,12 +231,12 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	return errs
 }
 
-// onLeaders executes op on every node that leads a partition, and passes the calls to done when all have
+// onLeaders sends COUNT to every node that leads a partition, and passes the calls to done when all have
 // succeeded. If a leader changes in between, a partition may be missing or counted twice. Then onLeaders
-// asks all leaders again. In a cluster, prepare may change each call before it is sent; it may be nil.
+// asks all leaders again.
 func (c *Client) onLeaders(
-	ctx context.Context, op wire.Op, opts []Option, allowed optionKind,
-	prepare func(cl *call, leaders []*node), done func([]*call) error,
+	ctx context.Context, opts []Option, allowed optionKind,
+	flags uint8, done func([]*call) error,
 ) error {
 	if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 && c.routes.Load() != nil {
 		var cancel context.CancelFunc
@@ -249,7 +245,7 @@ func (c *Client) onLeaders(
 	}
 	var pause backoff.Pause
 	for {
-		again, err := c.onLeadersOnce(ctx, op, opts, allowed, prepare, done)
+		again, err := c.onLeadersOnce(ctx, opts, allowed, flags, done)
 		if !again {
 			return err
 		}
@@ -264,12 +260,12 @@ func (c *Client) onLeaders(
 // there is no time left.
 func (c *Client) onLeadersOnce(
 	ctx context.Context,
-	op wire.Op,
 	opts []Option,
 	allowed optionKind,
-	prepare func(cl *call, leaders []*node),
+	flags uint8,
 	done func([]*call) error,
 ) (again bool, err error) {
+	const op = wire.OpCount
 	r := c.routes.Load()
 	leaders, complete := r.leaders()
 	if !complete {
@@ -305,9 +301,8 @@ func (c *Client) onLeadersOnce(
 			cl.singleAttempt = true
 			cl.partition = slices.Index(leaders, n)
 		}
-		if prepare != nil {
-			prepare(cl, leaders)
-		}
+		cl.req.OpFlags |= flags
+		listPartitions(cl, leaders)
 		cl.dst = cl.scratch[:0]
 	}
 	errs := c.doAll(ctx, calls)
@@ -322,7 +317,7 @@ func (c *Client) onLeadersOnce(
 	}
 	// A node counts only the partitions that it leads, so a new partition could be missing: see
 	// discoverPartitions.
-	if op == wire.OpCount && r != nil &&
+	if r != nil &&
 		slices.ContainsFunc(calls, func(cl *call) bool { return !c.requestTopologyOn(ctx, cl.via) }) {
 		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Cause: errNoTopology}
 	}

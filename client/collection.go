@@ -75,11 +75,7 @@ func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
 	cl.name, cl.tag = args[0], viewOf(cl.key)
-	cl.body = wire.BeginCommand(cl.body[:0], respVersion)
-	for _, arg := range args {
-		cl.body = wire.AppendCommandArg(cl.body, arg)
-	}
-	wire.FinishCommand(cl.body, 0, len(args))
+	cl.body = wire.AppendCommand(cl.body[:0], respVersion, args)
 	cl.value, cl.dst = cl.body, cl.scratch[:0]
 }
 

@@ -49,11 +49,7 @@ func (c *Client) DoKey(
 	if c.routes.Load() != nil && len(args) > 2 {
 		c.describeRaw(cl, args)
 	}
-	cl.body = wire.BeginCommand(cl.body[:0], uint8(respVersion))
-	for _, arg := range args {
-		cl.body = wire.AppendCommandArg(cl.body, arg)
-	}
-	wire.FinishCommand(cl.body, 0, len(args))
+	cl.body = wire.AppendCommand(cl.body[:0], uint8(respVersion), args)
 	cl.value = cl.body
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err

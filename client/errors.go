@@ -2,8 +2,7 @@ package client
 
 import (
 	"errors"
-	"strconv"
-	"strings"
+	"fmt"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -94,38 +93,26 @@ const maxKeyInError = 64
 
 // Error returns a description in one line.
 func (e *Error) Error() string {
-	var b strings.Builder
-	b.WriteString("vegadb: ")
-	b.WriteString(e.Op)
-	if e.Key != "" {
-		b.WriteByte(' ')
-		if len(e.Key) > maxKeyInError {
-			b.WriteString(strconv.Quote(e.Key[:maxKeyInError]))
-			b.WriteString("…")
-		} else {
-			b.WriteString(strconv.Quote(e.Key))
-		}
+	text := "vegadb: " + e.Op
+	if len(e.Key) > maxKeyInError {
+		text += fmt.Sprintf(" %q…", e.Key[:maxKeyInError])
+	} else if e.Key != "" {
+		text += fmt.Sprintf(" %q", e.Key)
 	}
 	if e.Node != "" {
-		b.WriteString(" on ")
-		b.WriteString(e.Node)
+		text += " on " + e.Node
 	}
-	b.WriteString(": ")
-	b.WriteString(e.Status.String())
+	text += ": " + e.Status.String()
 	if e.Message != "" {
-		b.WriteString(": ")
-		b.WriteString(e.Message)
+		text += ": " + e.Message
 	}
 	if e.Cause != nil {
-		b.WriteString(": ")
-		b.WriteString(e.Cause.Error())
+		text += ": " + e.Cause.Error()
 	}
 	if e.RetryAfter > 0 {
-		b.WriteString(" (retry after ")
-		b.WriteString(e.RetryAfter.String())
-		b.WriteByte(')')
+		text += fmt.Sprintf(" (retry after %v)", e.RetryAfter)
 	}
-	return b.String()
+	return text
 }
 
 // Is reports whether target is the Err… value for the status of e.

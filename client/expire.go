@@ -59,11 +59,7 @@ func (c *Client) expire(ctx context.Context, key string, when Option, opts []Opt
 	if err := cl.apply(opts, writeOptions|optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier); err != nil {
 		return 0, err
 	}
-	cl.dst = cl.scratch[:0]
-	if err := c.do(ctx, cl); err != nil {
-		return 0, err
-	}
-	return cl.version, nil
+	return c.doWrite(ctx, cl)
 }
 
 // GetAndExpire returns the value of key and sets its time to live to ttl, in one step. Use it for

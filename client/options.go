@@ -96,6 +96,7 @@ const (
 // ErrInvalidArgument. So no option is silently ignored.
 type Option struct {
 	kind    optionKind
+	flag    uint8 // of the operation; 0: none
 	n       uint64
 	text    string
 	receipt *Receipt
@@ -150,38 +151,44 @@ func (k optionKind) String() string {
 
 // WithTTL lets the entry expire after ttl. It applies to Put, and to Increment if it creates the entry. ttl
 // must be positive, and is rounded up to a millisecond.
-func WithTTL(ttl time.Duration) Option { return Option{kind: optTTL, n: ttlMs(ttl)} }
+func WithTTL(ttl time.Duration) Option {
+	return Option{kind: optTTL, flag: wire.WriteTTL, n: ttlMs(ttl)}
+}
 
 // WithExpireAt is like WithTTL, but sets the time at which the entry expires. A time in the past deletes
 // the entry.
-func WithExpireAt(t time.Time) Option { return Option{kind: optExpireAt, n: unixMs(t)} }
+func WithExpireAt(t time.Time) Option {
+	return Option{kind: optExpireAt, flag: wire.WriteExpireAt, n: unixMs(t)}
+}
 
 // KeepTTL lets a Put keep the present expiry of the entry. Without KeepTTL, WithTTL or WithExpireAt, a Put
 // removes the expiry.
-func KeepTTL() Option { return Option{kind: optKeepTTL} }
+func KeepTTL() Option { return Option{kind: optKeepTTL, flag: wire.WriteKeepTTL} }
 
 // IfAbsent lets Put only create an entry. If the key exists, Put returns ErrAlreadyExists.
-func IfAbsent() Option { return Option{kind: optIfAbsent} }
+func IfAbsent() Option { return Option{kind: optIfAbsent, flag: wire.WriteIfAbsent} }
 
 // IfPresent lets Put only replace an entry. If the key does not exist, Put returns ErrNotFound.
-func IfPresent() Option { return Option{kind: optIfPresent} }
+func IfPresent() Option { return Option{kind: optIfPresent, flag: wire.WriteIfPresent} }
 
 // IfVersion executes a Put or Delete only if the entry has this version. Otherwise the call returns
 // ErrVersionMismatch. Version 0 means "no entry".
-func IfVersion(version uint64) Option { return Option{kind: optIfVersion, n: version} }
+func IfVersion(version uint64) Option {
+	return Option{kind: optIfVersion, flag: wire.WriteIfVersion, n: version}
+}
 
 // IfNoExpiry lets Expire change only entries without an expiry. Otherwise Expire returns
 // ErrConditionFailed; the same is true for the next three options.
-func IfNoExpiry() Option { return Option{kind: optIfNoExpiry} }
+func IfNoExpiry() Option { return Option{kind: optIfNoExpiry, flag: wire.ExpireIfNone} }
 
 // IfExpiry lets Expire change only entries with an expiry.
-func IfExpiry() Option { return Option{kind: optIfExpiry} }
+func IfExpiry() Option { return Option{kind: optIfExpiry, flag: wire.ExpireIfSome} }
 
 // IfLater lets Expire only move the expiry to a later time. No expiry counts as the latest time.
-func IfLater() Option { return Option{kind: optIfLater} }
+func IfLater() Option { return Option{kind: optIfLater, flag: wire.ExpireIfLater} }
 
 // IfEarlier lets Expire only move the expiry to an earlier time.
-func IfEarlier() Option { return Option{kind: optIfEarlier} }
+func IfEarlier() Option { return Option{kind: optIfEarlier, flag: wire.ExpireIfEarlier} }
 
 // WithConsistency sets the consistency of a read. The default is set on the server; without a setting
 // there, it is Linearizable.
@@ -204,22 +211,24 @@ func WithReceipt(r *Receipt) Option { return Option{kind: optReceipt, receipt: r
 
 // WithPrevious fills p with the entry before a Put or Delete, also if the condition of the call was not
 // met.
-func WithPrevious(p *Previous) Option { return Option{kind: optPrevious, before: p} }
+func WithPrevious(p *Previous) Option {
+	return Option{kind: optPrevious, flag: wire.WriteReturnOld, before: p}
+}
 
 // WithPrefix limits Scan to keys with this prefix.
 func WithPrefix(prefix string) Option { return Option{kind: optPrefix, text: prefix} }
 
 // WithKeysOnly lets Scan return keys without values, versions and expiries.
-func WithKeysOnly() Option { return Option{kind: optKeysOnly} }
+func WithKeysOnly() Option { return Option{kind: optKeysOnly, flag: wire.ScanKeysOnly} }
 
 // WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then
 // set. Without it, Scan ends with ErrWrongType at such a value.
-func WithAllTypes() Option { return Option{kind: optAllTypes} }
+func WithAllTypes() Option { return Option{kind: optAllTypes, flag: wire.ScanAllTypes} }
 
 // WithoutLargeValues lets a Scan with WithAllTypes return an empty Value for a collection above
 // 64 MiB or about a million elements. Read it in pieces, for example with HSCAN. Without this
 // option, Scan ends with ErrTooLarge at a value that does not fit into a frame.
-func WithoutLargeValues() Option { return Option{kind: optNoLarge} }
+func WithoutLargeValues() Option { return Option{kind: optNoLarge, flag: wire.ScanNoLarge} }
 
 // WithPageSize sets how many entries Scan fetches per request. Default 1,000.
 func WithPageSize(entries int) Option {
@@ -228,7 +237,7 @@ func WithPageSize(entries int) Option {
 
 // WithWait lets Snapshot return only when the snapshot is complete. It lets methods such as
 // List.PopLeft and Group.Read wait until there is an element.
-func WithWait() Option { return Option{kind: optWait} }
+func WithWait() Option { return Option{kind: optWait, flag: wire.SnapshotWait} }
 
 // WithNode sends the request to one node of the cluster, given by its id or by its address in the topology.
 // It applies to Stats, Ping, Snapshot and Admin.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -62,11 +63,8 @@ func (c *Client) dialRedisAt(ctx context.Context, address string) (*redisConn, e
 
 func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 	hello := []string{"HELLO", "3"}
-	switch {
-	case o.Username != "":
-		hello = append(hello, "AUTH", o.Username, o.Password)
-	case o.Password != "":
-		hello = append(hello, "AUTH", "default", o.Password)
+	if o.Username != "" || o.Password != "" {
+		hello = append(hello, "AUTH", cmp.Or(o.Username, "default"), o.Password)
 	}
 	for _, step := range []struct {
 		args             []string
@@ -111,10 +109,7 @@ func replyError(reply []byte) *Error {
 
 func (rc *redisConn) send(args ...string) error {
 	var w resp.Writer
-	w.Array(len(args))
-	for _, arg := range args {
-		w.BulkString(arg)
-	}
+	w.Strings(args)
 	_, err := rc.nc.Write(w.Buf)
 	return err
 }

@@ -119,9 +119,7 @@ func (a *Applier) recordCall() {
 	}
 	e.at(a.now)
 	if c.valueKey == nil {
-		flagsAt := len(e.Ops) + 1
 		e.Ops = AppendCall(e.Ops, a.op.args)
-		e.Ops[flagsAt] = byte(a.op.flags)
 		return
 	}
 	if s, h, found := a.Find(c.valueKey, &a.old); found {

@@ -37,19 +37,13 @@ func missingFeature(name string) string {
 		arrays = "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen " +
 			"armget armset arnext arop arring arscan arseek arset"
 	)
-	switch {
-	case strings.HasPrefix(name, "ft."), strings.HasPrefix(name, "_ft."):
-		return "search"
-	case strings.HasPrefix(name, "ts."):
-		return "time series"
-	case strings.HasPrefix(name, "cf."):
-		return "cuckoo filters"
-	case strings.HasPrefix(name, "cms."):
-		return "count-min sketches"
-	case strings.HasPrefix(name, "topk."):
-		return "top-k lists"
-	case strings.HasPrefix(name, "tdigest."):
-		return "t-digests"
+	modules := map[string]string{
+		"ft": "search", "_ft": "search", "ts": "time series", "cf": "cuckoo filters",
+		"cms": "count-min sketches", "topk": "top-k lists", "tdigest": "t-digests",
+	}
+	switch module, _, dotted := strings.Cut(name, "."); {
+	case dotted:
+		return modules[module]
 	case slices.Contains(strings.Fields(vectorSets), name):
 		return "vector sets"
 	case slices.Contains(strings.Fields(arrays), name):

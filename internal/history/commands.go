@@ -1,6 +1,9 @@
 package history
 
-import "github.com/prakashpandey/vegadb/internal/base/database"
+import (
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+)
 
 // Command is an op of a record as a command of Redis. Package redo makes them.
 type Command struct {
@@ -12,11 +15,11 @@ type Command struct {
 
 // Append appends the encoding.
 func (c *Command) Append(dst []byte) []byte {
-	dst = appendNumbers(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
+	dst = varint.Append(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
 	for _, place := range c.Keys {
-		dst = appendNumbers(dst, uint64(place))
+		dst = varint.Append(dst, uint64(place))
 	}
-	dst = appendNumbers(dst, uint64(len(c.Args)))
+	dst = varint.Append(dst, uint64(len(c.Args)))
 	for _, arg := range c.Args {
 		dst = appendBytes(dst, arg)
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
 // Cursor is the place in a partition after all records up to Index.
@@ -60,9 +62,9 @@ type End struct {
 
 // Append appends the encoding.
 func (e *End) Append(dst []byte) []byte {
-	dst = appendNumbers(dst, uint64(e.Partition), e.Index, e.Passed.Epoch, e.Passed.Counter, uint64(len(e.Children)))
+	dst = varint.Append(dst, uint64(e.Partition), e.Index, e.Passed.Epoch, e.Passed.Counter, uint64(len(e.Children)))
 	for _, child := range e.Children {
-		dst = appendNumbers(dst, uint64(child))
+		dst = varint.Append(dst, uint64(child))
 	}
 	return dst
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
 // Record is what one log entry has changed in its partition.
@@ -90,25 +92,25 @@ func (r *Record) AppendHead(dst []byte, opsBytes int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Time))
 	if len(r.Batch.Members) > 0 {
 		dst[flagsAt] |= hasBatch
-		dst = appendNumbers(dst, r.Batch.ID.Epoch, r.Batch.ID.Counter, uint64(len(r.Batch.Members)))
+		dst = varint.Append(dst, r.Batch.ID.Epoch, r.Batch.ID.Counter, uint64(len(r.Batch.Members)))
 		for _, m := range r.Batch.Members {
-			dst = appendNumbers(dst, uint64(m.Partition), m.Index)
+			dst = varint.Append(dst, uint64(m.Partition), m.Index)
 		}
 	}
 	if r.Split.At != 0 {
 		dst[flagsAt] |= hasSplit
-		dst = appendNumbers(dst, uint64(r.Split.Into), uint64(r.Split.At))
+		dst = varint.Append(dst, uint64(r.Split.Into), uint64(r.Split.At))
 	}
 	if r.TimeBefore != 0 {
 		dst[flagsAt] |= hasTimeBefore
-		dst = appendNumbers(dst, uint64(r.TimeBefore))
+		dst = varint.Append(dst, uint64(r.TimeBefore))
 	}
 	if r.AllKeys {
 		dst[flagsAt] |= allKeys
 	}
 	if r.Flushed != 0 {
 		dst[flagsAt] |= hasFlushed
-		dst = appendNumbers(dst, uint64(r.Flushed))
+		dst = varint.Append(dst, uint64(r.Flushed))
 	}
 	return binary.AppendUvarint(dst, uint64(opsBytes))
 }
@@ -152,7 +154,7 @@ type Page struct {
 
 // Append appends the encoding. More records can be appended to it.
 func (p *Page) Append(dst []byte) []byte {
-	dst = appendNumbers(dst, p.After, p.Last, uint64(p.Complete))
+	dst = varint.Append(dst, p.After, p.Last, uint64(p.Complete))
 	for i := range p.Records {
 		dst = p.Records[i].Append(dst)
 	}

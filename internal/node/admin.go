@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -85,18 +86,24 @@ func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, erro
 // change executes op in the meta group.
 func (a *admin) change(ctx context.Context, op meta.Op, message string) ([]byte, error) {
 	before := a.meta.view.Load().Epoch
-	result, err := a.meta.propose(ctx, op)
+	text, err := a.commit(ctx, op)
 	if err != nil {
-		return nil, &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
-	}
-	if result.Code != meta.OK {
-		return nil, &wire.Error{Status: wire.InvalidArgument, Text: result.Text}
-	}
-	if result.Text != "" {
-		message = result.Text
+		return nil, err
 	}
 	after := a.meta.view.Load().Epoch
-	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: message})
+	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, message)})
+}
+
+// commit proposes an administrator's command, and returns the text of its result. The error has a status.
+func (a *admin) commit(ctx context.Context, op meta.Op) (string, error) {
+	result, err := a.meta.propose(ctx, op)
+	if err != nil {
+		return "", wire.Errorf(wire.UnknownOutcome, "%v", err)
+	}
+	if result.Code != meta.OK {
+		return "", wire.Errorf(wire.InvalidArgument, "%s", result.Text)
+	}
+	return result.Text, nil
 }
 
 func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
@@ -110,12 +117,8 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		if err := a.claimArchive(ctx, r); err != nil {
 			return nil, err
 		}
-		result, err := a.meta.propose(ctx, op)
-		if err != nil {
-			return nil, &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
-		}
-		if result.Code != meta.OK {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: result.Text}
+		if _, err := a.commit(ctx, op); err != nil {
+			return nil, err
 		}
 		before := settingOf(view, r.Key)
 		view = a.meta.view.Load()

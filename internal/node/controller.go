@@ -53,7 +53,7 @@ func clusterSettings() []clusterSetting {
 			checkOneOf(switchAuto, switchOn, switchOff)},
 		{settingLeaders, placeAuto,
 			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
-			checkLeaders},
+			checkOneOf(placeAuto, placeTogether, placeSpread)},
 		{settingEvents, "", "if not empty, it replaces the setting of this name on each node", config.CheckKeyspaceEvents},
 		{settingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
 		{settingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},

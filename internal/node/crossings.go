@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -27,13 +26,6 @@ const (
 
 // settingGathered is not empty while "leaders auto" keeps the leaders together. Users cannot set it.
 const settingGathered = "leaders-gathered"
-
-func checkLeaders(value string) error {
-	if value != placeAuto && value != placeTogether && value != placeSpread {
-		return fmt.Errorf("%q is not auto, together or spread", value)
-	}
-	return nil
-}
 
 // wantsLeadersTogether reports whether the coordinator's node should lead all partitions that it has.
 func wantsLeadersTogether(view *meta.State) bool {

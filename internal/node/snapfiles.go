@@ -90,7 +90,7 @@ func (f *snapshotFiles) retire(group uint32, keep int) error {
 		defer r.FindBases()
 		remove = r.Retire
 	}
-	return snapshot.PruneWith(f.fs, f.dir.SnapshotDir(), group, keep, remove)
+	return snapshot.Prune(f.fs, f.dir.SnapshotDir(), group, keep, remove)
 }
 
 const noSnapshot = math.MaxUint64
@@ -146,9 +146,6 @@ func (f *snapshotFiles) writeMeta(ctx context.Context) error {
 
 // noEntries is the empty list of entries of the meta group.
 type noEntries struct{}
-
-// Len returns 0.
-func (noEntries) Len() int { return 0 }
 
 // Next returns no entries.
 func (noEntries) Next([]store.Entry) []store.Entry { return nil }

@@ -21,9 +21,6 @@ const snapshotRetryAfter = 30 * time.Second
 // noSpaceRetryAfter is the pause after snapshots that did not free enough space for the log.
 const noSpaceRetryAfter = 5 * time.Second
 
-// ErrSnapshotRunning is returned by StartSnapshot if a snapshot is already being written.
-var ErrSnapshotRunning = errors.New("a snapshot is already being written")
-
 // ErrSnapshotCancelled is the result of a snapshot after CancelSnapshot.
 var ErrSnapshotCancelled = errors.New("the snapshot was cancelled")
 

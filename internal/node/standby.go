@@ -164,14 +164,8 @@ func (n *Node) setStandby(ctx context.Context, value string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	result, err := n.meta.propose(ctx, op)
-	if err != nil {
-		return &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
-	}
-	if result.Code != meta.OK {
-		return &wire.Error{Status: wire.InvalidArgument, Text: result.Text}
-	}
-	return nil
+	_, err := n.admin.commit(ctx, op)
+	return err
 }
 
 func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {

@@ -95,7 +95,7 @@ func newWorker(n *Node, seed uint64) *worker {
 		TotalKeepBytes: n.opts.keepTotal(),
 		SpareDelayMs:   spareDelayMs,
 		Seed:           seed,
-		Logger:         raftLogger{n.logger},
+		Logger:         newRaftLogger(n.logger),
 	}, 0)
 	return w
 }

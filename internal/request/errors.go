@@ -53,37 +53,33 @@ var (
 
 // Errors with a status of the native protocol.
 var (
-	ErrDeadline    = statusError(wire.Timeout, "the deadline had passed before the request was executed")
-	ErrUserRemoved = statusError(wire.Unauthenticated, "the user was removed; connect again")
-	ErrKeyDenied   = statusError(wire.PermissionDenied, "the user has no right to do this with the key")
-	ErrFrameSize   = statusError(wire.TooLarge, "the reply exceeds the maximum frame size: request less at once")
-	ErrOldValues   = statusError(wire.UnknownOutcome,
+	ErrDeadline    = wire.Errorf(wire.Timeout, "the deadline had passed before the request was executed")
+	ErrUserRemoved = wire.Errorf(wire.Unauthenticated, "the user was removed; connect again")
+	ErrKeyDenied   = wire.Errorf(wire.PermissionDenied, "the user has no right to do this with the key")
+	ErrFrameSize   = wire.Errorf(wire.TooLarge, "the reply exceeds the maximum frame size: request less at once")
+	ErrOldValues   = wire.Errorf(wire.UnknownOutcome,
 		"executed, but the requested old values exceed the maximum frame size")
-	ErrReplyTooLarge = statusError(wire.UnknownOutcome, "executed, but the reply exceeds the maximum frame size")
-	ErrOnePartition  = statusError(wire.InvalidArgument,
+	ErrReplyTooLarge = wire.Errorf(wire.UnknownOutcome, "executed, but the reply exceeds the maximum frame size")
+	ErrOnePartition  = wire.Errorf(wire.InvalidArgument,
 		"the keys are in several partitions of the cluster: use a common {tag}, or send a command for each key")
 	// ErrNeedsCoordinator asks the sender to repeat the request with wire.CommandAcross.
-	ErrNeedsCoordinator = statusError(wire.NeedsCoordinator,
+	ErrNeedsCoordinator = wire.Errorf(wire.NeedsCoordinator,
 		"the request needs keys of several partitions, and was not executed; send it to the coordinator")
-	ErrReplyDropped = statusError(wire.UnknownOutcome,
+	ErrReplyDropped = wire.Errorf(wire.UnknownOutcome,
 		"executed, but the reply was dropped, because too many large replies are waiting (buffer-limit)")
 	// ErrNoReplyRoom has no suggested delay. By that, a client knows that it waits for room.
-	ErrNoReplyRoom = statusError(wire.Busy,
+	ErrNoReplyRoom = wire.Errorf(wire.Busy,
 		"too many replies wait for their clients, and nothing was executed; try again in a moment")
 )
 
 // Errors of requests for which buffer-limit has no room.
 var (
-	ErrBuffersFull = statusError(wire.Busy,
+	ErrBuffersFull = wire.Errorf(wire.Busy,
 		"buffer-limit is used up, and the request was not executed; try again in a moment")
-	ErrBuffersTooSmall = statusError(wire.TooLarge,
+	ErrBuffersTooSmall = wire.Errorf(wire.TooLarge,
 		"the request needs more memory than buffer-limit has room for, and was not executed")
-	ErrEvicted = statusError(wire.TooLarge, "buffer-limit is used up, and this client holds the most memory")
+	ErrEvicted = wire.Errorf(wire.TooLarge, "buffer-limit is used up, and this client holds the most memory")
 )
-
-func statusError(status wire.Status, text string) *wire.Error {
-	return &wire.Error{Status: status, Text: text}
-}
 
 // Aborted returns the reply of an EXEC that is refused.
 func Aborted(cause error) *resp.Error {

@@ -205,9 +205,9 @@ func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 const maxWatchedKeyBytes = 2 << 10
 
 var (
-	errWatchedKey = statusError(wire.TooLarge, "a watched key or prefix may have 2 KiB")
+	errWatchedKey = wire.Errorf(wire.TooLarge, "a watched key or prefix may have 2 KiB")
 	// ErrNoPartition refuses a native WATCH of a partition that does not exist. Never change it.
-	ErrNoPartition = statusError(wire.InvalidArgument, "there is no such partition")
+	ErrNoPartition = wire.Errorf(wire.InvalidArgument, "there is no such partition")
 )
 
 // DecodeWatch decodes a native WATCH, and checks the caller's right to all keys that it can show.

@@ -3,7 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,11 +36,7 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 		}
 		return nil, fmt.Errorf("%s: %s", path, excerpt(err.Error()))
 	}
-	keys := make([]string, 0, len(raw))
-	for k := range raw {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
+	keys := slices.Sorted(maps.Keys(raw))
 
 	rows := map[string]*SettingOf[T]{}
 	for _, s := range t.Rows {

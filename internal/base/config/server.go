@@ -196,7 +196,3 @@ func Default() Server {
 		ShutdownTimeout: 10 * time.Second,
 	}
 }
-
-// DefaultIOThreads returns the number of event loops on a machine with so many CPUs. The
-// other half is left to the log, snapshots, the garbage collector and the kernel's network code.
-func DefaultIOThreads(cpus int) int { return max(1, cpus/2) }

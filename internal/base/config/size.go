@@ -53,14 +53,7 @@ func ParseSize(text string) (int64, error) {
 	return 0, fmt.Errorf("%q is not a size (write 64MiB, 2GiB, 500mb or a number of bytes)", excerpt(text))
 }
 
-func digits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return s != ""
-}
+func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
 // FormatSize formats n exactly, with the largest unit that divides it. Example: 1536 is "1536", 2048 is
 // "2KiB".

@@ -172,52 +172,30 @@ func (c *Server) checkFront() error {
 	return nil
 }
 
-// checkProxy returns an error if the proxy port has an address that clients cannot use, or may not
-// use without a password.
-func (c *Server) checkProxy() error {
-	if c.ProxyAddr == ProxyAuto || c.ProxyAddr == ProxyNone {
-		return nil
-	}
-	local, err := loopback(c.ProxyAddr)
-	if err != nil {
-		return &ValueError{"proxy-addr", err}
-	}
-	if !local && !c.HasPasswords() && c.TLSClientCA == "" && !c.AllowNoAuth {
-		return &ValueError{"proxy-addr", fmt.Errorf("%s can be reached from other machines and no password is set: "+
-			"give --users-file or --requirepass, or --allow-no-auth to allow access without a password", c.ProxyAddr)}
-	}
-	return nil
-}
-
 // checkExposure returns an error if a server without passwords can be reached from the network.
 func (c *Server) checkExposure() error {
-	local, err := loopback(c.Addr)
-	if err != nil {
-		return &ValueError{"addr", err}
+	err := c.checkPort("addr", c.Addr, c.TLSClientCA != "")
+	if err == nil && c.ProxyAddr != ProxyAuto && c.ProxyAddr != ProxyNone {
+		err = c.checkPort("proxy-addr", c.ProxyAddr, c.TLSClientCA != "")
 	}
-	if !local && !c.HasPasswords() && c.TLSClientCA == "" && !c.AllowNoAuth {
-		return &ValueError{"addr", fmt.Errorf("%s can be reached from other machines and no password is set: "+
-			"give --users-file or --requirepass, or --allow-no-auth to allow access without a password", c.Addr)}
-	}
-	if err := c.checkProxy(); err != nil {
+	if err != nil || c.AdminAddr == "" {
 		return err
 	}
-	if c.AdminAddr == "" {
-		return nil
+	if _, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
+		return &ValueError{"admin-addr", fmt.Errorf("is the same as addr (%s): they need different ports", c.Addr)}
 	}
-	local, err = loopback(c.AdminAddr)
+	return c.checkPort("admin-addr", c.AdminAddr, false) // it asks for no client certificates
+}
+
+// checkPort refuses an address that other machines can use without a password or a certificate.
+func (c *Server) checkPort(setting, addr string, needsCertificate bool) error {
+	local, err := loopback(addr)
 	if err != nil {
-		return &ValueError{"admin-addr", err}
+		return &ValueError{setting, err}
 	}
-	if !local && !c.HasPasswords() && !c.AllowNoAuth {
-		return &ValueError{"admin-addr", fmt.Errorf("%s can be reached from other machines and no password is set: "+
-			"give --users-file or --requirepass, or --allow-no-auth to allow access without a password", c.AdminAddr)}
-	}
-	if host, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
-		return &ValueError{
-			"admin-addr",
-			fmt.Errorf("is the same as addr (%s): they need different ports", net.JoinHostPort(host, port)),
-		}
+	if !local && !c.HasPasswords() && !needsCertificate && !c.AllowNoAuth {
+		return &ValueError{setting, fmt.Errorf("%s can be reached from other machines and no password is set: "+
+			"give --users-file or --requirepass, or --allow-no-auth to allow access without a password", addr)}
 	}
 	return nil
 }

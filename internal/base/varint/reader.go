@@ -71,3 +71,11 @@ func (r *Reader) Byte() byte {
 
 // Bytes reads a length, and so many bytes.
 func (r *Reader) Bytes() []byte { return r.Fixed(r.Number()) }
+
+// Append appends numbers as Reader.Number reads them.
+func Append(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}

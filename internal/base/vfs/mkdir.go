@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 )
@@ -31,4 +32,24 @@ func MkdirAllSync(fs FS, dir string) error {
 		}
 	}
 	return nil
+}
+
+// RenameAside gives a file a new name, and syncs the directory of that name. It replaces no file: if
+// name exists, it uses name.2, name.3 and so on. It returns the name that it has used.
+func RenameAside(fs FS, path, name string) (string, error) {
+	to := name
+	for n := 2; ; n++ {
+		_, err := fs.Stat(to)
+		if errors.Is(err, os.ErrNotExist) {
+			break
+		}
+		if err != nil {
+			return "", err
+		}
+		to = fmt.Sprintf("%s.%d", name, n)
+	}
+	if err := fs.Rename(path, to); err != nil {
+		return "", err
+	}
+	return to, fs.SyncDir(filepath.Dir(to))
 }

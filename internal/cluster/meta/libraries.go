@@ -1,9 +1,6 @@
 package meta
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Libraries are the libraries of functions (FUNCTION LOAD). Its content never changes: a command
 // replaces all of it.
@@ -76,9 +73,4 @@ func (l *Libraries) Clone() []Library {
 		return nil
 	}
 	return slices.Clone(l.All)
-}
-
-// Find returns the index of a library in a list that is sorted by name, and whether it is there.
-func Find(all []Library, name string) (int, bool) {
-	return slices.BinarySearchFunc(all, name, func(l Library, name string) int { return strings.Compare(l.Name, name) })
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
@@ -92,11 +93,9 @@ func (s *watches) append(dst []byte) []byte {
 	all := s.sorted()
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	for _, w := range all {
-		dst = binary.AppendUvarint(append(dst, flagIf(w.Prefix, 1)), uint64(len(w.Key)))
-		dst = append(dst, w.Key...)
+		dst = command.AppendBytes(append(dst, flagIf(w.Prefix, 1)), []byte(w.Key))
 		dst = binary.AppendVarint(binary.AppendVarint(dst, w.began), w.Until)
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, w.from.Index), uint64(w.from.Seen))
-		dst = binary.AppendUvarint(dst, uint64(len(w.changes.items())))
+		dst = varint.Append(dst, w.from.Index, uint64(w.from.Seen), uint64(len(w.changes.items())))
 		for _, c := range w.changes.items() {
 			dst = append(dst, c.body...)
 		}
@@ -153,8 +152,7 @@ func (s *Sessions) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	for _, ses := range all {
 		dst = append(dst, ses.id[:]...)
-		dst = binary.AppendUvarint(dst, ses.acked)
-		dst = binary.AppendUvarint(dst, uint64(ses.count()))
+		dst = varint.Append(dst, ses.acked, uint64(ses.count()))
 		for i := range ses.outcomes[ses.head:] {
 			dst = ses.outcomes[ses.head+i].append(dst)
 		}
@@ -168,13 +166,12 @@ func (o *outcome) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(o.n))
 	for i := range o.n {
 		r, value := o.get(i)
-		dst = binary.LittleEndian.AppendUint16(dst, uint16(r.status))
+		dst = binary.AppendUvarint(dst, uint64(r.status))
 		dst = append(dst, byte(r.kind), flagIf(r.cut, 1))
 		dst = binary.AppendVarint(dst, r.int)
 		dst = binary.AppendUvarint(dst, r.version)
 		dst = binary.AppendVarint(dst, r.expireAt)
-		dst = binary.AppendUvarint(dst, uint64(len(value)))
-		dst = append(dst, value...)
+		dst = command.AppendBytes(dst, value)
 	}
 	return dst
 }
@@ -216,12 +213,9 @@ func (d *decoder) sessions() *Sessions {
 
 func (d *decoder) outcome() outcome {
 	o := outcome{seq: d.Number(), at: d.Signed()}
-	results := d.Count(8)
+	results := d.Count(7)
 	for range results {
-		var r result
-		if b := d.Fixed(2); b != nil {
-			r.status = wire.Status(binary.LittleEndian.Uint16(b))
-		}
+		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
 		r.kind, r.cut = command.ResultKind(d.Byte()), d.Byte() == 1
 		r.int = d.Signed()
 		r.version = d.Number()

@@ -26,7 +26,6 @@ type Status struct {
 	Queued       bool // proposals have no index yet, except those that wait for a lock
 	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
 	Conf         *Configuration
-	LogBytes     int64
 }
 
 // Progress describes another replica as the leader sees it.
@@ -68,7 +67,6 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
 		Conf:         r.conf,
-		LogBytes:     r.log.bytes,
 	}
 	s.Applying = r.applying()
 	s.Queued = len(r.queue)+r.stepped.len() > 0 || len(r.gate.delayed) > 0 && len(r.openBatches()) == 0

@@ -166,7 +166,7 @@ func (c *conn) sendAnswer(h hello) error {
 	a := answer{
 		version: min(c.t.newest(), h.highest),
 		node:    c.t.options.Node,
-		cluster: c.t.clusterID(),
+		cluster: c.t.options.Cluster,
 		boot:    c.t.options.Boot,
 	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
@@ -181,7 +181,7 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 	refuse := func(code RefusalCode, format string, args ...any) (*peer, *RefusedError) {
 		return nil, &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
 	}
-	self, cluster := t.options.Node, t.clusterID()
+	self, cluster := t.options.Node, t.options.Cluster
 	stranger := h.cluster.IsZero()
 	switch {
 	case h.highest < t.oldest():

@@ -65,7 +65,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	}
 	h := hello{
 		lowest: t.oldest(), highest: t.newest(), purpose: what,
-		cluster: t.clusterID(), from: t.options.Node, to: to, boot: t.options.Boot,
+		cluster: t.options.Cluster, from: t.options.Node, to: to, boot: t.options.Boot,
 	}
 	b := h.append(nil)
 	if _, err := c.Write(append(b, c.proof.tag(b)...)); err != nil {

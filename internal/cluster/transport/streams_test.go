@@ -57,8 +57,6 @@ func TestCall_StrangerMayCallAndNothingElse(t *testing.T) {
 	if refused := (*RefusedError)(nil); !errors.As(err, &refused) || refused.Code != BadRequest {
 		t.Errorf("a stranger's snapshot: %v", err)
 	}
-	a.SetCluster(testCluster)
-	sendUntilHeard(t, a, z, "now we are one")
 }
 
 func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {

@@ -37,7 +37,7 @@ type Handler interface {
 
 // Options identify this node and configure how it reaches the others.
 type Options struct {
-	Cluster ring.NodeID // zero: no cluster yet, see SetCluster
+	Cluster ring.NodeID // zero: no cluster yet
 	Node    ring.NodeID
 	Boot    uint64 // random number of this process, not 0
 	Listen  string // host:port of the peer port; "": none, this node can only dial
@@ -100,11 +100,10 @@ type Transport struct {
 	logLimiter logLimiter
 	failures   failures
 
-	mu      sync.RWMutex          // locked before a peer's mu, never after it
-	closed  bool                  // guarded by mu
-	cluster ring.NodeID           // guarded by mu
-	peers   map[ring.NodeID]*peer // guarded by mu
-	conns   map[*conn]struct{}    // guarded by mu; all open connections
+	mu     sync.RWMutex          // locked before a peer's mu, never after it
+	closed bool                  // guarded by mu
+	peers  map[ring.NodeID]*peer // guarded by mu
+	conns  map[*conn]struct{}    // guarded by mu; all open connections
 
 	// Guarded by mu; incoming connections before the end of the handshake, oldest first.
 	waiting []*conn
@@ -127,7 +126,7 @@ func New(options Options) (*Transport, error) {
 	}
 	t := &Transport{
 		options: options, limits: options.Limits, log: options.Logger, now: options.Now,
-		cluster: options.Cluster, peers: map[ring.NodeID]*peer{}, conns: map[*conn]struct{}{},
+		peers: map[ring.NodeID]*peer{}, conns: map[*conn]struct{}{},
 	}
 	t.limits.setDefaults()
 	if t.options.Network == nil {
@@ -180,19 +179,6 @@ func (t *Transport) Addr() string {
 		return ""
 	}
 	return t.listener.Addr().String()
-}
-
-// SetCluster sets the id of the cluster that this node has joined.
-func (t *Transport) SetCluster(id ring.NodeID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.cluster = id
-}
-
-func (t *Transport) clusterID() ring.NodeID {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.cluster
 }
 
 // Send adds a copy of frame to the queue for a node. It never blocks. It returns false if the frame was

@@ -1,9 +1,9 @@
 package txn
 
 import (
-	"encoding/binary"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -20,19 +20,19 @@ var ErrMalformed = errors.New("malformed message of a transaction across partiti
 
 // Append implements Message.
 func (p *Prepare) Append(dst []byte) []byte {
-	dst = appendNumbers(append(dst, kindPrepare), p.ID.Epoch, p.ID.Counter)
+	dst = varint.Append(append(dst, kindPrepare), p.ID.Epoch, p.ID.Counter)
 	dst = appendPartitions(dst, p.Participants)
-	dst = appendNumbers(dst, uint64(p.LastSlot), bit(p.Whole), p.AfterIndex)
+	dst = varint.Append(dst, uint64(p.LastSlot), bit(p.Whole), p.AfterIndex)
 	return append(dst, p.Body...)
 }
 
 // Append implements Message.
 func (f *Finish) Append(dst []byte) []byte {
-	return appendNumbers(append(dst, kindFinish), f.Epoch, f.ID.Epoch, f.ID.Counter, bit(f.Commit))
+	return varint.Append(append(dst, kindFinish), f.Epoch, f.ID.Epoch, f.ID.Counter, bit(f.Commit))
 }
 
 // Append implements Message.
-func (f *Fence) Append(dst []byte) []byte { return appendNumbers(append(dst, kindFence), f.Epoch) }
+func (f *Fence) Append(dst []byte) []byte { return varint.Append(append(dst, kindFence), f.Epoch) }
 
 // IsPrepare reports whether an encoded message is a Prepare.
 func IsPrepare(b []byte) bool { return len(b) > 0 && b[0] == kindPrepare }
@@ -63,12 +63,12 @@ func Decode(b []byte) (m Message, err error) {
 
 // Append appends the encoding that DecodeAnswer reads.
 func (a *Answer) Append(dst []byte) []byte {
-	dst = appendNumbers(dst, uint64(a.Verdict), a.Index, a.Before.Epoch, a.Before.Counter)
-	dst = appendNumbers(dst, a.Pending.Epoch, a.Pending.Counter)
+	dst = varint.Append(dst, uint64(a.Verdict), a.Index, a.Before.Epoch, a.Before.Counter)
+	dst = varint.Append(dst, a.Pending.Epoch, a.Pending.Counter)
 	dst = appendPartitions(dst, a.Participants)
-	dst = appendNumbers(dst, uint64(len(a.Shared)))
+	dst = varint.Append(dst, uint64(len(a.Shared)))
 	for _, id := range a.Shared {
-		dst = appendNumbers(dst, id.Epoch, id.Counter)
+		dst = varint.Append(dst, id.Epoch, id.Counter)
 	}
 	return dst
 }
@@ -92,17 +92,10 @@ func DecodeAnswer(b []byte) (Answer, error) {
 	return a, nil
 }
 
-func appendNumbers(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
 func appendPartitions(dst []byte, partitions []int) []byte {
-	dst = appendNumbers(dst, uint64(len(partitions)))
+	dst = varint.Append(dst, uint64(len(partitions)))
 	for _, p := range partitions {
-		dst = appendNumbers(dst, uint64(p))
+		dst = varint.Append(dst, uint64(p))
 	}
 	return dst
 }

@@ -48,6 +48,16 @@ func (in *inspection) add(f Finding, steps ...step) {
 	in.plan = append(in.plan, steps...)
 }
 
+// addNewerFormat reports a file that this program cannot judge, and so must not repair.
+func (in *inspection) addNewerFormat(path string, err error) {
+	in.add(Finding{
+		Severity: SevDamaged,
+		File:     path,
+		What:     err.Error(),
+		Advice:   "use the version of VegaDB that wrote it, or a later one",
+	})
+}
+
 // inspect checks the whole directory. fs must be read-only.
 func inspect(fs vfs.FS, dir string) (*inspection, error) {
 	in := &inspection{
@@ -110,12 +120,7 @@ func (in *inspection) identity() (known bool, err error) {
 	m, err := readManifest(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.add(Finding{
-			Severity: SevDamaged,
-			File:     path,
-			What:     err.Error(),
-			Advice:   "use the version of VegaDB that wrote it, or a later one",
-		})
+		in.addNewerFormat(path, err)
 		return false, nil
 	case errors.Is(err, ErrDamaged):
 		in.add(Finding{
@@ -141,12 +146,7 @@ func (in *inspection) readFloors() error {
 	floors, inUse, err := readFloors(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.add(Finding{
-			Severity: SevDamaged,
-			File:     path,
-			What:     err.Error(),
-			Advice:   "use the version of VegaDB that wrote it, or a later one",
-		})
+		in.addNewerFormat(path, err)
 	case errors.Is(err, ErrDamaged):
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),

@@ -66,21 +66,13 @@ func (in *inspection) log() error {
 	}
 	rep, err := wal.Check(in.fs, dir)
 	if errors.Is(err, wal.ErrVersion) {
-		in.add(Finding{
-			Severity: SevDamaged,
-			File:     dir,
-			What:     err.Error(),
-			Advice:   "use the version of VegaDB that wrote it, or a later one",
-		})
+		in.addNewerFormat(dir, err)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	in.report.Log = LogState{Segments: len(rep.Segments), Records: rep.Records, TornBytes: rep.TornBytes}
-	for _, s := range rep.Segments {
-		in.report.Log.Bytes += s.Bytes
-	}
+	in.report.Log = LogState{Segments: rep.Segments, Bytes: rep.Bytes, Records: rep.Records, TornBytes: rep.TornBytes}
 	if rep.TornBytes > 0 {
 		in.add(Finding{
 			Severity: Note,

@@ -96,7 +96,7 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	for g, i := range last {
 		p.promise(g, i)
 	}
-	check(w.t, snapshot.Prune(w.fs, w.dir.SnapshotDir(), group, 2))
+	check(w.t, snapshot.Prune(w.fs, w.dir.SnapshotDir(), group, 2, w.fs.Remove))
 	infos, err := snapshot.List(w.fs, w.dir.SnapshotDir())
 	check(w.t, err)
 	floors := map[uint32]uint64{group: snapshot.JoinIndex(infos, group, 2)}

@@ -3,7 +3,6 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -41,7 +40,7 @@ func (d *Dir) MakeDamagedDir(more int) error {
 func (d *Dir) KeepDamaged(paths ...string) error {
 	for _, path := range paths {
 		if err := keepAside(d.fs, d.path, path); err != nil {
-			return fmt.Errorf("data directory %s: %w", d.path, err)
+			return d.named(err)
 		}
 	}
 	return nil
@@ -53,23 +52,7 @@ func keepAside(fs vfs.FS, root, path string) error {
 	if err := mkdirDurably(fs, dir); err != nil {
 		return err
 	}
-	to := filepath.Join(dir, filepath.Base(path))
-	for n := 2; ; n++ {
-		_, err := fs.Stat(to)
-		if errors.Is(err, os.ErrNotExist) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		to = filepath.Join(dir, fmt.Sprintf("%s.%d", filepath.Base(path), n))
-	}
-	if err := fs.Rename(path, to); err != nil {
-		return err
-	}
-	// Sync the new name first: after a crash between the two syncs the file has one or both names, but
-	// never none.
-	if err := fs.SyncDir(dir); err != nil {
+	if _, err := vfs.RenameAside(fs, path, filepath.Join(dir, filepath.Base(path))); err != nil {
 		return err
 	}
 	return fs.SyncDir(filepath.Dir(path))

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -108,7 +109,7 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 	}
 	d.Manifest, err = readManifest(d.fs, d.file(manifestFile))
 	if err != nil {
-		return true, fmt.Errorf("data directory %s: %w", d.path, err)
+		return true, d.named(err)
 	}
 	if want.Partitions != 0 && want.Partitions != d.Partitions {
 		return true, fmt.Errorf(
@@ -127,7 +128,7 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 	}
 	lost, err := logLost(d.fs, d.path)
 	if err != nil {
-		return true, fmt.Errorf("data directory %s: %w", d.path, err)
+		return true, d.named(err)
 	}
 	if lost {
 		return true, fmt.Errorf(
@@ -211,26 +212,12 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 	return false, nil
 }
 
-// mkdirDurably creates path and syncs the directories that got a new entry.
+// mkdirDurably creates a directory if it is missing. If it exists, the parent need not be readable.
 func mkdirDurably(fs vfs.FS, path string) error {
-	var changed []string
-	for p := filepath.Clean(path); ; p = filepath.Dir(p) {
-		if _, err := fs.Stat(p); err == nil || p == filepath.Dir(p) {
-			break
-		} else if !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		changed = append(changed, filepath.Dir(p))
-	}
-	if err := fs.MkdirAll(path); err != nil {
+	if _, err := fs.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	for _, p := range changed {
-		if err := fs.SyncDir(p); err != nil {
-			return err
-		}
-	}
-	return nil
+	return vfs.MkdirAllSync(fs, path)
 }
 
 func takeLock(fs vfs.FS, path string) (io.Closer, error) {
@@ -249,60 +236,72 @@ func (d *Dir) openLocked(want Want) error {
 	if err != nil {
 		return err
 	}
-	if !exists {
-		return d.create(want)
+	if exists {
+		err = d.reopen()
+	} else {
+		err = d.create(want)
 	}
+	return d.named(err)
+}
+
+// named adds the directory to an error. It returns nil for nil.
+func (d *Dir) named(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("data directory %s: %w", d.path, err)
+}
+
+// reopen prepares a directory that has a manifest.
+func (d *Dir) reopen() (err error) {
 	if _, err := d.fs.Stat(d.file(importFile)); err == nil {
 		if err := d.clearImport(); err != nil {
-			return fmt.Errorf("data directory %s: %w", d.path, err)
+			return err
 		}
 	}
 	// A killed process may have renamed VEGA or FLOORS without syncing the directory. Sync it now, so that
 	// a power cut cannot undo what this process reads.
 	if err := d.fs.SyncDir(d.path); err != nil {
-		return fmt.Errorf("data directory %s: %w", d.path, err)
+		return err
 	}
 	d.floors, d.marked, err = readFloors(d.fs, d.file(floorsFile))
 	if err != nil {
-		return fmt.Errorf("data directory %s: %w", d.path, err)
+		return err
 	}
 	// Both exist since before the manifest, unless an operator has removed an empty directory.
 	for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 		if err := mkdirDurably(d.fs, sub); err != nil {
-			return fmt.Errorf("data directory %s: %w", d.path, err)
+			return err
 		}
 	}
 	return nil
 }
 
 func (d *Dir) create(want Want) error {
-	partitions := want.Partitions
-	if partitions == 0 {
-		partitions = max(want.Default, 1)
-	}
+	partitions := cmp.Or(want.Partitions, max(want.Default, 1))
 	var err error
 	d.Manifest, err = newManifest(partitions, want.Cluster, want.Rand, want.Now())
 	if err != nil {
-		return fmt.Errorf("create data directory %s: %w", d.path, err)
+		return err
 	}
 	d.Former = want.Former
 	for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 		if err := d.fs.MkdirAll(sub); err != nil {
-			return fmt.Errorf("create data directory %s: %w", d.path, err)
+			return err
 		}
 	}
 	// Make both durable before the manifest, which confirms that they exist.
 	if err := d.fs.SyncDir(d.path); err != nil {
-		return fmt.Errorf("create data directory %s: %w", d.path, err)
+		return err
 	}
 	// Also sync the parent directory: an earlier process may have created the data directory and been
 	// killed before syncing. If we may not read the parent, another user has created the data directory and
 	// must make it durable.
 	if err := d.fs.SyncDir(filepath.Dir(filepath.Clean(d.path))); err != nil && !errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("create data directory %s: %w", d.path, err)
+		return err
 	}
 	if err := writeText(d.fs, d.file(manifestFile), d.encode()); err != nil {
-		return fmt.Errorf("create data directory %s: %w", d.path, err)
+		return err
 	}
 	d.floors.byGroup = map[uint32]uint64{}
 	d.Created = true
@@ -402,7 +401,7 @@ func (d *Dir) next() floors {
 // write makes next durable as the content of FLOORS. Requires mu.
 func (d *Dir) write(next floors) error {
 	if err := writeText(d.fs, d.file(floorsFile), next.encode()); err != nil {
-		return fmt.Errorf("data directory %s: %w", d.path, err)
+		return d.named(err)
 	}
 	d.floors, d.marked = next, true
 	return nil

@@ -29,7 +29,7 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	case err == nil:
 		return true, nil
 	case !errors.Is(err, os.ErrNotExist):
-		return false, fmt.Errorf("data directory %s: %w", d.path, err)
+		return false, d.named(err)
 	case !want.Import:
 		return false, nil
 	}
@@ -39,10 +39,7 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 			"nothing was changed; use another --data-dir, or start without --import",
 			ErrNotNew)
 	}
-	if err != nil {
-		return false, fmt.Errorf("data directory %s: %w", d.path, err)
-	}
-	return false, nil
+	return false, d.named(err)
 }
 
 // clearImport deletes what an interrupted import has left.
@@ -61,10 +58,7 @@ func (d *Dir) clearImport() error {
 			return err
 		}
 	}
-	if err := d.fs.Remove(d.file(floorsFile)); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+	return removeIfThere(d.fs, d.file(floorsFile))
 }
 
 // BeginImport durably notes that the directory is being filled. Until EndImport, it can only be

@@ -131,10 +131,10 @@ func (l *raftLife) shorten(snap bool) {
 	if snap && l.now.applied > 0 {
 		l.w.snapshotOf(l.group, l.now.applied, max(l.terms[l.now.applied], 1), l.raft)
 		l.promise()
-		check(t, snapshot.Prune(l.w.fs, dir, l.group, 2))
+		check(t, snapshot.Prune(l.w.fs, dir, l.group, 2, l.w.fs.Remove))
 	}
 	l.w.snapshotOf(fillerGroup, l.filler, 1, false)
-	check(t, snapshot.Prune(l.w.fs, dir, fillerGroup, 1))
+	check(t, snapshot.Prune(l.w.fs, dir, fillerGroup, 1, l.w.fs.Remove))
 	infos, err := snapshot.List(l.w.fs, dir)
 	check(t, err)
 	floors := map[uint32]uint64{l.group: snapshot.JoinIndex(infos, l.group, 1), fillerGroup: snapshot.JoinIndex(infos, fillerGroup, 1)}

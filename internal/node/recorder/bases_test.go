@@ -28,7 +28,7 @@ func (g *rig) snapshot() {
 		_, err = snapshot.Write(g.Context(), g.fs, snapshotDir, meta, nil, snapshot.WriteOptions{})
 	}
 	if err == nil {
-		err = snapshot.PruneWith(g.fs, snapshotDir, 1, 1, g.Retire)
+		err = snapshot.Prune(g.fs, snapshotDir, 1, 1, g.Retire)
 	}
 	if err != nil {
 		g.Fatal(err)

@@ -25,11 +25,3 @@ var ErrHTTP = errors.New("resp: the peer sent an HTTP request; HTTP is served on
 func protocolError(text string) *Error {
 	return &Error{Code: "ERR", Text: "Protocol error: " + text}
 }
-
-// IsProtocolError reports whether err came from a Parser. The connection must then be closed after the
-// error has been sent.
-func IsProtocolError(err error) bool {
-	var e *Error
-	const prefix = "Protocol error: "
-	return errors.As(err, &e) && len(e.Text) >= len(prefix) && e.Text[:len(prefix)] == prefix
-}

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -280,17 +279,6 @@ func TestParser_ForgetsALargeCommand(t *testing.T) {
 	}
 	if cap(p.complete) > maxKeptSpans {
 		t.Fatalf("room for %d arguments is kept", cap(p.complete))
-	}
-}
-
-func TestParser_ErrorsTellProtocolFaultsFromOthers(t *testing.T) {
-	p := Parser{Limits: DefaultLimits()}
-	_, _, err := p.Next([]byte("*x\r\n"), nil)
-	if !IsProtocolError(fmt.Errorf("connection 7: %w", err)) {
-		t.Errorf("%v is a protocol error", err)
-	}
-	if IsProtocolError(&Error{"ERR", "syntax error"}) || IsProtocolError(ErrHTTP) || IsProtocolError(errors.New("x")) || IsProtocolError(nil) {
-		t.Error("not every error is a protocol error")
 	}
 }
 

@@ -4,7 +4,7 @@ package wire
 type BackupBody struct {
 	Partition uint32 `json:"partition,omitempty"`
 
-	// 0 starts a backup of the partition; later requests repeat the token of the first reply. With BackupAll, it is
+	// Token is that of the reply to BackupAll. With BackupAll, it is
 	// the backup that the new one replaces, or 0
 	Token uint64 `json:"token,omitempty"`
 
@@ -12,31 +12,14 @@ type BackupBody struct {
 	Most   uint32 `json:"most,omitempty"`   // maximum number of bytes; 0: the server decides
 }
 
-const backupBodySize = 4 + 8 + 8 + 4
-
 // Append appends the encoding.
-func (b *BackupBody) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, b.Partition)
-	dst = le.AppendUint64(dst, b.Token)
-	dst = le.AppendUint64(dst, b.Offset)
-	return le.AppendUint32(dst, b.Most)
-}
+func (b *BackupBody) Append(dst []byte) []byte { return appendFields(dst, b) }
 
 // Decode reads and validates the body of a BACKUP request with these operation flags.
 func (b *BackupBody) Decode(flags uint8, body []byte) error {
-	if len(body) < backupBodySize {
-		return ErrTruncated
-	}
-	if len(body) > backupBodySize {
-		return ErrTrailing
-	}
-	*b = BackupBody{
-		Partition: le.Uint32(body),
-		Token:     le.Uint64(body[4:]),
-		Offset:    le.Uint64(body[12:]),
-		Most:      le.Uint32(body[20:]),
-	}
-	switch {
+	switch err := readFields(body, b).end(); {
+	case err != nil:
+		return err
 	case b.Partition >= maxPartitions, b.Offset > 1<<62:
 		return ErrBackup
 	case b.Token == 0 && (b.Offset != 0 || flags&(BackupEnd|BackupKeep) != 0):
@@ -64,26 +47,15 @@ const BackupPieceOverhead = FrameOverhead + backupPieceHeader
 
 // AppendHeader appends all fields except Data. The caller appends Data next.
 func (p *BackupPiece) AppendHeader(dst []byte) []byte {
-	dst = le.AppendUint64(dst, p.Token)
-	dst = le.AppendUint64(dst, p.Size)
-	dst = le.AppendUint64(dst, p.Index)
-	return le.AppendUint64(dst, p.Entries)
+	return appendFields(dst, p.Token, p.Size, p.Index, p.Entries)
 }
 
 // Decode reads the body of a reply.
 func (p *BackupPiece) Decode(body []byte) error {
-	if len(body) < backupPieceHeader {
-		return ErrTruncated
-	}
-	*p = BackupPiece{
-		Token:   le.Uint64(body),
-		Size:    le.Uint64(body[8:]),
-		Index:   le.Uint64(body[16:]),
-		Entries: le.Uint64(body[24:]),
-		Data:    body[backupPieceHeader:],
-	}
+	r := readFields(body, &p.Token, &p.Size, &p.Index, &p.Entries)
+	p.Data = r.rest
 	if p.Size > 1<<62 || uint64(len(p.Data)) > p.Size {
 		return ErrBackup
 	}
-	return nil
+	return r.err
 }

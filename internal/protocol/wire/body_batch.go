@@ -1,5 +1,7 @@
 package wire
 
+import "math"
+
 // A batch is a count (u32), followed by that many items, in requests and in replies. To write a batch:
 // start := len(dst); dst = BeginBatch(dst); append items; FinishBatch(dst, start, n).
 
@@ -16,67 +18,13 @@ func AppendBatchKey[K Bytes](dst []byte, key K) []byte {
 }
 
 // Keys iterates over the keys of a GETBATCH.
-type Keys struct {
-	rest  []byte
-	left  uint32
-	total uint32
-}
-
-// takeCount reads the count of a batch. It compares the count with the limit and with the number of bytes
-// that follow, so the caller may allocate memory for that many items.
-func takeCount(body []byte, itemMin int, limit uint32) (uint32, []byte, error) {
-	if len(body) < 4 {
-		return 0, nil, ErrTruncated
-	}
-	n := le.Uint32(body)
-	body = body[4:]
-	if n > limit {
-		return 0, nil, ErrBatchTooLarge
-	}
-	if uint64(n)*uint64(itemMin) > uint64(len(body)) {
-		return 0, nil, ErrTruncated
-	}
-	return n, body, nil
-}
+type Keys struct{ list }
 
 // Decode starts the iteration over the body of a GETBATCH.
-func (k *Keys) Decode(body []byte, lim *Limits) error {
-	n, rest, err := takeCount(body, 4, lim.MaxBatch)
-	*k = Keys{rest: rest, left: n, total: n}
-	return err
-}
-
-// Len returns the count of keys in the whole batch.
-func (k *Keys) Len() int { return int(k.total) }
+func (k *Keys) Decode(body []byte, lim *Limits) error { return k.begin(body, 4, lim.MaxBatch) }
 
 // Next returns the next key, as a view. ok is false after the last key and after an error.
-func (k *Keys) Next(lim *Limits) (key []byte, ok bool, err error) {
-	if k.left == 0 {
-		if len(k.rest) != 0 {
-			k.rest = nil
-			return nil, false, ErrTrailing
-		}
-		return nil, false, nil
-	}
-	if len(k.rest) < 4 {
-		return k.fail(ErrTruncated)
-	}
-	n := le.Uint32(k.rest)
-	if n > lim.MaxKey {
-		return k.fail(ErrKeyTooLarge)
-	}
-	if uint64(len(k.rest)-4) < uint64(n) {
-		return k.fail(ErrTruncated)
-	}
-	key, k.rest = k.rest[4:4+n:4+n], k.rest[4+n:]
-	k.left--
-	return key, true, nil
-}
-
-func (k *Keys) fail(err error) ([]byte, bool, error) {
-	k.left, k.rest = 0, nil
-	return nil, false, err
-}
+func (k *Keys) Next(lim *Limits) (key []byte, ok bool, err error) { return k.nextBytes(lim.MaxKey) }
 
 // WriteItem is one item of a WRITEBATCH: a PUT, DELETE, INCREMENT, EXPIRE or PERSIST with the same flags
 // and body as in a single request.
@@ -101,52 +49,31 @@ func FinishWriteItem(dst []byte, start int) {
 }
 
 // WriteItems iterates over the items of a WRITEBATCH.
-type WriteItems struct {
-	rest  []byte
-	left  uint32
-	total uint32
-}
+type WriteItems struct{ list }
 
 // Decode starts the iteration over the body of a WRITEBATCH.
 func (w *WriteItems) Decode(body []byte, lim *Limits) error {
-	n, rest, err := takeCount(body, writeItemHeader, lim.MaxBatch)
-	*w = WriteItems{rest: rest, left: n, total: n}
-	return err
+	return w.begin(body, writeItemHeader, lim.MaxBatch)
 }
-
-// Len returns the count of items in the whole batch.
-func (w *WriteItems) Len() int { return int(w.total) }
 
 // Next reads the next item into item. ok is false after the last item and after an error. The decoder of
 // the item's operation validates the item's body.
 func (w *WriteItems) Next(item *WriteItem) (ok bool, err error) {
-	if w.left == 0 {
-		if len(w.rest) != 0 {
-			w.rest = nil
-			return false, ErrTrailing
-		}
-		return false, nil
-	}
-	if len(w.rest) < writeItemHeader {
-		return w.fail(ErrTruncated)
+	if !w.has(writeItemHeader) {
+		return false, w.end()
 	}
 	item.Op, item.OpFlags = Op(w.rest[0]), w.rest[1]
 	n := le.Uint32(w.rest[4:])
 	switch item.Op {
 	case OpPut, OpDelete, OpIncrement, OpExpire, OpPersist:
 	default:
-		return w.fail(ErrNotAWrite)
+		return false, w.fail(ErrNotAWrite)
 	}
 	if int(item.OpFlags)&^item.Op.flagMask() != 0 || w.rest[2]|w.rest[3] != 0 {
-		return w.fail(ErrUnknownOpFlag)
+		return false, w.fail(ErrUnknownOpFlag)
 	}
-	w.rest = w.rest[writeItemHeader:]
-	if uint64(len(w.rest)) < uint64(n) {
-		return w.fail(ErrTruncated)
-	}
-	item.Body, w.rest = w.rest[:n:n], w.rest[n:]
-	w.left--
-	return true, nil
+	item.Body, err = w.take(writeItemHeader, uint64(n))
+	return err == nil, err
 }
 
 // KeyOfItem returns the key of an encoded item as a view, or nil if the item is malformed.
@@ -176,11 +103,6 @@ func AppendItemWithKeyPrefix(dst, item []byte, prefix string) []byte {
 	return dst
 }
 
-func (w *WriteItems) fail(err error) (bool, error) {
-	w.left, w.rest = 0, nil
-	return false, err
-}
-
 // ItemResult is one item of the reply to GETBATCH or WRITEBATCH. It has the same content as the reply to a
 // single request.
 type ItemResult struct {
@@ -201,47 +123,21 @@ func AppendItem(dst []byte, status Status, version uint64, body []byte) []byte {
 }
 
 // ItemResults iterates over the items of a batch reply.
-type ItemResults struct {
-	rest  []byte
-	left  uint32
-	total uint32
-}
+type ItemResults struct{ list }
 
 // Decode starts the iteration over the body of a batch reply.
 func (r *ItemResults) Decode(body []byte) error {
-	n, rest, err := takeCount(body, itemResultHeader, ^uint32(0))
-	*r = ItemResults{rest: rest, left: n, total: n}
-	return err
+	return r.begin(body, itemResultHeader, math.MaxUint32)
 }
-
-// Len returns the count of items in the whole reply.
-func (r *ItemResults) Len() int { return int(r.total) }
 
 // Next reads the next item into item. ok is false after the last item and after an error.
 func (r *ItemResults) Next(item *ItemResult) (ok bool, err error) {
-	if r.left == 0 {
-		if len(r.rest) != 0 {
-			r.rest = nil
-			return false, ErrTrailing
-		}
-		return false, nil
-	}
-	if len(r.rest) < itemResultHeader {
-		return r.fail(ErrTruncated)
+	if !r.has(itemResultHeader) {
+		return false, r.end()
 	}
 	item.Status = Status(le.Uint16(r.rest))
 	n := le.Uint32(r.rest[4:])
 	item.Version = le.Uint64(r.rest[8:])
-	r.rest = r.rest[itemResultHeader:]
-	if uint64(len(r.rest)) < uint64(n) {
-		return r.fail(ErrTruncated)
-	}
-	item.Body, r.rest = r.rest[:n:n], r.rest[n:]
-	r.left--
-	return true, nil
-}
-
-func (r *ItemResults) fail(err error) (bool, error) {
-	r.left, r.rest = 0, nil
-	return false, err
+	item.Body, err = r.take(itemResultHeader, uint64(n))
+	return err == nil, err
 }

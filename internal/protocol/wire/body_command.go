@@ -1,5 +1,7 @@
 package wire
 
+import "math"
+
 // The body of COMMAND is a u8 RESP version, a u32 count and that many arguments, each a u32 length and its
 // bytes. The first argument is the command's name. To write it: start := len(dst); dst = BeginCommand(dst,
 // version); append arguments; FinishCommand(dst, start, n).
@@ -28,9 +30,7 @@ func FinishCommand(dst []byte, start, args int) { le.PutUint32(dst[start+1:], ui
 // CommandArgs iterates over the arguments of a COMMAND.
 type CommandArgs struct {
 	RESPVersion uint8 // 2 or 3
-	rest        []byte
-	left        uint32
-	total       uint32
+	list
 }
 
 // Decode starts the iteration over the body of a COMMAND.
@@ -42,43 +42,23 @@ func (c *CommandArgs) Decode(body []byte) error {
 	if body[0] != 2 && body[0] != 3 {
 		return ErrRESPVersion
 	}
-	n, rest, err := takeCount(body[1:], 4, maxCommandArgs)
-	if err == ErrBatchTooLarge || err == nil && n == 0 {
+	c.RESPVersion = body[0]
+	err := c.begin(body[1:], 4, maxCommandArgs)
+	if err == ErrBatchTooLarge || err == nil && c.Len() == 0 {
 		return ErrNoCommand
 	}
-	if err != nil {
-		return err
-	}
-	*c = CommandArgs{RESPVersion: body[0], rest: rest, left: n, total: n}
-	return nil
+	return err
 }
-
-// Len returns the number of arguments, including the command's name.
-func (c *CommandArgs) Len() int { return int(c.total) }
 
 // Next returns the next argument, as a view. ok is false after the last argument and after an error. The
 // caller checks the length of arguments, because the limit depends on the command.
-func (c *CommandArgs) Next() (arg []byte, ok bool, err error) {
-	if c.left == 0 {
-		if len(c.rest) != 0 {
-			c.rest = nil
-			return nil, false, ErrTrailing
-		}
-		return nil, false, nil
-	}
-	if len(c.rest) < 4 {
-		return c.fail()
-	}
-	n := le.Uint32(c.rest)
-	if uint64(len(c.rest)-4) < uint64(n) {
-		return c.fail()
-	}
-	arg, c.rest = c.rest[4:4+n:4+n], c.rest[4+n:]
-	c.left--
-	return arg, true, nil
-}
+func (c *CommandArgs) Next() (arg []byte, ok bool, err error) { return c.nextBytes(math.MaxUint32) }
 
-func (c *CommandArgs) fail() ([]byte, bool, error) {
-	c.left, c.rest = 0, nil
-	return nil, false, ErrTruncated
+// AppendCommand appends a whole body.
+func AppendCommand[B Bytes](dst []byte, respVersion uint8, args []B) []byte {
+	dst = le.AppendUint32(append(dst, respVersion), uint32(len(args)))
+	for _, arg := range args {
+		dst = AppendCommandArg(dst, arg)
+	}
+	return dst
 }

@@ -13,27 +13,11 @@ type HistoryBody struct {
 	Offset    uint64 `json:"offset,omitempty"`
 }
 
-const historyBodySize = 4 + 4 + 8 + 8
-
 // Append appends the encoding.
-func (b *HistoryBody) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, b.Partition)
-	dst = le.AppendUint32(dst, b.WaitMs)
-	dst = le.AppendUint64(dst, b.After)
-	return le.AppendUint64(dst, b.Offset)
-}
+func (b *HistoryBody) Append(dst []byte) []byte { return appendFields(dst, b) }
 
 // Decode reads the body.
-func (b *HistoryBody) Decode(body []byte) error {
-	if len(body) < historyBodySize {
-		return ErrTruncated
-	}
-	if len(body) > historyBodySize {
-		return ErrTrailing
-	}
-	*b = HistoryBody{le.Uint32(body), le.Uint32(body[4:]), le.Uint64(body[8:]), le.Uint64(body[16:])}
-	return nil
-}
+func (b *HistoryBody) Decode(body []byte) error { return readFields(body, b).end() }
 
 // HistoryPiece is the body of the reply to HISTORY: the 16 bytes of the cluster's id, u64 size, and the bytes
 // from the requested offset on. Together, the pieces are a page or an end of package history. Only a page with
@@ -44,8 +28,6 @@ type HistoryPiece struct {
 	Data    []byte // a view
 }
 
-const historyPieceHeader = 16 + 8
-
 // Append appends the encoding.
 func (p *HistoryPiece) Append(dst []byte) []byte {
 	return append(le.AppendUint64(append(dst, p.Cluster[:]...), p.Size), p.Data...)
@@ -53,12 +35,10 @@ func (p *HistoryPiece) Append(dst []byte) []byte {
 
 // Decode reads the body of a reply.
 func (p *HistoryPiece) Decode(body []byte) error {
-	if len(body) < historyPieceHeader {
-		return ErrTruncated
-	}
-	*p = HistoryPiece{[16]byte(body), le.Uint64(body[16:]), body[historyPieceHeader:]}
+	r := readFields(body, &p.Cluster, &p.Size)
+	p.Data = r.rest
 	if uint64(len(p.Data)) > p.Size {
 		return ErrTrailing
 	}
-	return nil
+	return r.err
 }

@@ -1,5 +1,7 @@
 package wire
 
+import "math"
+
 // ScanBody is the body of SCAN.
 type ScanBody struct {
 	Cursor uint64 // 0 starts a scan; later requests repeat the cursor of the previous page
@@ -83,9 +85,7 @@ func AppendScanTyped(dst, key, payload []byte, version, expireAt uint64) []byte 
 type ScanPage struct {
 	NextCursor uint64 // 0 if the scan is complete
 	keysOnly   bool
-	left       uint32
-	total      uint32
-	rest       []byte
+	list
 }
 
 // Decode starts the iteration over the body of a reply to SCAN with these flags.
@@ -99,57 +99,28 @@ func (p *ScanPage) Decode(flags uint8, body []byte) error {
 		itemMin = scanKeyHeader
 	}
 	p.NextCursor = le.Uint64(body)
-	n, rest, err := takeCount(body[8:], itemMin, ^uint32(0))
-	if err != nil {
-		return err
-	}
-	p.left = n
-	p.total = n
-	p.rest = rest
-	return nil
+	return p.begin(body[8:], itemMin, math.MaxUint32)
 }
-
-// Len returns the number of entries in the page.
-func (p *ScanPage) Len() int { return int(p.total) }
 
 // Next reads the next entry into e. ok is false after the last entry and after an error.
 func (p *ScanPage) Next(e *ScanEntry) (ok bool, err error) {
-	if p.left == 0 {
-		if len(p.rest) != 0 {
-			p.rest = nil
-			return false, ErrTrailing
-		}
-		return false, nil
-	}
-	*e = ScanEntry{}
-	header := scanEntryHeader
 	if p.keysOnly {
-		header = scanKeyHeader
+		key, ok, err := p.nextBytes(math.MaxUint32)
+		*e = ScanEntry{Key: key}
+		return ok, err
 	}
-	if len(p.rest) < header {
-		return p.fail()
+	if !p.has(scanEntryHeader) {
+		return false, p.end()
 	}
-	keyLen, valueLen := uint64(le.Uint32(p.rest)), uint64(0)
-	if !p.keysOnly {
-		valueLen = uint64(le.Uint32(p.rest[4:]))
-		e.Version = le.Uint64(p.rest[8:])
-		e.ExpireAt = le.Uint64(p.rest[16:])
-		e.Typed, e.ExpireAt = e.ExpireAt&scanTyped != 0, e.ExpireAt&^scanTyped
+	header := p.rest
+	keyLen, expiry := uint64(le.Uint32(header)), le.Uint64(header[16:])
+	b, err := p.take(scanEntryHeader, keyLen+uint64(le.Uint32(header[4:])))
+	if err != nil {
+		return false, err
 	}
-	b := p.rest[header:]
-	if uint64(len(b)) < keyLen+valueLen {
-		return p.fail()
+	*e = ScanEntry{
+		Key: b[:keyLen:keyLen], Value: b[keyLen:], Version: le.Uint64(header[8:]),
+		ExpireAt: expiry &^ scanTyped, Typed: expiry&scanTyped != 0,
 	}
-	e.Key = b[:keyLen:keyLen]
-	if !p.keysOnly {
-		e.Value = b[keyLen : keyLen+valueLen : keyLen+valueLen]
-	}
-	p.rest = b[keyLen+valueLen:]
-	p.left--
 	return true, nil
-}
-
-func (p *ScanPage) fail() (bool, error) {
-	p.left, p.rest = 0, nil
-	return false, ErrTruncated
 }

@@ -1,6 +1,9 @@
 package wire
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // NoLeader is the node index that means "unknown".
 const NoLeader = 0xFFFF
@@ -65,22 +68,13 @@ type Topology struct {
 
 // Append appends the encoding.
 func (t *Topology) Append(dst []byte) []byte {
-	dst = le.AppendUint64(dst, t.Epoch)
-	dst = appendString(dst, t.ClusterID)
-	dst = le.AppendUint16(dst, uint16(len(t.Nodes)))
-	for i := range t.Nodes {
-		dst = appendString(dst, t.Nodes[i].ID)
-		dst = appendString(dst, t.Nodes[i].Address)
-		dst = appendString(dst, t.Nodes[i].Zone)
+	dst = appendFields(dst, t.Epoch, &t.ClusterID, uint16(len(t.Nodes)))
+	for _, n := range t.Nodes {
+		dst = appendFields(dst, &n.ID, &n.Address, &n.Zone)
 	}
 	dst = le.AppendUint16(dst, uint16(len(t.Partitions)))
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
-		dst = le.AppendUint16(dst, p.Leader)
-		dst = append(dst, byte(len(p.Replicas)))
-		for _, r := range p.Replicas {
-			dst = le.AppendUint16(dst, r)
-		}
+	for _, p := range t.Partitions {
+		dst = appendFields(dst, p.Leader, byte(len(p.Replicas)), p.Replicas)
 	}
 	return t.appendLater(dst)
 }
@@ -108,121 +102,53 @@ func (t *Topology) appendLater(dst []byte) []byte {
 	for i := range t.Partitions {
 		dst = le.AppendUint64(dst, t.Partitions[i].Term)
 	}
-	for _, first := range t.Firsts {
-		dst = le.AppendUint16(dst, first)
-	}
-	return dst
+	return appendFields(dst, t.Firsts)
 }
 
 // Decode reads a whole topology. Its allocations are limited by the number of bytes received. It ignores
 // bytes after the known fields, because a later version may add fields.
 func (t *Topology) Decode(b []byte) error {
 	*t = Topology{}
-	if len(b) < 8 {
-		return ErrTruncated
-	}
-	t.Epoch = le.Uint64(b)
-	ok := true
-	t.ClusterID, b = takeString(b[8:], &ok)
-	nodes, b, err := takeCount16(b, 3*2)
-	if err != nil {
-		return err
-	}
-	t.Nodes = make([]TopologyNode, nodes)
+	r := readFields(b, &t.Epoch, &t.ClusterID)
+	t.Nodes = make([]TopologyNode, r.count(3*2))
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		n.ID, b = takeString(b, &ok)
-		n.Address, b = takeString(b, &ok)
-		n.Zone, b = takeString(b, &ok)
+		r.read(&n.ID, &n.Address, &n.Zone)
 	}
-	if !ok {
-		return ErrTruncated
-	}
-	partitions, b, err := takeCount16(b, 3)
-	if err != nil {
-		return err
-	}
+	partitions := r.count(3)
 	if partitions > maxPartitions {
 		return ErrTopologyLimits
 	}
 	t.Partitions = make([]TopologyPartition, partitions)
+	unlisted := func(node uint16) bool { return int(node) >= len(t.Nodes) }
 	for i := range t.Partitions {
-		if b, err = t.Partitions[i].decode(b, nodes); err != nil {
-			return err
+		p := &t.Partitions[i]
+		var replicas uint8
+		r.read(&p.Leader, &replicas)
+		p.Replicas = make([]uint16, replicas)
+		r.read(p.Replicas)
+		if p.Leader != NoLeader && unlisted(p.Leader) || slices.ContainsFunc(p.Replicas, unlisted) {
+			return ErrBadTopology
 		}
 	}
-	return t.decodeLater(b)
+	t.decodeLater(r)
+	return r.err
 }
 
 // decodeLater reads the fields written by appendLater.
-func (t *Topology) decodeLater(b []byte) error {
-	if len(b) == 0 {
-		return nil
-	}
-	if len(b) < len(t.Nodes) {
-		return ErrTruncated
-	}
-	for i := range t.Nodes {
-		t.Nodes[i].State = NodeState(b[i])
-	}
-	b = b[len(t.Nodes):]
-	if len(b) == 0 {
-		return nil
-	}
-	if len(b) < 8*len(t.Partitions) {
-		return ErrTruncated
-	}
-	for i := range t.Partitions {
-		t.Partitions[i].Term = le.Uint64(b[8*i:])
-	}
-	b = b[8*len(t.Partitions):]
-	if len(b) == 0 {
-		return nil
-	}
-	if len(b) < 2*len(t.Partitions) {
-		return ErrTruncated
-	}
-	if len(t.Partitions) == 0 {
-		return nil // as without first slots
-	}
-	t.Firsts = make([]uint16, len(t.Partitions))
-	for i := range t.Firsts {
-		t.Firsts[i] = le.Uint16(b[2*i:])
-	}
-	return nil
-}
-
-func (p *TopologyPartition) decode(b []byte, nodes int) ([]byte, error) {
-	if len(b) < 3 {
-		return nil, ErrTruncated
-	}
-	p.Leader = le.Uint16(b)
-	n := int(b[2])
-	b = b[3:]
-	if len(b) < 2*n {
-		return nil, ErrTruncated
-	}
-	if p.Leader != NoLeader && int(p.Leader) >= nodes {
-		return nil, ErrBadTopology
-	}
-	p.Replicas = make([]uint16, n)
-	for i := range p.Replicas {
-		p.Replicas[i] = le.Uint16(b[2*i:])
-		if int(p.Replicas[i]) >= nodes {
-			return nil, ErrBadTopology
+func (t *Topology) decodeLater(r *fieldReader) {
+	if r.more() {
+		for i := range t.Nodes {
+			r.read(&t.Nodes[i].State)
 		}
 	}
-	return b[2*n:], nil
-}
-
-// takeCount16 reads a u16 count of items that take at least itemMin bytes each.
-func takeCount16(b []byte, itemMin int) (int, []byte, error) {
-	if len(b) < 2 {
-		return 0, nil, ErrTruncated
+	if r.more() {
+		for i := range t.Partitions {
+			r.read(&t.Partitions[i].Term)
+		}
 	}
-	n := int(le.Uint16(b))
-	if n*itemMin > len(b)-2 {
-		return 0, nil, ErrTruncated
+	if r.more() && len(t.Partitions) > 0 {
+		t.Firsts = make([]uint16, len(t.Partitions))
+		r.read(t.Firsts)
 	}
-	return n, b[2:], nil
 }

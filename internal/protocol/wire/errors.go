@@ -1,6 +1,9 @@
 package wire
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Error is an error with the status for the reply. The package returns only the variables below, so an
 // error costs no allocation.
@@ -10,6 +13,11 @@ type Error struct {
 }
 
 func (e *Error) Error() string { return "wire: " + e.Text }
+
+// Errorf returns an error with a status and a formatted text.
+func Errorf(status Status, format string, args ...any) *Error {
+	return &Error{status, fmt.Sprintf(format, args...)}
+}
 
 // Frame errors: the start of the next frame is unknown. The server sends a reply with request id 0 and
 // closes the connection.
@@ -50,11 +58,7 @@ func StatusOf(err error) Status {
 	if err == nil {
 		return OK
 	}
-	if e, ok := err.(*Error); ok { // errors.As would allocate
-		return e.Status
-	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Status
 	}
 	return Internal

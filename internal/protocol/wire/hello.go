@@ -71,15 +71,10 @@ type ServerHello struct {
 // maxHelloString is the maximum length of each string in a hello, in bytes.
 const maxHelloString = 1024
 
-// beginHello appends magic and an empty length field.
-func beginHello(dst []byte) []byte {
-	dst = append(dst, magic[:]...)
-	return append(dst, 0, 0, 0, 0)
-}
-
-func finishHello(dst []byte, start int) []byte {
-	FinishFrame(dst, start+len(magic))
-	return dst
+// appendHello appends the magic bytes, the length and the fields of a hello.
+func appendHello(dst []byte, fields []any) []byte {
+	payload := appendFields(nil, fields...)
+	return appendFields(dst, magic, uint32(len(payload)), payload)
 }
 
 // ParseHello parses a hello of either side at the start of buf. It returns the payload after the preamble
@@ -105,59 +100,17 @@ func ParseHello(buf []byte) (payload []byte, n int, err error) {
 	return buf[HelloPreamble:n:n], n, nil
 }
 
-func appendString(dst []byte, s string) []byte {
-	if len(s) > maxHelloString {
-		s = s[:maxHelloString]
-	}
-	dst = le.AppendUint16(dst, uint16(len(s)))
-	return append(dst, s...)
-}
-
-// takeString reads a string with its length. ok becomes false if the string is too long or incomplete.
-func takeString(b []byte, ok *bool) (string, []byte) {
-	if !*ok || len(b) < 2 {
-		*ok = false
-		return "", nil
-	}
-	n := int(le.Uint16(b))
-	if n > maxHelloString || len(b)-2 < n {
-		*ok = false
-		return "", nil
-	}
-	return string(b[2 : 2+n]), b[2+n:]
-}
-
 // Append appends the whole hello. Strings that are too long are cut.
-func (h *ClientHello) Append(dst []byte) []byte {
-	start := len(dst)
-	dst = beginHello(dst)
-	dst = le.AppendUint16(dst, h.MinVersion)
-	dst = le.AppendUint16(dst, h.MaxVersion)
-	dst = le.AppendUint64(dst, uint64(h.Features))
-	dst = append(dst, byte(h.Auth))
-	dst = appendString(dst, h.Username)
-	dst = appendString(dst, h.Password)
-	dst = appendString(dst, h.ClientName)
-	return finishHello(dst, start)
-}
+func (h *ClientHello) Append(dst []byte) []byte { return appendHello(dst, h.fields()) }
 
-const clientHelloFixed = 2 + 2 + 8 + 1
+func (h *ClientHello) fields() []any {
+	return []any{&h.MinVersion, &h.MaxVersion, &h.Features, &h.Auth, &h.Username, &h.Password, &h.ClientName}
+}
 
 // Decode reads a payload returned by ParseHello. It ignores bytes after the known fields, because a later
 // version may add fields.
 func (h *ClientHello) Decode(b []byte) error {
-	if len(b) < clientHelloFixed {
-		return ErrHello
-	}
-	h.MinVersion, h.MaxVersion = le.Uint16(b), le.Uint16(b[2:])
-	h.Features = Features(le.Uint64(b[4:]))
-	h.Auth = AuthMethod(b[12])
-	b = b[clientHelloFixed:]
-	ok := h.MinVersion <= h.MaxVersion
-	h.Username, b = takeString(b, &ok)
-	h.Password, b = takeString(b, &ok)
-	h.ClientName, _ = takeString(b, &ok)
-	if !ok {
+	if readFields(b, h.fields()...).err != nil || h.MinVersion > h.MaxVersion {
 		return ErrHello
 	}
 	return nil
@@ -165,56 +118,29 @@ func (h *ClientHello) Decode(b []byte) error {
 
 // Append appends the whole hello. Strings that are too long are cut.
 func (h *ServerHello) Append(dst []byte) []byte {
-	start := len(dst)
-	dst = beginHello(dst)
-	dst = le.AppendUint16(dst, uint16(h.Status))
-	dst = le.AppendUint16(dst, h.Version)
-	dst = le.AppendUint32(dst, h.RetryAfterMs)
-	dst = le.AppendUint64(dst, uint64(h.Features))
-	for _, limit := range [...]uint32{h.Limits.MaxFrame, h.Limits.MaxKey, h.Limits.MaxValue,
-		h.Limits.MaxBatch, h.Limits.MaxScan, h.Limits.MaxInFlight} {
-		dst = le.AppendUint32(dst, limit)
-	}
-	dst = le.AppendUint64(dst, h.Epoch)
-	dst = appendString(dst, h.NodeID)
-	dst = appendString(dst, h.ClusterID)
-	dst = appendString(dst, h.ServerVersion)
-	dst = appendString(dst, h.Message)
+	fields := h.fields()
 	if h.TimeMs != 0 {
-		dst = le.AppendUint64(dst, h.TimeMs)
+		fields = append(fields, h.TimeMs)
 	}
-	return finishHello(dst, start)
+	return appendHello(dst, fields)
 }
 
-const serverHelloFixed = 2 + 2 + 4 + 8 + 6*4 + 8
+func (h *ServerHello) fields() []any {
+	return []any{
+		&h.Status, &h.Version, &h.RetryAfterMs, &h.Features, &h.Limits, &h.Epoch,
+		&h.NodeID, &h.ClusterID, &h.ServerVersion, &h.Message,
+	}
+}
 
 // Decode reads a payload returned by ParseHello. It ignores bytes after the known fields, because a later
 // version may add fields.
 func (h *ServerHello) Decode(b []byte) error {
-	if len(b) < serverHelloFixed {
-		return ErrHello
-	}
-	h.Status, h.Version = Status(le.Uint16(b)), le.Uint16(b[2:])
-	h.RetryAfterMs = le.Uint32(b[4:])
-	h.Features = Features(le.Uint64(b[8:]))
-	h.Limits = Limits{
-		MaxFrame: le.Uint32(b[16:]), MaxKey: le.Uint32(b[20:]), MaxValue: le.Uint32(b[24:]),
-		MaxBatch: le.Uint32(b[28:]), MaxScan: le.Uint32(b[32:]), MaxInFlight: le.Uint32(b[36:]),
-	}
-	h.Epoch = le.Uint64(b[40:])
-	b = b[serverHelloFixed:]
-	ok := true
-	h.NodeID, b = takeString(b, &ok)
-	h.ClusterID, b = takeString(b, &ok)
-	h.ServerVersion, b = takeString(b, &ok)
-	h.Message, b = takeString(b, &ok)
+	r := readFields(b, h.fields()...)
 	h.TimeMs = 0
-	if len(b) >= 8 {
-		h.TimeMs = le.Uint64(b)
-	} else if len(b) != 0 {
-		ok = false
+	if r.more() {
+		r.read(&h.TimeMs)
 	}
-	if !ok {
+	if r.err != nil {
 		return ErrHello
 	}
 	return nil

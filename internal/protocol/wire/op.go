@@ -102,9 +102,6 @@ func (o Op) Writes() bool {
 	return o >= 32 && o < 64 || o == OpFlush || o == OpCommand || o == OpAdmin || o == OpPublish
 }
 
-// Known reports whether o is an operation of this version.
-func (o Op) Known() bool { return o.flagMask() >= 0 }
-
 // Flags of GET (in the operation flags of the header).
 const (
 	GetMeta    uint8 = 1 << 0 // the reply's body starts with an EntryMeta

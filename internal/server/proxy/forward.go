@@ -264,12 +264,7 @@ func encodeCommand(buffer []byte, proto int, args [][]byte) []byte {
 	for _, arg := range args {
 		size += 4 + len(arg)
 	}
-	body := wire.BeginCommand(slices.Grow(buffer[:0], size), uint8(proto))
-	for _, arg := range args {
-		body = wire.AppendCommandArg(body, arg)
-	}
-	wire.FinishCommand(body, 0, len(args))
-	return body
+	return wire.AppendCommand(slices.Grow(buffer[:0], size), uint8(proto), args)
 }
 
 // commandOf is the reverse of CommandBody. It appends the arguments to args.

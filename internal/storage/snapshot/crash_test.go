@@ -113,7 +113,7 @@ func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 				write(t, fs, testMeta(1, i), numbered(int(i)))
 			}
 		},
-		func(fs vfs.FS) error { return Prune(fs, testDir, 1, 1) },
+		func(fs vfs.FS) error { return Prune(fs, testDir, 1, 1, fs.Remove) },
 		func(at string, left vfs.FS) {
 			if l, got := loadNewest(t, left); l.Meta.Index != 63 || !equalEntries(got, numbered(63).all) {
 				t.Errorf("%s: index %d with %d entries", at, l.Meta.Index, len(got))
@@ -139,7 +139,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			if _, err := Write(context.Background(), fs, testDir, testMeta(1, 80), numbered(80), WriteOptions{}); err != nil {
 				return err
 			}
-			return Prune(fs, testDir, 1, 1)
+			return Prune(fs, testDir, 1, 1, fs.Remove)
 		},
 		func(at string, left vfs.FS) {
 			bad := 0

@@ -108,7 +108,7 @@
 //	info, err := snapshot.Write(ctx, fs, dir, meta, table.Image(), snapshot.WriteOptions{})
 //	log.SetFloor(meta.Group, joinIndex) // see JoinIndex
 //	log.Truncate()
-//	err = snapshot.Prune(fs, dir, meta.Group, 2)
+//	err = snapshot.Prune(fs, dir, meta.Group, 2, fs.Remove)
 //
 // To bring the replica of another node up to date, the sender calls [OpenForSend], or [WriteForSend] if it
 // has no suitable snapshot. The receiver calls [Receive]. They transfer the file byte for byte.

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -77,24 +78,39 @@ type header struct {
 	crc        uint32
 }
 
-func (h *header) encode() []byte {
-	b := make([]byte, headerBytes)
-	copy(b, headerMagic[:])
-	le := binary.LittleEndian
-	le.PutUint32(b[8:], h.version)
-	le.PutUint32(b[12:], h.Group)
-	le.PutUint64(b[16:], h.Term)
-	le.PutUint64(b[24:], h.Index)
-	le.PutUint64(b[32:], uint64(h.Stamp))
-	le.PutUint32(b[40:], h.Partitions)
-	if h.Raft {
-		le.PutUint32(b[44:], metaRaft)
+// fields lists the fields after the magic bytes, in the order of the file. flags stands for Raft.
+func (h *header) fields(flags *uint32) []any {
+	return []any{
+		&h.version, &h.Group, &h.Term, &h.Index, &h.Stamp, &h.Partitions, flags, &h.Cluster, &h.created, &h.stateBytes,
 	}
-	copy(b[48:64], h.Cluster[:])
-	le.PutUint64(b[64:], uint64(h.created))
-	le.PutUint32(b[72:], h.stateBytes)
-	h.crc = crc32.Checksum(b[:headerCRCOff], castagnoli)
-	le.PutUint32(b[headerCRCOff:], h.crc)
+}
+
+// encodeFields returns a header or a footer of size bytes: magic, fields, zeros and a checksum.
+func encodeFields(magic [8]byte, size int, fields []any) []byte {
+	b := magic[:]
+	for _, field := range fields {
+		b, _ = binary.Append(b, binary.LittleEndian, field) // all have a fixed size
+	}
+	b = append(b, make([]byte, size-4-len(b))...)
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// decodeFields reads the fields of a header or a footer.
+func decodeFields(b []byte, fields []any) {
+	r := bytes.NewReader(b[len(headerMagic):])
+	for _, field := range fields {
+		_ = binary.Read(r, binary.LittleEndian, field) // b has room for all
+	}
+}
+
+// encode also sets crc.
+func (h *header) encode() []byte {
+	var flags uint32
+	if h.Raft {
+		flags = metaRaft
+	}
+	b := encodeFields(headerMagic, headerBytes, h.fields(&flags))
+	h.crc = binary.LittleEndian.Uint32(b[headerCRCOff:])
 	return b
 }
 
@@ -110,7 +126,8 @@ func decodeHeader(path string, b []byte) (header, error) {
 	if got := le.Uint32(b[headerCRCOff:]); got != h.crc {
 		return h, corrupt(path, headerCRCOff, "header checksum is %08x, computed %08x", got, h.crc)
 	}
-	h.version = le.Uint32(b[8:])
+	var flags uint32
+	decodeFields(b, h.fields(&flags))
 	if h.version != formatVersion {
 		return h, &FileError{Path: path, Offset: 8, Kind: ErrVersion,
 			Reason: fmt.Sprintf(
@@ -118,19 +135,10 @@ func decodeHeader(path string, b []byte) (header, error) {
 					"use the version of VegaDB that wrote the file, or a later one",
 				h.version, formatVersion)}
 	}
-	h.Group = le.Uint32(b[12:])
-	h.Term = le.Uint64(b[16:])
-	h.Index = le.Uint64(b[24:])
-	h.Stamp = int64(le.Uint64(b[32:]))
-	h.Partitions = le.Uint32(b[40:])
-	h.Cluster = [16]byte(b[48:64])
-	h.created = int64(le.Uint64(b[64:]))
-	flags := le.Uint32(b[44:])
 	h.Raft = flags&metaRaft != 0
 	if flags&^metaRaft != 0 {
 		return h, corrupt(path, 44, "the header has unknown flags %#x", flags)
 	}
-	h.stateBytes = le.Uint32(b[72:])
 	if h.stateBytes > MaxStateBytes {
 		return h, corrupt(path, 72, "the header says %d bytes of state, the limit is %d", h.stateBytes, MaxStateBytes)
 	}
@@ -148,19 +156,10 @@ type footer struct {
 	chain     uint32 // over all blocks' CRCs
 }
 
-func (f *footer) encode() []byte {
-	b := make([]byte, footerBytes)
-	copy(b, footerMagic[:])
-	le := binary.LittleEndian
-	le.PutUint64(b[8:], f.blocks)
-	le.PutUint64(b[16:], f.entries)
-	le.PutUint64(b[24:], f.expired)
-	le.PutUint64(b[32:], f.fileBytes)
-	le.PutUint64(b[40:], f.bodyBytes)
-	le.PutUint32(b[48:], f.headerCRC)
-	le.PutUint32(b[52:], f.chain)
-	le.PutUint32(b[footerCRCOff:], crc32.Checksum(b[:footerCRCOff], castagnoli))
-	return b
+func (f *footer) encode() []byte { return encodeFields(footerMagic, footerBytes, f.fields()) }
+
+func (f *footer) fields() []any {
+	return []any{&f.blocks, &f.entries, &f.expired, &f.fileBytes, &f.bodyBytes, &f.headerCRC, &f.chain}
 }
 
 // decodeFooter decodes the last footerBytes of a file with the given size and header.
@@ -174,13 +173,7 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 	if got, want := le.Uint32(b[footerCRCOff:]), crc32.Checksum(b[:footerCRCOff], castagnoli); got != want {
 		return f, corrupt(path, off+footerCRCOff, "footer checksum is %08x, computed %08x", got, want)
 	}
-	f.blocks = le.Uint64(b[8:])
-	f.entries = le.Uint64(b[16:])
-	f.expired = le.Uint64(b[24:])
-	f.fileBytes = le.Uint64(b[32:])
-	f.bodyBytes = le.Uint64(b[40:])
-	f.headerCRC = le.Uint32(b[48:])
-	f.chain = le.Uint32(b[52:])
+	decodeFields(b, f.fields())
 	switch {
 	case f.fileBytes != uint64(size):
 		return f, corrupt(path, off+32, "footer says %d bytes, the file has %d", f.fileBytes, size)

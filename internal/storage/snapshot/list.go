@@ -61,14 +61,8 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 	return infos, nil
 }
 
-// Prune removes the oldest snapshots of a group and keeps the newest keep (at least one). Files with an
-// invalid header or footer are neither counted nor removed: [LoadAll] renames them to *.bad.
-func Prune(fs vfs.FS, dir string, group uint32, keep int) error {
-	return PruneWith(fs, dir, group, max(keep, 1), fs.Remove)
-}
-
-// PruneWith is Prune with a function that takes a file out of dir. keep may be 0.
-func PruneWith(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
+// Prune passes all but the newest keep valid snapshots of a group to remove. It leaves damaged files.
+func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
 	infos, err := ListGroup(fs, dir, group)
 	if err != nil {
 		return err

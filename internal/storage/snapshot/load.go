@@ -148,16 +148,3 @@ func ReadInfo(fs vfs.FS, path string) (Info, error) {
 	err = r.readState(context.Background())
 	return r.info(), err
 }
-
-// readMeta reads and verifies header, footer and state of a file.
-func readMeta(ctx context.Context, fs vfs.FS, path string) (Meta, error) {
-	r, err := openReader(fs, path)
-	if err != nil {
-		return Meta{}, err
-	}
-	defer r.Close()
-	if err := r.readState(ctx); err != nil {
-		return Meta{}, err
-	}
-	return r.h.Meta, nil
-}

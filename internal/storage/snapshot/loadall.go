@@ -84,15 +84,21 @@ func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o Load
 	// Load the largest files first, so that the workers finish at about the same time.
 	order := slices.Clone(l.plans)
 	slices.SortStableFunc(order, func(a, b *plan) int { return cmp.Compare(b.bytes(), a.bytes()) })
-	if workers := min(o.Workers, len(order)); workers > 1 {
-		l.parallel(ctx, order, workers, cancel)
-	} else {
-		for i := 0; i < len(order) && ctx.Err() == nil; i++ {
-			if err := l.group(ctx, order[i]); err != nil {
+	var workers sync.WaitGroup
+	running := make(chan struct{}, max(o.Workers, 1))
+	for _, p := range order {
+		running <- struct{}{}
+		if ctx.Err() != nil {
+			break
+		}
+		workers.Go(func() {
+			if err := l.group(ctx, p); err != nil {
 				cancel(err)
 			}
-		}
+			<-running
+		})
 	}
+	workers.Wait()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -101,31 +107,6 @@ func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o Load
 		out[i] = p.Loaded
 	}
 	return out, nil
-}
-
-// parallel loads the groups with several goroutines and waits for them. The first failure cancels ctx.
-func (l *loader) parallel(ctx context.Context, order []*plan, n int, cancel context.CancelCauseFunc) {
-	queue := make(chan *plan)
-	var workers sync.WaitGroup
-	for range n {
-		workers.Go(func() {
-			for p := range queue {
-				if err := l.group(ctx, p); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
-feed:
-	for _, p := range order {
-		select {
-		case queue <- p:
-		case <-ctx.Done():
-			break feed
-		}
-	}
-	close(queue)
-	workers.Wait()
 }
 
 // plan holds the candidates of one group and the result. Only one worker at a time uses it.

@@ -2,9 +2,7 @@ package snapshot
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -78,21 +76,8 @@ func parseBadName(name string) (group uint32, index uint64, ok bool) {
 // SetAside renames a damaged file to *.bad (or *.bad.2, … if that name exists). The file is then not used
 // again, but still there for analysis. SetAside returns the new path.
 func SetAside(fs vfs.FS, path string) (string, error) {
-	to := path + badSuffix
-	for n := 2; ; n++ {
-		_, err := fs.Stat(to)
-		if errors.Is(err, os.ErrNotExist) {
-			break
-		}
-		if err != nil {
-			return "", fmt.Errorf("snapshot: set %s aside: %w", path, err)
-		}
-		to = fmt.Sprintf("%s%s.%d", path, badSuffix, n)
-	}
-	if err := fs.Rename(path, to); err != nil {
-		return "", fmt.Errorf("snapshot: set %s aside: %w", path, err)
-	}
-	if err := fs.SyncDir(filepath.Dir(path)); err != nil {
+	to, err := vfs.RenameAside(fs, path, path+badSuffix)
+	if err != nil {
 		return "", fmt.Errorf("snapshot: set %s aside: %w", path, err)
 	}
 	return to, nil

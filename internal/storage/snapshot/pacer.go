@@ -23,14 +23,6 @@ func NewPacer(bytesPerSec int64, clock func() time.Time) *Pacer {
 	return &Pacer{clock: clock, perSec: max(bytesPerSec, 0)}
 }
 
-// SetRate changes the limit for later calls of Wait.
-func (p *Pacer) SetRate(bytesPerSec int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.perSec = max(bytesPerSec, 0)
-	p.free = time.Time{}
-}
-
 // Wait waits until the rate limit allows n more bytes.
 func (p *Pacer) Wait(ctx context.Context, n int) error {
 	if err := ctx.Err(); err != nil || p == nil {

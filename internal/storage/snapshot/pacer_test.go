@@ -54,9 +54,7 @@ func TestPacer_WithoutABoundNothingWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var none *Pacer
-		unbounded := NewPacer(10, time.Now)
-		check(t, unbounded.Wait(context.Background(), 1<<30))
-		unbounded.SetRate(0)
+		unbounded := NewPacer(0, time.Now)
 		for _, p := range []*Pacer{none, unbounded} {
 			for range 10 {
 				check(t, p.Wait(context.Background(), 1<<30))

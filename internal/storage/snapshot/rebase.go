@@ -18,7 +18,7 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 		return Write(ctx, fs, dir, m, nil, WriteOptions{})
 	}
 	if m.State == nil {
-		from, err := readMeta(ctx, fs, path)
+		from, err := ReadInfo(fs, path)
 		if err != nil {
 			return Info{}, fmt.Errorf("read %s: %w", path, err)
 		}
@@ -26,8 +26,7 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 	}
 	src := &pulled{}
 	next, stop := iter.Pull(func(yield func([]store.Entry) bool) {
-		_, src.err = load(ctx, fs, path, nil, func(from Meta) (Sink, error) {
-			src.left = int(min(from.Entries, 1<<31-1))
+		_, src.err = load(ctx, fs, path, nil, func(Meta) (Sink, error) {
 			return func(entries []store.Entry) error {
 				if !yield(entries) {
 					return context.Canceled // the writer has failed and returns the reason
@@ -54,11 +53,8 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 // runs at the same time.
 type pulled struct {
 	next func() ([]store.Entry, bool)
-	left int
 	err  error
 }
-
-func (p *pulled) Len() int { return p.left }
 
 func (p *pulled) Next(dst []store.Entry) []store.Entry {
 	entries, _ := p.next()

@@ -186,32 +186,15 @@ func TestWrite_StopsWhenItsContextEnds(t *testing.T) {
 	fs := newMem(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	calls := 0
-	_, err := Write(ctx, fs, testDir, testMeta(1, 1000), numbered(1000), WriteOptions{Progress: func(Progress) {
+	_, err := Write(ctx, fs, testDir, testMeta(1, 1000), watchedSource{numbered(1000), func() {
 		if calls++; calls == 3 {
 			cancel()
 		}
-	}})
+	}}, WriteOptions{})
 	if !errors.Is(err, context.Canceled) || calls != 3 {
 		t.Errorf("after %d batches: %v", calls, err)
 	}
 	assertNames(t, fs)
-}
-
-func TestLoad_ProgressEndsAtTheTotal(t *testing.T) {
-	fs := newMem(t)
-	src := numbered(1000)
-	src.all[5].ExpireAt = 1 // left out, and still counted as done
-	var last Progress
-	info, err := Write(context.Background(), fs, testDir, testMeta(1, 1000), src, WriteOptions{Progress: func(p Progress) {
-		if p.Entries < last.Entries || p.Bytes < last.Bytes {
-			t.Errorf("progress goes back from %+v to %+v", last, p)
-		}
-		last = p
-	}})
-	check(t, err)
-	if last.Entries != 1000 || last.Total != 1000 || info.Entries != 999 || info.Expired != 1 {
-		t.Errorf("last progress %+v, info %+v", last, info)
-	}
 }
 
 func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
@@ -263,4 +246,15 @@ func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 	if !slices.Equal(got, want) {
 		t.Errorf("the directory holds %q, want %q", got, want)
 	}
+}
+
+// watchedSource calls a function for each batch of entries.
+type watchedSource struct {
+	Source
+	each func()
+}
+
+func (s watchedSource) Next(dst []store.Entry) []store.Entry {
+	s.each()
+	return s.Source.Next(dst)
 }

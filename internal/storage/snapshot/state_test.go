@@ -59,7 +59,7 @@ func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 		}
 	}
 	write(t, fs, testMeta(1, 3), numbered(3))
-	check(t, Prune(fs, testDir, 0, 2))
+	check(t, Prune(fs, testDir, 0, 2, fs.Remove))
 	assertNames(t, fs, FileName(0, 10), FileName(0, 20), FileName(1, 3))
 	infos, err := List(fs, testDir)
 	check(t, err)

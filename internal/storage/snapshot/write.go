@@ -21,10 +21,8 @@ const syncEveryBytes = 32 << 20
 const nextEntries = 256
 
 // Source is the image to write, for example a *store.Image. Next returns the next entries in dst[:0], valid
-// until the next call; an empty result means the end. Len returns about how many there will be, for
-// progress.
+// until the next call; an empty result means the end.
 type Source interface {
-	Len() int
 	Next(dst []store.Entry) []store.Entry
 }
 
@@ -34,20 +32,12 @@ type WriteOptions struct {
 	Pacer *Pacer
 	// Duty limits the share of a core that the writing uses.
 	Duty *Duty
-	// Progress is called after every few hundred entries, from Write's goroutine.
-	Progress func(Progress)
 	// BeforePublish is called when the file is complete and durable under its temporary name. An error
 	// prevents the publication. The node uses it to make the log durable up to the image's index: if a
 	// snapshot were ahead of the durable log, a power cut would leave a gap between them.
 	BeforePublish func(context.Context) error
 	// Now returns the wall clock time for Info.Created; nil leaves Created zero.
 	Now func() time.Time
-}
-
-// Progress of one Write.
-type Progress struct {
-	Entries, Total uint64 // Total is the number that the image reported at the start
-	Bytes          int64  // written to the file
 }
 
 // Write writes img as the snapshot of m.Group at m.Index in dir, and publishes it. When it returns nil, the
@@ -145,7 +135,7 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 		err = w.addState(h.State)
 	}
 	if err == nil && img != nil {
-		err = w.addAll(img, o.Progress)
+		err = w.addAll(img)
 	}
 	if err == nil {
 		err = w.finish()
@@ -165,8 +155,7 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 }
 
 // addAll writes all entries of the image.
-func (w *fileWriter) addAll(img Source, progress func(Progress)) error {
-	total := uint64(max(img.Len(), 0))
+func (w *fileWriter) addAll(img Source) error {
 	room := make([]store.Entry, nextEntries)
 	for {
 		if err := w.ctx.Err(); err != nil {
@@ -193,9 +182,6 @@ func (w *fileWriter) addAll(img Source, progress func(Progress)) error {
 			if err := w.add(e); err != nil {
 				return err
 			}
-		}
-		if progress != nil {
-			progress(Progress{Entries: w.foot.entries + w.foot.expired, Total: total, Bytes: int64(w.foot.fileBytes)})
 		}
 	}
 }

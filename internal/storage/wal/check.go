@@ -13,8 +13,8 @@ import (
 
 // Report is the result of checking a log directory.
 type Report struct {
-	Dir      string
-	Segments []SegmentReport
+	Segments int
+	Bytes    int64 // of all segments
 	Batches  uint64
 	Records  uint64
 	// TornBytes is the number of bytes after the last complete batch. They were never acknowledged as
@@ -29,38 +29,21 @@ type Report struct {
 	Actions []string
 }
 
-// SegmentReport describes one segment.
-type SegmentReport struct {
-	File    string
-	Number  uint64
-	Bytes   int64 // size of the file
-	End     int64 // offset after the last usable batch
-	Batches uint64
-	Records uint64
-	Groups  int
-}
-
 // Check reads the log in dir and changes nothing. Damage is part of the report. The error is for a log that
 // could not be read at all, for example because its format version is unknown.
 func Check(fs vfs.FS, dir string) (Report, error) {
-	w, err := walkLog(fs, dir, func(Record) error { return nil })
-	if err != nil {
-		return Report{Dir: dir}, err
-	}
-	return w.report(), nil
+	rep, err := Repair(fs, dir, true)
+	rep.Actions = nil
+	return rep, err
 }
 
 func (w *walk) report() Report {
-	rep := Report{Dir: w.dir, TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Damage: w.damage}
-	for _, list := range [][]*found{w.kept, w.later} {
-		for _, s := range list {
-			rep.Batches += s.batches
-			rep.Records += s.records
-			rep.Segments = append(rep.Segments, SegmentReport{
-				File: s.name, Number: s.number, Bytes: s.size, End: s.end, Batches: s.batches, Records: s.records,
-				Groups: len(s.indexes.above(&groupIndexes{})),
-			})
-		}
+	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Damage: w.damage}
+	for _, s := range slices.Concat(w.kept, w.later) {
+		rep.Segments++
+		rep.Bytes += s.size
+		rep.Batches += s.batches
+		rep.Records += s.records
 	}
 	return rep
 }
@@ -72,7 +55,7 @@ func (w *walk) report() Report {
 func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
 	w, err := walkLog(fs, dir, func(Record) error { return nil })
 	if err != nil {
-		return Report{Dir: dir}, err
+		return Report{}, err
 	}
 	r := &repair{walk: w, dryRun: dryRun, rep: w.report()}
 	if w.damage == nil {
@@ -93,13 +76,13 @@ type repair struct {
 // run moves whole segments aside, from the newest back, then the damaged end of the last remaining segment.
 // A crash in between leaves a log that is damaged at the same place and can be repaired again.
 func (r *repair) run() error {
-	for i := len(r.unread) - 1; i >= 0; i-- {
-		if err := r.setAside(filepath.Join(r.dir, r.unread[i])); err != nil {
+	for _, base := range slices.Backward(r.unread) {
+		if err := r.setAside(filepath.Join(r.dir, base)); err != nil {
 			return err
 		}
 	}
-	for i := len(r.later) - 1; i >= 0; i-- {
-		if err := r.setAside(r.later[i].name); err != nil {
+	for _, s := range slices.Backward(r.later) {
+		if err := r.setAside(s.name); err != nil {
 			return err
 		}
 	}

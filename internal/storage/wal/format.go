@@ -29,7 +29,6 @@ const (
 	commitOffSeq     = 8
 	commitOffSynced  = 16
 	commitOffHeadCRC = 24
-	commitOffCRC     = 28
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
