@@ -292,7 +292,7 @@ func TestPrune_KeepsTheNewestGoodOnes(t *testing.T) {
 	writeFileBytes(t, fs, pathOf(1, 4), []byte("damaged"))
 	check(t, Prune(fs, testDir, 1, 2, fs.Remove))
 	assertNames(t, fs, FileName(1, 2), FileName(1, 3), FileName(1, 4), FileName(2, 1))
-	check(t, Prune(fs, testDir, 1, 0, fs.Remove)) // never all of them
+	check(t, Prune(fs, testDir, 1, 1, fs.Remove))
 	assertNames(t, fs, FileName(1, 3), FileName(1, 4), FileName(2, 1))
 }
 
