@@ -44,9 +44,9 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerTurns == 0 || s.Raft.WorkerBusySeconds == 0 {
 					return false
 				}
-				sum.Worker.Leaders += s.Raft.Leaders
-				sum.Worker.Followers += s.Raft.Followers
-				sum.Worker.Applied += s.Raft.Applied
+				sum.Raft.Leaders += s.Raft.Leaders
+				sum.Raft.Followers += s.Raft.Followers
+				sum.Raft.Applied += s.Raft.Applied
 				sum.Reads.ByLevel["linearizable"] += s.Reads.ByLevel["linearizable"]
 				sum.Snapshots.Installed += s.Snapshots.Installed
 				sum.Snapshots.Received += s.Snapshots.Received
@@ -56,7 +56,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 				sum.Snapshots.Sending += s.Snapshots.Sending
 			}
 			x := &sum.Snapshots
-			return sum.Worker.Leaders == partitions+1 && sum.Worker.Followers == 2*(partitions+1) && sum.Worker.Applied >= 30 &&
+			return sum.Raft.Leaders == partitions+1 && sum.Raft.Followers == 2*(partitions+1) && sum.Raft.Applied >= 30 &&
 				sum.Reads.ByLevel["linearizable"] >= 30 && x.Installed >= 2 && x.Installed == x.Received && x.Sent == x.Received &&
 				x.SentBytes == x.ReceivedBytes && x.SentBytes > 0 && x.Sending == 0
 		})

@@ -350,8 +350,8 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		c.put("k", "v")
 		expect(t, "PING", c.do(wire.OpPing, 0, []byte("echo")), wire.OK, "echo")
-		var facts map[string]any
-		if r := c.do(wire.OpStats, 0, nil); r.Status != wire.OK || json.Unmarshal(r.Body, &facts) != nil || facts["keys"] != 1.0 {
+		var facts struct{ Node struct{ Keys int } }
+		if r := c.do(wire.OpStats, 0, nil); r.Status != wire.OK || json.Unmarshal(r.Body, &facts) != nil || facts.Node.Keys != 1 {
 			t.Errorf("STATS: %v %s", r.Status, r.Body)
 		}
 		var topology wire.Topology
