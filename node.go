@@ -37,7 +37,8 @@ func Launch(cfg Config) (*Node, error) {
 // closed: see WaitReady.
 func (n *Node) Ready() <-chan struct{} { return n.app.Ready() }
 
-// WaitReady waits until the node's data is loaded, or returns the error of loading.
+// WaitReady waits until the node serves clients, or returns the error of loading. If the node has its data
+// but finds no majority within two seconds, it returns nil, and clients get LOADING until there is one.
 func (n *Node) WaitReady(ctx context.Context) error { return n.app.WaitReady(ctx) }
 
 // Progress returns the progress of loading: the part being read, and the number of bytes done and in total
@@ -66,8 +67,12 @@ func (n *Node) Facts() stats.Facts { return n.app.Facts() }
 // Settings returns the present settings. The caller must not change them.
 func (n *Node) Settings() *config.Server { return n.app.Settings() }
 
-// Reload reads the users file and the certificates again. If a file cannot be read, its old content stays
-// in use, and Reload returns an error.
+// Users says who can log in, for people. open is set if clients need no login.
+func (n *Node) Users() (summary string, open bool) { return n.app.Users() }
+
+// Reload reads the certificates again, and applies an edit of the users file to the whole cluster. It returns
+// an error if a file cannot be read, or if the edit would undo another change of the users. The old
+// certificates or users then stay.
 func (n *Node) Reload() error { return n.app.Reload() }
 
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.

@@ -70,7 +70,7 @@ func listPartitions(cl *call, leaders []*node) {
 	cl.value = append(wire.AppendCountList(nil, partitions), cl.value...)
 }
 
-// Flush deletes all entries on all nodes, or those of WithDatabase, at one moment. The user needs the role admin.
+// Flush deletes all entries on all nodes, or those of WithDatabase, at one moment. It needs the right to FLUSHALL.
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 	cl := c.begin(wire.OpFlush, "")
 	defer c.release(cl)
@@ -107,7 +107,7 @@ func (c *Client) Ping(ctx context.Context, opts ...Option) error {
 }
 
 // Snapshot asks every node, or only that of WithNode, to write a snapshot. It returns when the snapshots
-// have begun, or with WithWait when they are complete. It needs the role admin.
+// have begun, or with WithWait when they are complete. It needs the right to BGSAVE.
 func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	first := c.begin(wire.OpSnapshot, "")
 	if err := c.applyAt(first, opts, optWait|optNode); err != nil {

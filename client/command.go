@@ -71,8 +71,8 @@ func (c *Client) describeRaw(cl *call, args [][]byte) {
 }
 
 // Admin sends an administrative request to a node and returns the reply, both as JSON. docs/protocol.md
-// describes the requests under ADMIN. WithNode selects the node; by default, any node is used. It needs the
-// role admin.
+// describes the requests under ADMIN. WithNode selects the node; by default, any node is used. The user
+// must be an administrator.
 func (c *Client) Admin(ctx context.Context, request []byte, opts ...Option) ([]byte, error) {
 	cl := c.begin(wire.OpAdmin, "")
 	defer c.release(cl)

@@ -147,6 +147,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	next := time.NewTimer(nextSeedAfter)
 	defer next.Stop()
 	c.seeds[0].start()
+	began := time.Now()
 	for started, due := 1, false; ; {
 		changed := c.changes()
 		failures, waiting := make([]error, started), false
@@ -159,6 +160,10 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			if errors.Is(err, ErrUnauthenticated) {
 				n.retire() // more attempts would reach the server's limit of failed logins
 				refusal = err
+			}
+			// A starting node accepts no login. Like a call, Open waits for it until the timeout.
+			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
+				ended = ctx.Err() != nil || time.Since(began) > c.opts.Timeout
 			}
 			failures[i], waiting = err, waiting || !ended
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -95,12 +96,11 @@ func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
 	t.Parallel()
 	hash, err := auth.Hash("s3cret")
 	must(t, err)
-	file := filepath.Join(t.TempDir(), "users.toml")
-	users := fmt.Sprintf("[users.ann]\npassword = %q\nrole = \"write\"\nprefixes = [\"app:\"]\n", hash)
+	file := filepath.Join(t.TempDir(), "users.acl")
+	users := fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer("app:"), hash)
 	must(t, os.WriteFile(file, []byte(users), 0o600))
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) {
 		cfg.UsersFile = file
-		cfg.HandshakeTimeout = time.Minute // passwords are slow to check, more so with the race detector on a busy machine
 	})
 	ctx := context.Background()
 

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -179,8 +180,8 @@ func TestWatcher_ThatDoesNotReadIsTold(t *testing.T) {
 func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	must(t, err)
-	file := filepath.Join(t.TempDir(), "users.toml")
-	must(t, os.WriteFile(file, fmt.Appendf(nil, "[users.shop]\nrole = \"read\"\nprefixes = [\"shop:\"]\npassword = %q\n", hash), 0o600))
+	file := filepath.Join(t.TempDir(), "users.acl")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, "user default off\nuser shop on %s #%s\n", authtest.Reader("shop:"), hash), 0o600))
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.UsersFile = file })
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{node.Addr()}, Username: "shop", Password: "secret"})
 	must(t, err)

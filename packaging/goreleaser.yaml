@@ -57,7 +57,7 @@ nfpms:
       - {src: packaging/*.service, dst: /usr/lib/systemd/system/, file_info: &readable {mode: 0644}}
       - {src: packaging/*.timer, dst: /usr/lib/systemd/system/, file_info: *readable}
       - {src: packaging/vega-server-cluster.conf, dst: /usr/share/doc/vegadb/, file_info: *readable}
-      - {src: packaging/users.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: packaging/users.acl, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/vega-server.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: internal/base/licenses/LICENSES.txt, dst: /usr/share/doc/vegadb/copyright, file_info: *readable}
 

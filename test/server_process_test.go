@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
@@ -212,7 +213,7 @@ func testRefusals(t *testing.T, path string) {
 		return file
 	}
 	badKey := write("bad.toml", "memroy-limit = 1\n")
-	plain := write("users.toml", "[users.a]\nrole = \"read\"\npassword = \"hunter2\"\n")
+	plain := write("users.acl", "user a on #pbkdf2-sha256$hunter2\n")
 	noCert := write("cert.pem", "not a certificate\n")
 	file := write("file", "")
 	foreign := filepath.Join(dir, "foreign")
@@ -285,9 +286,9 @@ func testReload(t *testing.T, path string) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	users := filepath.Join(dir, "users.toml")
+	users := filepath.Join(dir, "users.acl")
 	write := func(password string) {
-		text := fmt.Sprintf("[users.default]\nrole = \"admin\"\npassword = %q\n", password)
+		text := fmt.Sprintf("user default on %s #%s\n", authtest.Admin, password)
 		if err := os.WriteFile(users, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -60,19 +62,20 @@ type Node struct {
 	traces    *otlp.Exporter   // nil: none
 	archiver  archiver         // nil: none
 	archived  archivedNode
-	users     *auth.Users
+	users     *auth.Manager
 	certs     *certs.Certificates
 	peerCerts *certs.Certificates
 
-	adminAddr string
-	stopLoad  context.CancelFunc
-	watchers  sync.WaitGroup // of certificates; they end with stopLoad
-	ready     chan struct{}  // closed when the node can serve data
-	loaded    chan struct{}  // closed when loading has ended, successfully or not
-	loadErr   error          // set before loaded is closed
-	closeOnce sync.Once
-	closeErr  error
-	closed    chan struct{}
+	adminAddr   string
+	stopLoad    context.CancelFunc
+	watchers    sync.WaitGroup // of certificates and users; they end with stopLoad
+	ready       chan struct{}  // closed when the node can serve data
+	loaded      chan struct{}  // closed when loading has ended, successfully or not
+	loadErr     error          // set before loaded is closed
+	servesPeers atomic.Bool    // the data is loaded; other nodes need no users
+	closeOnce   sync.Once
+	closeErr    error
+	closed      chan struct{}
 }
 
 // Start starts a node and waits until its data is loaded.
@@ -132,7 +135,8 @@ func Launch(cfg Config) (*Node, error) {
 
 // loadSecurity reads the users file and the certificates.
 func (n *Node) loadSecurity() (err error) {
-	n.users, err = auth.New(types.Table(), vfs.OS(), new(n.cfg.Server))
+	files := cmp.Or(n.cfg.Machine.SettingsFS, vfs.OS())
+	n.users, err = auth.NewManager(types.Table(), files, new(n.cfg.Server), n.cfg.Logger)
 	if err != nil {
 		return err
 	}
@@ -180,6 +184,9 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	if err != nil {
 		return err
 	}
+	if !n.cfg.InMemory {
+		n.users.Attach(n.node.UserStore())
+	}
 	n.archived.Node = n.node
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
@@ -191,7 +198,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Cluster:         n.proxy,
 		Live:            n.live,
-		Users:           n.users,
+		UserManager:     n.users,
 		Logger:          n.cfg.Logger,
 		Version:         version.Build(),
 		Shutdown:        n.cfg.OnShutdown,
@@ -224,7 +231,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 			Source:         n,
 			Console:        n.console,
 			Hosts:          n.cfg.AdminNames(),
-			Users:          n.users,
+			Users:          n.users.Users,
 			Limiter:        n.server.LoginLimiter(),
 			DebugEndpoints: n.cfg.DebugEndpoints,
 			Logger:         n.cfg.Logger,
@@ -288,8 +295,48 @@ func (n *Node) load(ctx context.Context) {
 		n.archiver.Start()
 	}
 	n.cfg.Logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
+	n.servesPeers.Store(true)
+	n.awaitUsers(ctx)
+	if n.cfg.Import != "" {
+		n.logUsersOfImport()
+	}
 	close(n.ready)
 }
+
+// majorityTimeout is how long the start of a node waits for the other nodes. It must not wait for ever,
+// because the same program may be about to start them.
+const majorityTimeout = 2 * time.Second
+
+// awaitUsers lets clients in as soon as the node has the present users, and waits for that for a while.
+func (n *Node) awaitUsers(ctx context.Context) {
+	if !n.cfg.InMemory {
+		n.watchers.Go(func() { n.users.Run(ctx) })
+	}
+	for {
+		select {
+		case <-n.users.Accepting():
+			return
+		case <-time.After(majorityTimeout):
+			if n.node.Detached() != "" { // otherwise the node has a majority, and is only slow
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// logUsersOfImport says who can use imported data, whose source may have had passwords.
+func (n *Node) logUsersOfImport() {
+	users, open := n.users.Summary()
+	n.cfg.Logger.Info("an import brings no users: those of this node's settings apply", "users", users)
+	if open {
+		n.cfg.Logger.Warn("clients can use the imported data without a password: see --users-file and --requirepass")
+	}
+}
+
+// Users says who can log in, for people. open is set if clients need no login.
+func (n *Node) Users() (summary string, open bool) { return n.users.Summary() }
 
 // Ready is closed when the data is loaded.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
@@ -318,7 +365,7 @@ func (n *Node) AdminAddr() string { return n.adminAddr }
 
 // Reload reads the users file and the certificates again.
 func (n *Node) Reload() error {
-	errs := []error{n.users.Reload()}
+	errs := []error{n.users.Reload(context.Background())}
 	for _, c := range n.certificates() {
 		errs = append(errs, c.Reload())
 	}

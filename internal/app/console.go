@@ -16,7 +16,7 @@ import (
 // newConsole returns the page for people on the admin port.
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
-		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.node.Admin,
+		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.cfg.Logger,
 		AskPeers: n.askPeers, Audited: n.server.Audited,
 	}
@@ -29,6 +29,9 @@ func (n *Node) newConsole() *console.Console {
 // askPeers returns the replies of the other nodes' consoles, by node id.
 func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 	replies := map[string][]byte{}
+	if !n.users.Known() {
+		return replies // a guest must not see the hot keys of other nodes
+	}
 	for id, reply := range n.node.AskPeers(ctx, request) {
 		replies[id.String()] = reply
 	}
@@ -50,7 +53,7 @@ func (n *Node) report(request []byte) ([]byte, error) {
 // consoleAccess returns what the console may do now. If clients prove who they are by certificates only, the
 // console cannot know them: the admin port asks for none.
 func (n *Node) consoleAccess() string {
-	if n.users.WithoutPassword(netip.Addr{}, auth.DefaultName) != nil && n.cfg.TLSClientCA != "" {
+	if n.users.Anonymous(netip.Addr{}) != nil && n.cfg.TLSClientCA != "" {
 		return config.ConsoleNone
 	}
 	return n.live.Current().Console

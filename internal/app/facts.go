@@ -25,6 +25,9 @@ func (n *Node) State() stats.State {
 		s.Done = 0
 		s.Total = 0
 		s.Reason = n.node.Detached()
+		if s.Reason == "" && !n.users.Known() {
+			s.Reason = "waiting for the users from a majority of the nodes"
+		}
 		s.Ready = s.Reason == ""
 	}
 	return s

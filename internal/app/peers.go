@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // PeerPortOffset is the difference between the default peer port and the data port: 8344 for 8342.
@@ -26,10 +25,13 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		PeerAddr: c.PeerAddr, AdvertisePeer: c.AdvertisePeerAddr, Join: c.Seeds(), Zone: c.Zone,
 		Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
 		Settings: func() map[string]string { return config.Common(n.live.Current()) },
-		Users:    &node.UserHooks{Prepare: n.prepareUsers, List: n.listUsers, Changed: n.usersChanged},
 		Requests: n.serveNode,
 		Report:   n.report,
 		Archiver: n.archiver,
+
+		FirstUsers:   n.users.FirstUsers(),
+		UsersChanged: n.users.Changed,
+		UsersProblem: n.users.Problem,
 	}
 	if !c.HasPeers() {
 		o.PeerAddr = "" // a cluster of one node, which no other node can join
@@ -112,47 +114,6 @@ func (n *Node) advertised() string {
 		return n.cfg.AdvertiseAddr
 	}
 	return n.Addr()
-}
-
-// usersChanged replaces the users file by the users of the cluster.
-func (n *Node) usersChanged(document string) {
-	if n.cfg.UsersFile != "" && n.users.Document() == "" {
-		n.cfg.Logger.Info("the cluster's stored users replace the users file; ACL LOAD stores those of the file",
-			"file", n.cfg.UsersFile)
-	}
-	set := n.users.RestoreDocument
-	select {
-	case <-n.ready:
-		set = n.users.SetDocument
-	default:
-	}
-	if err := set(document); err != nil {
-		n.cfg.Logger.Error("the cluster's users are not used", "err", err)
-	}
-}
-
-func (n *Node) prepareUsers(document string) (string, error) {
-	return n.users.Prepare(document, n.node.KnowsRules())
-}
-
-func (n *Node) listUsers(document string) ([]wire.AdminUser, error) {
-	users, err := n.users.List(document)
-	if err != nil {
-		return nil, err
-	}
-	list := make([]wire.AdminUser, len(users))
-	for i, u := range users {
-		list[i] = wire.AdminUser{Name: u.Name, Role: u.NearestRole().String()}
-		if rights, isRole := u.RoleRights(); isRole {
-			list[i].Prefixes = rights.Prefixes
-		} else {
-			list[i].Rules = u.Rules()
-		}
-		if !u.CanLogIn() {
-			list[i].Role = "off"
-		}
-	}
-	return list, nil
 }
 
 // PeerAddr returns the address at which other nodes reach this node, or "" without peers.

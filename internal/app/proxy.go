@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
@@ -35,6 +36,9 @@ func (n *Node) newProxy() *proxy.Cluster {
 // the nodes have authenticated each other, so no user is necessary.
 func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 	if addr != n.advertised() {
+		if !n.users.Known() {
+			return nil, auth.ErrLoading // the other node would trust the rights of a guest
+		}
 		return n.node.DialRequests(ctx, addr)
 	}
 	here, there := net.Pipe()
@@ -44,12 +48,11 @@ func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 
 // serveNode executes the requests that another node forwards.
 func (n *Node) serveNode(conn net.Conn) {
-	select {
-	case <-n.ready:
-		n.server.ServeNode(conn)
-	default: // the peer port opens before the server
+	if !n.servesPeers.Load() { // the peer port opens before the server
 		conn.Close()
+		return
 	}
+	n.server.ServeNode(conn)
 }
 
 // startProxy opens the proxy port.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -31,16 +32,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
+// role is a kind of test user. Each includes the ones before.
+type role int
+
+const (
+	reads role = iota + 1
+	writes
+	administers
+)
+
 // testUser is a user of a guardedCluster. Its password is its name.
 type testUser struct {
 	name   string
-	role   auth.Role
+	role   role
 	prefix string // "": all keys
 }
 
 var testUsers = []testUser{
-	{"ops", auth.Admin, ""}, {"app", auth.Write, ""}, {"viewer", auth.Read, ""},
-	{"shop", auth.Write, "shop:"}, {"guest", auth.Read, "shop:"},
+	{"ops", administers, ""}, {"app", writes, ""}, {"viewer", reads, ""},
+	{"shop", writes, "shop:"}, {"guest", reads, "shop:"},
 }
 
 // guardedCluster is two nodes with one partition and a router, all with testUsers.
@@ -80,17 +90,16 @@ func startGuarded(t *testing.T) *guardedCluster {
 		}
 	}
 	var users strings.Builder
+	users.WriteString("user default off\n")
 	for _, u := range testUsers {
 		hash, err := auth.HashIterations(u.name, 10_000)
 		must(err)
-		fmt.Fprintf(&users, "[users.%s]\nrole = %q\npassword = %q\n", u.name, u.role, hash)
-		if u.prefix != "" {
-			fmt.Fprintf(&users, "prefixes = [%q]\n", u.prefix)
-		}
+		rules := map[role]string{administers: authtest.Admin, writes: authtest.Writer(u.prefix), reads: authtest.Reader(u.prefix)}
+		fmt.Fprintf(&users, "user %s on #%s %s\n", u.name, hash, rules[u.role])
 	}
 	c, dir, cfg := &guardedCluster{t: t}, t.TempDir(), Config{Server: config.Default()}
 	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes, cfg.Fsync = 1, 8<<20, 1<<20, "never"
-	cfg.UsersFile, cfg.Logger = filepath.Join(dir, "users.toml"), slog.New(slog.NewTextHandler(c, nil))
+	cfg.UsersFile, cfg.Logger = filepath.Join(dir, "users.acl"), slog.New(slog.NewTextHandler(c, nil))
 	cfg.Console = config.ConsoleWrite
 	must(os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600))
 	must(os.WriteFile(filepath.Join(dir, "password"), []byte("ops"), 0o600))
@@ -104,14 +113,13 @@ func startGuarded(t *testing.T) *guardedCluster {
 	}
 	c.await("the replicas", func() bool { return status.Settled(c.nodes[1].ClusterStatus(t.Context())) == nil })
 
-	r := c.startRouter(func(s *config.Router) { s.Front.UsersFile, s.ClusterUsers = cfg.UsersFile, true })
+	r := c.startRouter(func(*config.Router) {})
 	c.await("a leader, the newest protocol and the router", func() bool {
 		c.leader, c.follower = c.nodes[0], c.nodes[1]
 		if !c.leader.node.Leads(c.leader.node.Partitions()[0]) {
 			c.leader, c.follower = c.follower, c.leader
 		}
-		return c.leader.node.Leads(c.leader.node.Partitions()[0]) && r.State().Ready &&
-			c.leader.node.KnowsRules() && c.follower.node.KnowsRules()
+		return c.leader.node.Leads(c.leader.node.Partitions()[0]) && r.State().Ready
 	})
 	c.ports = map[string]string{"data port": c.leader.Addr(), "proxy port": c.follower.ProxyAddr(), "router": r.Addr()}
 	return c
@@ -234,7 +242,7 @@ func (c *guardedCluster) ways(user string) map[string]way {
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
 		all[port+", VEGA AS"] = func(args []string) string { // asks for more rights than most users have
-			return send(args, append([]string{"VEGA", "AS", "admin", "0"}, vegaExec("COMMIT", args)...))
+			return send(args, append([]string{"VEGA", "AS", "rules", "2", "ops", "-"}, vegaExec("COMMIT", args)...))
 		}
 		db := c.open(addr, user)
 		native := func(args []string) string {
@@ -330,21 +338,21 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 }
 
 // leastRole is the table of roles in docs/operations.md. It does not use command.Access.
-func leastRole(spec *command.Spec) auth.Role {
+func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
 		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore", "vega|replay":
-		return auth.Admin
+		return administers
 	case "publish", "spublish":
-		return auth.Write
+		return writes
 	}
 	switch {
 	case spec.Flags&command.FlagAdmin != 0:
-		return auth.Admin
+		return administers
 	case spec.Flags&command.FlagWrite != 0:
-		return auth.Write
+		return writes
 	}
-	return auth.Read
+	return reads
 }
 
 func containsAny(text string, parts ...string) bool {
@@ -394,7 +402,7 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 				if !named && name != names[0] || short && u.name == "guest" {
 					return
 				}
-				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == auth.Write)
+				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
 				allowed := u.role >= leastRole(spec) && !foreign
 				for wayName, send := range ways {
 					if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
@@ -419,10 +427,10 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 
 func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 	c := startGuarded(t)
-	least := map[wire.Op]auth.Role{
-		wire.OpSnapshot: auth.Admin, wire.OpFlush: auth.Admin, wire.OpAdmin: auth.Admin, wire.OpBackup: auth.Admin,
-		wire.OpPut: auth.Write, wire.OpDelete: auth.Write, wire.OpIncrement: auth.Write, wire.OpExpire: auth.Write,
-		wire.OpPersist: auth.Write, wire.OpWriteBatch: auth.Write, wire.OpPublish: auth.Write,
+	least := map[wire.Op]role{
+		wire.OpSnapshot: administers, wire.OpFlush: administers, wire.OpAdmin: administers, wire.OpBackup: administers,
+		wire.OpPut: writes, wire.OpDelete: writes, wire.OpIncrement: writes, wire.OpExpire: writes,
+		wire.OpPersist: writes, wire.OpWriteBatch: writes, wire.OpPublish: writes,
 	}
 	for port, addr := range c.ports {
 		for _, u := range testUsers {
@@ -448,9 +456,9 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 	inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
 		"doctor", "replicas", "slaves", "lastsave", "no-evict"}
 	eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
-		changes := leastRole(spec) > auth.Read && !slices.Contains(inspecting, spec.Name)
+		changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
 		for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
-			append([]string{"VEGA", "AS", "write", "0"}, inScript(args)...)} {
+			append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
 			refusal := "the console only reads"
 			if request[0] == "monitor" { // no mode allows it
 				refusal = "a connection of its own"
@@ -518,51 +526,6 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 		}
 		if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
 			t.Errorf("NUMSUB at the %s: %s", wayName, reply)
-		}
-	}
-}
-
-func TestUsers_KeepTheirStoredRightsInARestart(t *testing.T) {
-	t.Parallel()
-	c := startGuarded(t)
-	conn := c.dial(c.nodes[1].Addr(), "ops")
-	defer conn.Close()
-	if reply := exchange(conn, []string{"ACL", "DELUSER", "app"}); strings.Contains(reply, "ERR") {
-		t.Fatal(reply)
-	}
-	if err := c.nodes[1].Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	c.start(1)
-	if c.nodes[1].users.Find("app") != nil {
-		t.Error("the node is ready, and a removed user of its file can log in")
-	}
-}
-
-func TestRouter_WithItsOwnUsersIgnoresThoseOfTheCluster(t *testing.T) {
-	t.Parallel()
-	c := startGuarded(t)
-	admin := c.dial(c.leader.Addr(), "ops")
-	defer admin.Close()
-	if reply := exchange(admin, strings.Fields("ACL SETUSER new on nopass ~* +@all")); reply != "OK " {
-		t.Fatal(reply)
-	}
-	c.await("the users", func() bool { return c.follower.users.Find("new") != nil })
-	for want, routers := range map[string][]func(*config.Router){
-		"WRONGPASS": {
-			func(s *config.Router) { s.Front.UsersFile = c.configs[0].UsersFile },
-			func(s *config.Router) { s.Front.RequirePass, s.Front.ACLPasswordHash = "p", config.HashSHA256 },
-		},
-		"OK": {func(*config.Router) {}},
-	} {
-		for i, change := range routers {
-			r := c.startRouter(change)
-			c.await("the router", func() bool { return r.State().Ready })
-			conn := c.dial(r.Addr(), "")
-			defer conn.Close()
-			if reply := exchange(conn, []string{"AUTH", "new", "any"}); !strings.Contains(reply, want) {
-				t.Errorf("router %d: %q, want %s", i, reply, want)
-			}
 		}
 	}
 }

@@ -3,75 +3,76 @@ package auth
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
 // An ACL file of Redis has one line for each user: "user", the name and the rules. A cluster stores its
-// users in the same form, after a header:
+// users in the same form:
 //
-//	# VegaDB users 2 7KQ3M5XA
 //	user default on #pbkdf2-sha256$600000$… ~* &* +@all
 //	user shop on nopass ~shop:* resetchannels -@all +@read (~cart:* resetchannels -@all +set)
 //
-// The last word of the header is document.mark. A word may have the quotes and escapes of Go, so that
-// any pattern is valid UTF-8 and a selector ends where it should.
-const storedHeader = "# VegaDB users 2"
+// A word may have the quotes and escapes of Go, so that any pattern is valid UTF-8 and a selector ends
+// where it should.
 
-// isACL reports whether a text has the form of an ACL file, and not that of TOML. A file without users
-// is one only by its name.
-func isACL(path, text string) bool {
-	for line := range strings.Lines(text) {
-		if words := strings.Fields(line); len(words) > 0 && words[0][0] != '#' {
-			return words[0] == "user"
-		}
-	}
-	return strings.HasSuffix(path, ".acl")
-}
+const (
+	maxFileBytes = 1 << 20
+	maxUsers     = 10_000
+)
 
-// parseACL reads an ACL file, or the stored users of a cluster.
-func (d dialect) parseACL(text string) (*document, error) {
-	doc := &document{users: map[string]*User{}}
-	first, _, _ := strings.Cut(text, "\n")
-	mark, isStored := strings.CutPrefix(first, storedHeader)
-	if isStored {
-		doc.mark = strings.TrimSpace(mark)
+// parse reads an ACL file. Its errors quote no rule, because any word may be a misplaced password.
+func (d dialect) parse(text string) (userSet, error) {
+	if len(text) > maxFileBytes {
+		return nil, fmt.Errorf("%d bytes are too many for a users file (limit %d)", len(text), maxFileBytes)
 	}
-	d.lenient, d.anyName = true, isStored
-	number := 0
-	for line := range strings.Lines(text) {
-		number++
+	d.lenient = true
+	users := userSet{}
+	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimFunc(line, isSeparator)
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		if err := d.parseLine(doc, line); err != nil {
-			return nil, fmt.Errorf("line %d: %w", number, withoutRule(err))
+		if err := d.parseLine(users, line); err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, withoutRule(err))
 		}
 	}
-	if doc.users[DefaultName] == nil && !isStored {
-		doc.users[DefaultName] = d.newDefault()
-	}
-	return doc, nil
+	return users, nil
 }
 
-func (d dialect) parseLine(doc *document, line string) error {
+func (d dialect) parseLine(users userSet, line string) error {
 	words, err := splitWords(line)
 	switch {
 	case err != nil:
 		return err
 	case len(words) < 2 || words[0] != "user":
-		return errors.New("a line must begin with the word user and a name")
-	case doc.users[words[1]] != nil:
+		return errors.New("a line must begin with the word user and a name, as in an ACL file of Redis: " +
+			"user shop on #HASH ~shop:* +@all")
+	case users[words[1]] != nil:
 		return reason(fmt.Sprintf("Duplicate user '%s' found", words[1]))
-	case len(doc.users) == maxUsers:
+	case len(users) == maxUsers:
 		return fmt.Errorf("too many users (limit %d)", maxUsers)
 	}
-	doc.users[words[1]], err = d.edit(words[1], nil, words[2:])
+	users[words[1]], err = d.edit(words[1], nil, words[2:])
 	return err
+}
+
+// ParseUser returns the user that a line of an ACL file describes with a name and rules, for a server
+// with these settings.
+func (s *Users) ParseUser(settings *config.Server, name string, rules []string) (*User, error) {
+	d := s.fileDialect(settings)
+	d.lenient = true
+	user, err := d.edit(name, nil, rules)
+	return user, withoutRule(err)
+}
+
+// fileDialect is for files. A password that they have in clear text gets a fast hash: a slow one would
+// not protect it, and would delay each start.
+func (s *Users) fileDialect(settings *config.Server) dialect {
+	return dialect{commands: s.commands, allChannels: settings.ACLPubSubDefault == config.AllChannels}
 }
 
 // withoutRule replaces the rule in an error by its place, because any word may be a misplaced password.
@@ -82,9 +83,9 @@ func withoutRule(err error) error {
 	return err
 }
 
-// newDefault returns the user that a server has if nothing else is configured.
-func (d dialect) newDefault() *User {
-	user, _ := d.edit(DefaultName, nil, []string{"on", "nopass", "~*", "&*", "+@all"}) // these are valid
+// newDefault returns the user that a server has if nothing else is configured, after more valid rules.
+func (d dialect) newDefault(more ...string) *User {
+	user, _ := d.edit(DefaultName, nil, append([]string{"on", "nopass", "~*", "&*", "+@all"}, more...))
 	return user
 }
 
@@ -136,18 +137,4 @@ func joinWords(words []string) string {
 		line.WriteString(word)
 	}
 	return line.String()
-}
-
-// lines returns the users as an ACL file.
-func lines(users map[string]*User) string {
-	var text strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(users)) {
-		text.WriteString(joinWords(users[name].words()) + "\n")
-	}
-	return text.String()
-}
-
-// stored returns the document as a cluster stores it.
-func (doc *document) stored() string {
-	return strings.TrimSpace(storedHeader+" "+doc.mark) + "\n" + lines(doc.users)
 }

@@ -93,5 +93,6 @@ func (u *User) MayOnChannel(a Action, name []byte) bool {
 
 // MayReceive reports whether a subscription of the kind a may deliver a message of a channel.
 func (u *User) MayReceive(a Action, channel []byte) bool {
-	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(channel, false) })
+	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(channel, false) }) &&
+		!u.Guest
 }

@@ -1,184 +1,164 @@
 package auth
 
 import (
-	"crypto/rand"
-	"errors"
+	"context"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
-	"path/filepath"
-	"slices"
-	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Change is a new version of the users. It has no effect until Document is passed to SetDocument, in a
-// cluster on every node.
-type Change struct {
-	Seen     string // the result of Users.Document from which it was made
-	Document string // equal to Seen if nothing changes
+// The changes that clients ask for. In each method, by is the client's user, whose right to the change
+// the caller has checked. They block while they hash passwords and wait for a majority.
+
+// Reasons why a change is refused.
+const (
+	// errNoFile has the text of Valkey, and says what to do.
+	errNoFile = reason("This instance is not configured to use an ACL file: see the setting users-file")
+
+	errBusy            = reason("other changes of the users take too long; nothing was changed")
+	errAuthorChanged   = reason("your own user has changed in the meantime; nothing was changed")
+	errNoAdministrator = reason("at least one user must be on and have ACL SETUSER, " +
+		"otherwise nobody could change the users again")
+)
+
+// clientDialect is for the rules of ACL SETUSER, and for requirepass.
+func (m *Manager) clientDialect() dialect {
+	settings := m.live.Load()
+	d := m.fileDialect(settings)
+	if settings.ACLPasswordHash != config.HashSHA256 {
+		d.iterations = iterations
+	}
+	return d
 }
 
-// ErrNoFile has the text of Valkey, and says what to do.
-const ErrNoFile = reason("This instance is not configured to use an ACL file: see the setting users-file")
-
-// ErrOldNodes refuses users that some nodes could not read.
-var ErrOldNodes = errors.New("this change of the users has to wait until all nodes of the cluster are upgraded")
-
-// Edit makes a Change from the present users. It may be called again if they have changed meanwhile.
-type Edit func() (Change, error)
-
-// Set returns the Edit that applies the rules of ACL SETUSER to a user. A new user is off and has no
-// rights. The first call blocks while it hashes new passwords.
-func (s *Users) Set(name string, rules []string) Edit {
-	d := s.clientDialect()
+// SetUser applies the rules of ACL SETUSER to a user. A new user is off and has no rights.
+func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []string) error {
+	d := m.clientDialect()
 	d.hashed = map[string]stored{}
-	return func() (Change, error) { return s.set(d, name, rules) }
-}
-
-func (s *Users) set(d dialect, name string, rules []string) (Change, error) {
-	t := s.table.Load()
-	user, err := d.edit(name, t.users[name], rules)
-	if err != nil {
-		return Change{}, err
-	}
-	doc := &document{users: maps.Clone(t.source.users), mark: t.source.mark}
-	doc.users[name] = user
-	if name == DefaultName {
-		if slices.ContainsFunc(rules, isAboutPasswords) {
-			doc.mark = rand.Text()[:8]
-		} else if source := t.source.users[name]; source != nil { // requirepass replaces no stored password
-			user.passwords, user.noPassword = source.passwords, source.noPassword
-		}
-	}
-	return s.changeTo(t, doc)
-}
-
-func isAboutPasswords(rule string) bool {
-	return rule != "" && strings.ContainsAny(rule[:1], "><#!") ||
-		slices.Contains([]string{"nopass", "resetpass", "reset"}, strings.ToLower(rule))
+	return m.change(ctx, by, func(users userSet) (_ userSet, err error) {
+		users[name], err = d.edit(name, users[name], rules)
+		return users, err
+	})
 }
 
 // RequirePass gives the user default one password, or none if it is empty: CONFIG SET requirepass.
-func (s *Users) RequirePass(password string) Edit {
+func (m *Manager) RequirePass(ctx context.Context, by *User, password string) error {
 	rules := []string{"resetpass", ">" + password}
 	if password == "" {
 		rules = []string{"nopass"}
 	}
-	if s.Find(DefaultName) == nil { // a file in TOML need not have it
-		rules = append(rules, "on", "~*", "&*", "+@all")
-	}
-	return s.Set(DefaultName, rules)
+	return m.SetUser(ctx, by, DefaultName, rules)
 }
 
-// Delete removes the users with these names, and returns how many there were.
-func (s *Users) Delete(names []string) (c Change, deleted int, err error) {
-	t := s.table.Load()
-	doc := &document{users: maps.Clone(t.source.users), mark: t.source.mark}
-	for _, name := range names {
-		delete(doc.users, name)
-	}
-	c, err = s.changeTo(t, doc)
-	return c, len(t.source.users) - len(doc.users), err
+// Delete removes the users with these names, and returns how many there were. default must not be one.
+func (m *Manager) Delete(ctx context.Context, by *User, names []string) (deleted int, err error) {
+	err = m.change(ctx, by, func(users userSet) (userSet, error) {
+		before := len(users)
+		for _, name := range names {
+			delete(users, name)
+		}
+		deleted = before - len(users)
+		return users, nil
+	})
+	return deleted, err
 }
 
-// LoadFile replaces all users by those of the file: ACL LOAD. That takes effect at once if the cluster
-// has stored no users.
-func (s *Users) LoadFile() (Change, error) {
-	t := s.table.Load()
-	switch {
-	case s.path == "":
-		return Change{}, ErrNoFile
-	case t.text == "":
-		return Change{}, s.Reload()
-	}
-	doc, err := s.read("")
+// Replace replaces all users by those in the text of an ACL file, and reports whether they differ.
+func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed bool, err error) {
+	file, err := m.fileDialect(m.live.Load()).parse(text)
 	if err != nil {
-		return Change{}, err
+		return false, fmt.Errorf("users: %w", err)
 	}
-	doc.mark = t.source.mark
-	return s.changeTo(t, doc)
+	err = m.change(ctx, by, func(users userSet) (userSet, error) {
+		next, err := m.complete(file, requirePass{password: m.live.Load().RequirePass}, users, users)
+		changed = len(users.differing(next)) > 0
+		return next, err
+	})
+	return changed, err
 }
 
-func (s *Users) changeTo(t *table, doc *document) (Change, error) {
-	c := Change{Seen: t.text, Document: t.text}
-	if doc.stored() == t.source.stored() {
-		return c, nil
-	}
-	c.Document = t.storedAfter(doc)
-	_, err := s.read(c.Document) // for the limits
-	return c, err
+// change stores the result of edit, which may modify its argument.
+func (m *Manager) change(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
+	return m.exclusively(ctx, func(ctx context.Context) error {
+		return m.updateFor(ctx, by, func(stored userSet) (userSet, error) {
+			next, err := edit(maps.Clone(stored))
+			if err != nil {
+				return nil, err
+			}
+			return next, m.checkAdministrator(stored, next)
+		})
+	})
 }
 
-// storedAfter returns the text for users that replace those of t, and may modify doc. Only a client's rule
-// removes the password of default, so a server that knows nothing but this text asks for it, too.
-func (t *table) storedAfter(doc *document) string {
-	if !doc.setsPasswords(t.source) {
-		keepPassword(doc.users, t.users[DefaultName])
-	}
-	return doc.stored()
-}
-
-// Prepare checks users in either form of the file, and returns the text that a cluster stores for them.
-// That has no password in clear text. upgraded says whether all nodes know Redis's rules.
-func (s *Users) Prepare(text string, upgraded bool) (string, error) {
-	doc, err := s.fileDialect().parse("users", text)
-	switch {
-	case err != nil:
-		return "", err
-	case doc.portable:
-		return text, nil
-	case !upgraded:
-		return "", ErrOldNodes
-	}
-	text = s.table.Load().storedAfter(doc)
-	_, err = s.read(text) // it may be longer
-	return text, err
-}
-
-// List returns the users in a result of Prepare, sorted by name.
-func (s *Users) List(text string) ([]*User, error) {
-	doc, err := s.fileDialect().parse(storedName, text)
-	if err != nil {
-		return nil, err
-	}
-	return sorted(doc.users), nil
-}
-
-// SaveFile writes the present users into the file: ACL SAVE. It returns ErrNoFile unless that is an ACL
-// file of Redis. A file in TOML is never written, because it would lose its roles and comments.
-func (s *Users) SaveFile() error {
-	if s.path == "" {
-		return ErrNoFile
-	}
-	s.reload.Lock()
-	defer s.reload.Unlock()
-	old, err := s.readFile()
-	switch {
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return err
-	case !isACL(s.path, old):
-		return ErrNoFile
-	}
-	if err := s.writeFile(lines(s.table.Load().users)); err != nil {
-		return fmt.Errorf("cannot write the users file: %w", err)
+// checkAdministrator refuses to remove the last administrator. Redis allows that, because its restart
+// undoes the mistake. Here, only the restart of a node in memory does.
+func (m *Manager) checkAdministrator(stored, next userSet) error {
+	if m.store != nil && stored.hasAdministrator() && !next.hasAdministrator() {
+		return errNoAdministrator
 	}
 	return nil
 }
 
-// writeFile replaces the file in one step.
-func (s *Users) writeFile(text string) error {
-	temporary := s.path + ".tmp"
-	f, err := s.fs.Create(temporary)
-	if err != nil {
+// updateFor is update for a client. This node may have been cut off when it checked the client's rights.
+// So it first catches up, and then makes sure that the client's user is still the same. Otherwise a
+// deleted administrator could create a new one.
+func (m *Manager) updateFor(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
+	if err := m.Sync(ctx); err != nil {
 		return err
 	}
-	_, err = io.WriteString(f, text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, s.fs.Remove(temporary))
+	return m.update(ctx, by.Name, func(stored userSet) (userSet, error) {
+		if now := m.Current(by); now == nil || now.rights != by.rights {
+			return nil, errAuthorChanged
+		}
+		return edit(stored)
+	})
+}
+
+// Load replaces all users by the configured ones, whatever has changed in the cluster: ACL LOAD.
+func (m *Manager) Load(ctx context.Context, by *User) error {
+	settings := m.live.Load()
+	if settings.UsersFile == "" {
+		return errNoFile
 	}
-	if err := s.fs.Rename(temporary, s.path); err != nil {
-		return errors.Join(err, s.fs.Remove(temporary))
+	return m.exclusively(ctx, func(ctx context.Context) error {
+		file, err := m.readFile(settings)
+		if err != nil {
+			return err
+		}
+		var loaded userSet
+		err = m.updateFor(ctx, by, func(stored userSet) (_ userSet, err error) {
+			loaded, err = m.complete(file, requirePass{settings.RequirePass, m.required.edited}, stored, stored)
+			return loaded, err
+		})
+		if err != nil {
+			return err
+		}
+		return m.adoptFile(ctx, file, loaded)
+	})
+}
+
+// Save writes the cluster's users into the users file: ACL SAVE. A node with a disk needs no such file,
+// because it has stored them already.
+func (m *Manager) Save(ctx context.Context) error {
+	switch {
+	case m.started.UsersFile == "" && m.store == nil:
+		return errNoFile
+	case m.started.UsersFile == "":
+		return nil
 	}
-	return s.fs.SyncDir(filepath.Dir(s.path))
+	return m.exclusively(ctx, func(ctx context.Context) error {
+		if err := m.Sync(ctx); err != nil {
+			return err
+		}
+		stored, _, err := m.latest()
+		if err != nil {
+			return err
+		}
+		if err := vfs.ReplaceFile(m.fs, m.started.UsersFile, stored.String()); err != nil {
+			return fmt.Errorf("cannot write the users file: %w", err)
+		}
+		return m.adoptFile(ctx, stored, stored)
+	})
 }

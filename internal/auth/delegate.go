@@ -40,14 +40,6 @@ func (s *Users) Delegated(name string, rules [][]byte) (*User, error) {
 	return user, nil
 }
 
-// DelegatedRole returns a user with the rights of a role.
-func (s *Users) DelegatedRole(r RoleRights) (*User, error) {
-	if len(r.Prefixes) > maxPrefixes {
-		return nil, errTooManyRules
-	}
-	return s.Delegated(r.Role.String(), [][]byte{[]byte(joinWords(r.rules(nil)))})
-}
-
 func (s *Users) compile(text []byte) (*User, error) {
 	d := &s.delegations
 	d.mu.RLock()
@@ -96,7 +88,7 @@ func (s *Users) allowSources(u *User) {
 // Narrow returns a new user with the name of u, and only the rights that both u and other have. u must
 // not be a result of Narrow. Users.Current does not update the result.
 func (u *User) Narrow(other *User) *User {
-	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, rights: u.rights, role: u.role}
+	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, rights: u.rights}
 	switch {
 	case other.Unrestricted():
 		both.quickCommands, both.quick = u.quickCommands, u.quick

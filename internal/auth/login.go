@@ -7,10 +7,18 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // ErrWrong is the error for a wrong password and also for a user who is unknown or off.
 var ErrWrong = errors.New("wrong user name or password")
+
+// ErrLoading refuses a login, right or wrong, while the server does not know the users. Never change it.
+var ErrLoading = &wire.Error{
+	Status: wire.Loading,
+	Text:   "VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes",
+}
 
 // maxRemembered is the maximum number of cached logins. Above it, a random one is removed; then that
 // client's next login needs a full password check.
@@ -28,21 +36,30 @@ type attemptKey struct {
 	mac     [sha256.Size]byte
 }
 
-// WithoutPassword returns a user who is on and has the rule nopass; otherwise nil. It does not block.
-// addr is that of the client.
+// Anonymous returns the user of a client that has not logged in: default if that needs no password, a
+// guest, or nil. addr is that of the client.
+func (s *Users) Anonymous(addr netip.Addr) *User { return s.withoutPassword(addr, DefaultName) }
+
+// WithoutPassword returns the user if any password logs it in; otherwise nil. It does not block.
 func (s *Users) WithoutPassword(addr netip.Addr, name string) *User {
-	u := s.table.Load().users[name]
-	remote := addr.IsValid() && !addr.Unmap().IsLoopback()
-	if u == nil || !u.enabled || !u.noPassword || name == DefaultName && s.protected && remote {
+	if !s.Known() {
+		return nil
+	}
+	return s.withoutPassword(addr, name)
+}
+
+func (s *Users) withoutPassword(addr netip.Addr, name string) *User {
+	u := s.Find(name)
+	if u == nil || !u.enabled || !u.noPassword || name == DefaultName && s.protected && !isLoopback(addr) {
 		return nil
 	}
 	return u
 }
 
-// Open reports whether the only user is default, without a password.
+// Open reports whether the only user of the cluster is default, without a password.
 func (s *Users) Open() bool {
-	users := s.table.Load().users
-	return len(users) == 1 && users[DefaultName] != nil && users[DefaultName].noPassword
+	t := s.table.Load()
+	return t.revision != 0 && len(t.users) == 1 && t.users.open()
 }
 
 // Authenticate returns the user if the password is correct; otherwise ErrWrong. It blocks during the
@@ -54,13 +71,36 @@ func (s *Users) Authenticate(name, password string) (*User, error) {
 // Login is like Authenticate, but limits failures from addr. Every attempt counts as a failure until it
 // succeeds, so simultaneous attempts cannot exceed the limit. Simultaneous attempts with the same address,
 // name and password count as one, because a connection pool opens many connections at once. The error is
-// ErrWrong or a *LimitedError. l may be nil.
+// ErrWrong, ErrLoading or a *LimitedError. l may be nil.
 func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
-	if u := s.WithoutPassword(addr, name); u != nil {
-		return u, nil
+	for {
+		if s.isOperator(addr, name, password) {
+			return operator, nil
+		}
+		if !s.Known() {
+			return nil, ErrLoading
+		}
+		if u := s.WithoutPassword(addr, name); u != nil {
+			return u, nil
+		}
+		u, err := s.attempt(l, addr, name, password)
+		if err != nil {
+			return nil, err
+		}
+		// A check can wait and run for seconds. A password that was replaced meanwhile must not get in.
+		if now := s.Current(u); now != nil && now.sameLogin(u.credentials) {
+			return now, nil
+		}
 	}
+}
+
+// attempt checks a password, or waits for the result of an equal check.
+func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
 	if len(password) > maxPassword || len(name) > maxNameBytes {
 		return nil, ErrWrong // no user has such a long name or password, so this reveals nothing
+	}
+	if name == OperatorName {
+		return nil, ErrWrong // its client also tries the other nodes, which must not lock its address out
 	}
 	key := attemptKey{network(addr), s.mac(name, password)}
 	s.mu.Lock()

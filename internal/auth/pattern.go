@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -19,22 +18,6 @@ type pattern struct {
 	// begin with prefix.
 	glob   *glob.Pattern
 	prefix string
-}
-
-// prefixPattern returns the text of the pattern that matches all names with a prefix.
-func prefixPattern(prefix string) string {
-	var text strings.Builder
-	for _, c := range []byte(prefix) {
-		switch {
-		case strings.IndexByte(separators, c) >= 0:
-			fmt.Fprintf(&text, `\x%02x`, c)
-		case strings.IndexByte(`*?[\`, c) >= 0:
-			text.Write([]byte{'\\', c})
-		default:
-			text.WriteByte(c)
-		}
-	}
-	return text.String() + "*"
 }
 
 // decodePattern replaces the escaped separators in the text of a pattern. If the pattern consists of

@@ -132,47 +132,40 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 	}
 }
 
-func roleUser(t *testing.T, role Role, prefixes ...string) *User {
-	t.Helper()
-	u, err := fast().edit("u", nil, RoleRights{role, prefixes}.rules(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return u
-}
-
-// A new command that concerns all clients must be in @admin or in forAdmins.
-func TestRoles_AllowEachCommandByWhatItCanDo(t *testing.T) {
-	least := map[command.Access]Role{
-		command.AccessRead: Read, command.AccessRun: Read, command.AccessWrite: Write, command.AccessLibrary: Write,
-	}
-	for _, role := range []Role{Read, Write, Admin} {
-		u := roleUser(t, role)
-		if u.NearestRole() != role || u.Unrestricted() != (role == Admin) {
-			t.Errorf("%s counts as %s", role, u.NearestRole())
+// A new command that concerns all clients must be in @admin, so that -@admin keeps applications from it.
+// The others in these rules are not in that category of Redis.
+func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
+	const writer = `&* +@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role
+		-script|flush -script|kill -function|flush -function|kill -function|restore`
+	const reader = writer + " %R~* -@write -publish -spublish +sort +bitfield +georadius +georadiusbymember " +
+		"(~* +eval +evalsha +fcall)"
+	least := map[command.Access]int{command.AccessRead: 1, command.AccessRun: 1, command.AccessWrite: 2, command.AccessLibrary: 2}
+	for rules, level := range map[string]int{reader: 1, writer + " ~*": 2, "~* &* +@all": 3} {
+		u := userWith(t, rules)
+		if u.MayWrite() != (level >= 2) || u.MayAdmin() != (level == 3) || u.Unrestricted() != (level == 3) {
+			t.Errorf("level %d: writes %v, administers %v", level, u.MayWrite(), u.MayAdmin())
 		}
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Permit(spec, args, 0)
-			needs := cmp.Or(least[spec.Access], Admin)
+			needs := cmp.Or(least[spec.Access], 3)
 			if spec.Name == "replay" { // it counts as a write, because it would flood the audit log
-				needs = Admin
+				needs = 3
 			}
-			if (err == nil) != (role >= needs) {
-				t.Errorf("%s: %q: %v", role, args, err)
+			if (err == nil) != (level >= needs) {
+				t.Errorf("level %d: %q: %v", level, args, err)
 			}
 		})
 	}
 }
 
-func TestRoles_AreLimitedByTheirPrefixes(t *testing.T) {
-	wantVerdicts(t, roleUser(t, Read, "a:"), map[string]string{
+func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
+	wantVerdicts(t, userWith(t, "%R~a:* &a:** +@all (~a:* +eval)"), map[string]string{
 		"GET a:1": "ok", "GET b": "key b", "EVAL s 1 a:1": "ok", "EVAL s 1 b": "key b", "SORT a:1": "ok",
 		"SORT a:1 STORE a:2": "key a:2", "BITFIELD a:1 SET u4 0 1": "key a:1", "PSUBSCRIBE a:news:*": "ok",
-		"PSUBSCRIBE a*": "channel a*", "PUBLISH a:1 m": "command publish",
+		"PSUBSCRIBE a*": "channel a*",
 	})
-	wantVerdicts(t, roleUser(t, Write, "a:"), map[string]string{"FUNCTION LOAD f": "command function|load"})
-	const odd = "[a] b*\\\x00?"
-	u := roleUser(t, Write, odd)
+	const odd, pattern = "[a] b*\\\x00?", `\[a]\x20b\*\\\x00\?*`
+	u := userWith(t, "+@all ~"+pattern+" &"+pattern)
 	if !u.MayOnPrefix(Get, []byte(odd)) || u.SeesKey([]byte("a b*\\\x00?")) || !u.SeesChannel([]byte(odd+"x")) {
 		t.Errorf("%q", u.rights)
 	}

@@ -69,6 +69,8 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 		return nil, errNameSpaces
 	case name == "", len(name) > maxNameBytes:
 		return nil, errNameSize
+	case name == OperatorName:
+		return nil, reason("The name " + OperatorName + " is reserved")
 	}
 	e := editor{dialect: d, user: &User{Name: name}}
 	e.user.selectors = []*selector{e.newSelector()}

@@ -96,12 +96,12 @@ func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		text := (&document{users: map[string]*User{"u": user}}).stored()
-		doc, err := reader.parse("stored", text)
-		if err != nil || len(doc.users) != 1 || text != strings.ToValidUTF8(text, "") {
+		text := userSet{"u": user}.String()
+		doc, err := reader.parse(text)
+		if err != nil || len(doc) != 1 || text != strings.ToValidUTF8(text, "") {
 			t.Fatalf("%q: %v: %q", rules, err, text)
 		}
-		loaded := doc.users["u"]
+		loaded := doc["u"]
 		if loaded.CanLogIn() != user.CanLogIn() || len(loaded.selectors) != len(user.selectors) {
 			t.Fatalf("%q: %s", rules, loaded.Line())
 		}
@@ -114,25 +114,25 @@ func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
 }
 
 func TestACLFile_LoadsWhatRedisAndValkeySave(t *testing.T) {
-	doc, err := fast().parse("users", "# a comment\r\n\r\n"+
-		"user ann on sanitize-payload #"+hashOfP+" ~* ~app:* resetchannels alldbs +@all -debug -@search\r\n"+
+	doc, err := fast().parse("# a comment\r\n\r\n" +
+		"user ann on sanitize-payload #" + hashOfP + " ~* ~app:* resetchannels alldbs +@all -debug -@search\r\n" +
 		"user bob on >p (+set %W~w*) (+get %R~r*)\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := "user ann on #" + hashOfP + " ~* resetchannels +@all -debug -@search\n" +
-		"user bob on #" + hashOfP + " resetchannels -@all (%W~w* resetchannels -@all +set) (%R~r* resetchannels -@all +get)\n" +
-		"user default on nopass ~* &* +@all\n"
-	if got := lines(doc.users); got != want {
+		"user bob on #" + hashOfP + " resetchannels -@all (%W~w* resetchannels -@all +set) (%R~r* resetchannels -@all +get)\n"
+	if got := doc.String(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	for text, want := range map[string]string{
-		"user a on\nuser a off":     "users: line 2: Duplicate user 'a' found",
-		"user a on hunter2":         "users: line 1: rule 2: Syntax error",
-		"user a on -flushal":        "users: line 1: rule 2: " + string(errUnknown),
-		"user a on\nhunter2 is set": "users: line 2: a line must begin with the word user and a name",
+		"user a on\nuser a off": "line 2: Duplicate user 'a' found",
+		"user a on hunter2":     "line 1: rule 2: Syntax error",
+		"user a on -flushal":    "line 1: rule 2: " + string(errUnknown),
+		"user a on\nhunter2 is set": "line 2: a line must begin with the word user and a name, as in an ACL file of Redis: " +
+			"user shop on #HASH ~shop:* +@all",
 	} {
-		if _, err := fast().parse("users", text); err == nil || err.Error() != want {
+		if _, err := fast().parse(text); err == nil || err.Error() != want {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}

@@ -14,6 +14,11 @@ const DefaultName = "default"
 // rights, and neither has the zero value.
 type User struct {
 	Name string
+	// Guest is set for a client of a starting node whose cluster had no users or passwords when the node
+	// stopped. It may have got some since. So a guest can connect and see that the node is loading, as in
+	// Redis, but changes nothing and sees no newer data. It becomes the user default if the cluster
+	// still has none. Otherwise its connection ends.
+	Guest bool
 
 	quickCommands commandSet // those for which quick may be enough
 	quick         []quickRight
@@ -24,7 +29,6 @@ type User struct {
 	also      *User       // must allow everything, too: see Narrow
 	rights    string      // the rules of the selectors, for another node
 	bytes     int         // about the memory of the selectors
-	role      *RoleRights // nil: the rights are not simply those of a role
 
 	credentials
 
@@ -41,8 +45,15 @@ type credentials struct {
 	passwords  passwords
 }
 
-func (c credentials) samePasswords(other credentials) bool {
-	return c.noPassword == other.noPassword && slices.EqualFunc(c.passwords, other.passwords, stored.equal)
+func (c credentials) sameLogin(other credentials) bool {
+	return c.enabled == other.enabled && c.noPassword == other.noPassword &&
+		slices.EqualFunc(c.passwords, other.passwords, stored.equal)
+}
+
+// sharesLogin reports whether nothing has changed since earlier, or one of its passwords still works.
+func (c credentials) sharesLogin(earlier credentials) bool {
+	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
+	return c.sameLogin(earlier) || c.enabled && slices.ContainsFunc(c.passwords, isEarlier)
 }
 
 // everybody is never changed.

@@ -1,44 +1,31 @@
 package auth
 
 import (
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
-	"io"
-	"maps"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Users is the set of users of one server. It is safe for concurrent use.
+// Users is one server's copy of the users of its cluster. Every login and every request is checked
+// against it. It is safe for concurrent use.
 type Users struct {
 	commands *commandTable
-	fs       vfs.FS
-	path     string // of the users file; "": none
-	// protected keeps clients of other machines from the user default while it has no password. It is
-	// set if the settings promise passwords, because the server may then listen on any address.
+	// protected keeps clients of other machines from the user default while it has no password.
 	protected bool
-	settings  atomic.Pointer[config.Server]
 	changed   atomic.Pointer[func()]
 
 	derive deriveFunc
 	slots  chan struct{} // limits the number of simultaneous password checks
 	macKey [32]byte      // random key of this process
 
-	reload sync.Mutex // held while table is replaced
-	// required is the password in the setting requirepass, until a client changes the passwords of
-	// default. Guarded by reload.
-	required passwords
-	// configured is default as the file and requirepass last described it; nil: no such user. Guarded by reload.
-	configured *User
-	table      atomic.Pointer[table]
+	replacing        sync.Mutex // held while table is replaced
+	table            atomic.Pointer[table]
+	operatorPassword atomic.Pointer[string] // nil: the operator cannot log in
 
 	delegations delegations
 
@@ -48,189 +35,111 @@ type Users struct {
 
 // table holds the users between two changes.
 type table struct {
-	generation uint64
-	text       string    // the stored users of the cluster; "": source is from the file
-	source     *document // as it was read: default may have other passwords in users
-	users      map[string]*User
+	generation uint64 // counts the tables of this process
+	revision   uint64 // counts the changes in the cluster; 0: the cluster's users are not known
+	users      userSet
 	cost       int // PBKDF2 iterations for every login: the most that a user needs
 
 	mu         sync.Mutex
 	remembered map[[sha256.Size]byte]*User // guarded by mu; key: MAC of name and password
 }
 
-// storedName stands for the stored users in error messages.
-const storedName = "the cluster's users"
-
-// New returns the users that the settings users-file and requirepass describe. Without both, there is
-// only the user default, with all rights and no password.
-func New(commands *command.Table, fs vfs.FS, settings *config.Server) (*Users, error) {
+// NewUsers returns Users that accept no login until Install is called. If protected is set, the user
+// default never works without a password from another machine. A server needs that if it listens on a
+// public address because its settings promise passwords: the cluster may have none after all.
+func NewUsers(commands *command.Table, protected bool) *Users {
 	s := &Users{
-		commands: newCommandTable(commands), fs: fs, path: settings.UsersFile, derive: derive,
-		protected: settings.HasPasswords() && !settings.AllowNoAuth,
+		commands:  newCommandTable(commands),
+		protected: protected,
+		derive:    derive,
 		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		attempts:  map[attemptKey]*attempt{},
 	}
-	s.Configure(settings)
 	rand.Read(s.macKey[:]) // never fails: see its documentation
-	if settings.RequirePass != "" {
-		hash, err := passwords{}.hashOf(settings.RequirePass, s.clientDialect().iterations)
-		if err != nil {
-			return nil, fmt.Errorf("requirepass: %w", err)
-		}
-		s.required = passwords{hash}
-	}
-	s.table.Store(&table{source: &document{}})
-	if err := s.Reload(); err != nil {
-		return nil, err
-	}
-	return s, nil
+	s.table.Store(&table{})
+	return s
 }
-
-// Configure passes on changed settings. acl-pubsub-default and acl-password-hash count for later rules.
-func (s *Users) Configure(settings *config.Server) { s.settings.Store(settings) }
 
 // OnChange registers a function that is called after each change of the users. It must not block.
 func (s *Users) OnChange(f func()) { s.changed.Store(&f) }
 
-// fileDialect is for files. A password that they have in clear text gets a fast hash: a slow one would
-// not protect it, and would delay each start.
-func (s *Users) fileDialect() dialect {
-	return dialect{commands: s.commands, allChannels: s.settings.Load().ACLPubSubDefault == config.AllChannels}
-}
+// Known reports whether the server has the users of its cluster. Until then, logins get ErrLoading.
+func (s *Users) Known() bool { return s.table.Load().revision != 0 }
 
-// clientDialect is for the rules of ACL SETUSER.
-func (s *Users) clientDialect() dialect {
-	d := s.fileDialect()
-	if s.settings.Load().ACLPasswordHash != config.HashSHA256 {
-		d.iterations = iterations
-	}
-	return d
-}
-
-// Reload reads the file again and replaces all users at once, unless the cluster's users have replaced
-// the file. If it returns an error, the old users stay.
-func (s *Users) Reload() error {
-	s.reload.Lock()
-	defer s.reload.Unlock()
-	if s.Document() != "" {
-		return nil
-	}
-	return s.load("", false)
-}
-
-// SetDocument uses the stored users of the cluster instead of the users file. "" switches back to the
-// file. If it returns an error, the users do not change.
-func (s *Users) SetDocument(text string) error {
-	s.reload.Lock()
-	defer s.reload.Unlock()
-	return s.load(text, false)
-}
-
-// RestoreDocument is SetDocument for users from before the start of this process. Until then the file
-// was in use, so logins with a password that the document has replaced end.
-func (s *Users) RestoreDocument(text string) error {
-	s.reload.Lock()
-	defer s.reload.Unlock()
-	return s.load(text, true)
-}
-
-// Document returns what SetDocument has set.
-func (s *Users) Document() string { return s.table.Load().text }
-
-// load replaces the users. The caller holds reload.
-func (s *Users) load(text string, restored bool) error {
-	doc, err := s.read(text)
+// Install replaces all users by those that the cluster has stored in a revision, which counts from 1.
+// After an error the server has no users, because the earlier ones are out of date.
+func (s *Users) Install(document string, revision uint64) error {
+	users, err := s.parseStored(document)
 	if err != nil {
+		s.Forget()
 		return err
 	}
+	s.replace(users, revision)
+	return nil
+}
+
+// Forget removes all users, and so ends their connections.
+func (s *Users) Forget() { s.replace(nil, 0) }
+
+// parseStored reads a result of userSet.String.
+func (s *Users) parseStored(document string) (userSet, error) {
+	users, err := dialect{commands: s.commands, anyName: true}.parse(document)
+	if err != nil {
+		return nil, fmt.Errorf("the cluster's users: %w", err)
+	}
+	return users, nil
+}
+
+// replace publishes a new table. It takes ownership of users.
+func (s *Users) replace(users userSet, revision uint64) {
+	s.replacing.Lock()
+	defer s.replacing.Unlock()
 	old := s.table.Load()
 	t := &table{
-		generation: old.generation + 1, text: text, source: doc,
-		users: maps.Clone(doc.users), remembered: map[[sha256.Size]byte]*User{},
+		generation: old.generation + 1,
+		revision:   revision,
+		users:      users,
+		remembered: map[[sha256.Size]byte]*User{},
 	}
-	switch {
-	case old.generation == 0: // the start
-	case restored:
-		keepPassword(t.users, s.configured)
-	case doc.setsPasswords(old.source):
-		s.required = nil
-	default:
-		keepPassword(t.users, old.users[DefaultName])
-	}
-	if s.required != nil {
-		user := *cmp.Or(doc.users[DefaultName], s.fileDialect().newDefault())
-		user.passwords, user.noPassword = s.required, false
-		t.users[DefaultName] = &user
-	}
-	for name, u := range t.users {
+	// As in Redis, a connection outlives a change of its user's password, but not the user's removal. If
+	// this server has missed revisions, a user may have been removed and created again in them. Then
+	// only the passwords show whether it is still the same user.
+	missedNone := old.revision != 0 && revision == old.revision+1
+	for name, u := range users {
 		t.cost = max(t.cost, u.passwords.cost())
-		u.generation, u.created = t.generation, t.generation
-		was := old.users[name]
-		if was != nil && (!restored || was.enabled == u.enabled && was.samePasswords(u.credentials)) {
+		u.generation = t.generation
+		u.created = t.generation
+		if was := old.users[name]; was != nil && (missedNone || u.sharesLogin(was.credentials)) {
 			u.created = was.created
 		}
-	}
-	if text == "" {
-		s.configured = t.users[DefaultName]
 	}
 	s.table.Store(t)
 	if changed := s.changed.Load(); changed != nil {
 		(*changed)()
 	}
-	return nil
 }
 
-// keepPassword takes the rule nopass from the default in users, unless before has it, too. It gets the
-// passwords of before instead, or none if before is nil. Files and servers without passwords have that rule
-// without anybody asking for it, so it must not open a server that has needed a password.
-func keepPassword(users map[string]*User, before *User) {
-	now := users[DefaultName]
-	if now == nil || !now.noPassword || before != nil && before.noPassword {
-		return
-	}
-	user := *now
-	user.noPassword = false
-	if before != nil {
-		user.passwords = before.passwords
-	}
-	users[DefaultName] = &user
-}
-
-// read parses the stored users, or the file if text is empty.
-func (s *Users) read(text string) (*document, error) {
-	d := s.fileDialect()
-	switch {
-	case text != "":
-		return d.parse(storedName, text)
-	case s.path == "":
-		return &document{users: map[string]*User{DefaultName: d.newDefault()}}, nil
-	}
-	text, err := s.readFile()
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the users file: %w", err)
-	}
-	return d.parse(s.path, text)
-}
-
-func (s *Users) readFile() (string, error) {
-	f, err := s.fs.Open(s.path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	return string(data), err
+// admitGuests lets clients connect as guests until Install or Forget: see User.Guest.
+func (s *Users) admitGuests() {
+	guest := dialect{commands: s.commands}.newDefault("-@admin")
+	guest.Guest = true
+	s.replace(userSet{DefaultName: guest}, 0)
 }
 
 // All returns the present users, sorted by name.
-func (s *Users) All() []*User { return sorted(s.table.Load().users) }
-
-func sorted(users map[string]*User) []*User {
-	return slices.SortedFunc(maps.Values(users), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
-}
+func (s *Users) All() []*User { return s.table.Load().users.sorted() }
 
 // Find returns the user with a name, or nil.
 func (s *Users) Find(name string) *User { return s.table.Load().users[name] }
+
+// Summary says in a few words who can log in, for people. open is set if a client needs no login.
+func (s *Users) Summary() (text string, open bool) {
+	t := s.table.Load()
+	if t.revision == 0 {
+		return "not known until a majority of the nodes answers", false
+	}
+	return t.users.summary(), t.users.open()
+}
 
 // Current returns a user who has logged in earlier, with its present rights. It returns nil if the
 // user was removed since, also if another one has its name now. Unless the users have changed, it

@@ -11,20 +11,21 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// someUsers loads a users file that holds alice (write, password "wonder") and
-// bob (read, password "build", twice the iterations), and counts iterations.
-func someUsers(t *testing.T) (s *Users, fs vfs.FS, spent *atomic.Int64) {
+// someUsers loads a users file that holds alice (all rights, password "wonder") and
+// bob (reads, password "build", twice the iterations), and counts iterations.
+func someUsers(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
 	t.Helper()
 	fs = vfs.NewMem()
 	slow, err := HashIterations("build", 2*minIterations)
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, fs, "users.toml", fmt.Sprintf("[users.alice]\nrole = \"write\"\npassword = %q\n[users.bob]\nrole = \"read\"\npassword = %q\n",
+	writeFile(t, fs, "users.acl", fmt.Sprintf("user default off\nuser alice on #%s ~* +@all\nuser bob on #%s ~* +@read\n",
 		hash(t, "wonder"), slow))
-	s = usersWith(t, fs, func(c *config.Server) { c.UsersFile = "users.toml" })
+	s = usersWith(t, fs, func(c *config.Server) { c.UsersFile = "users.acl" })
 	spent = new(atomic.Int64)
 	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
 		spent.Add(int64(n))
@@ -118,22 +119,22 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 	}
 	alice, _ := s.Authenticate("alice", "wonder")
 
-	writeFile(t, fs, "users.toml", "[users.alice]\nrole = \"read\"\npassword = \"forgot to hash\"\n")
-	if err := s.Reload(); err == nil {
+	writeFile(t, fs, "users.acl", "user alice on #forgot-to-hash\n")
+	if err := s.Reload(t.Context()); err == nil {
 		t.Fatal("a bad file is taken")
 	}
-	if _, err := s.Authenticate("alice", "wonder"); err != nil || len(s.All()) != 2 || s.Current(alice) != alice {
+	if _, err := s.Authenticate("alice", "wonder"); err != nil || len(s.All()) != 3 || s.Current(alice) != alice {
 		t.Errorf("a bad file changed something: %v, %d users", err, len(s.All()))
 	}
-	if err := fs.Remove("users.toml"); err != nil {
+	if err := fs.Remove("users.acl"); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Reload(); err == nil {
+	if err := s.Reload(t.Context()); err == nil {
 		t.Fatal("a missing file is taken")
 	}
 
-	writeFile(t, fs, "users.toml", fmt.Sprintf("[users.alice]\nrole = \"read\"\npassword = %q\n", hash(t, "changed")))
-	if err := s.Reload(); err != nil {
+	writeFile(t, fs, "users.acl", fmt.Sprintf("user alice on #%s ~* +@read\n", hash(t, "changed")))
+	if err := s.Reload(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Authenticate("alice", "wonder"); !errors.Is(err, ErrWrong) {
@@ -142,7 +143,7 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 	if u, err := s.Authenticate("alice", "changed"); err != nil || u.MayWrite() {
 		t.Errorf("%+v, %v", u, err)
 	}
-	if u := s.Current(alice); u == nil || u.NearestRole() != Read {
+	if u := s.Current(alice); u == nil || u.MayWrite() {
 		t.Errorf("Current(alice) = %+v", u)
 	}
 	if s.Find("bob") != nil {
@@ -213,7 +214,7 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 func BenchmarkRememberedLogin(b *testing.B) {
 	fs := vfs.NewMem()
 	f, _ := fs.Create("u")
-	fmt.Fprintf(f, "[users.a]\nrole = \"read\"\npassword = %q\n", hash(b, "x"))
+	fmt.Fprintf(f, "user a on #%s\n", hash(b, "x"))
 	f.Close()
 	s := usersWith(b, fs, func(c *config.Server) { c.UsersFile = "u" })
 	b.ReportAllocs()
@@ -230,16 +231,33 @@ func BenchmarkDerivation(b *testing.B) {
 	}
 }
 
-func TestRestoreDocument_EndsLoginsWithAReplacedPassword(t *testing.T) {
-	document := fmt.Sprintf("[users.alice]\nrole = \"read\"\npassword = %q\n", hash(t, "changed"))
-	for _, restored := range []bool{false, true} {
-		s, _, _ := someUsers(t)
-		alice, err := s.Authenticate("alice", "wonder")
-		if err == nil {
-			err = s.load(document, restored)
+func TestInstall_EndsLoginsOfAUserWhoMayHaveBeenDeletedInAMissedRevision(t *testing.T) {
+	for _, tc := range []struct {
+		revision uint64
+		rules    string
+		stays    bool
+	}{{2, "on >new", true}, {3, "on >new", false}, {3, "on >old >new", true}, {3, "off >old", false}} {
+		s := NewUsers(types.Table(), false)
+		must(t, s.Install("user ann on >old", 1))
+		ann, err := s.Authenticate("ann", "old")
+		must(t, err)
+		must(t, s.Install("user ann "+tc.rules, tc.revision))
+		if (s.Current(ann) != nil) != tc.stays {
+			t.Errorf("%+v: %v", tc, s.Current(ann))
 		}
-		if err != nil || (s.Current(alice) == nil) != restored {
-			t.Errorf("restored %v: %+v, %v", restored, s.Current(alice), err)
-		}
+	}
+}
+
+func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
+	s, _, _ := someUsers(t)
+	replace := sync.OnceFunc(func() {
+		must(t, s.SetUser(t.Context(), everybody, "bob", []string{"resetpass", ">new"}))
+	})
+	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
+		replace()
+		return derive(password, salt, n)
+	}
+	if _, err := s.Authenticate("bob", "build"); err != ErrWrong {
+		t.Errorf("the old password: %v", err)
 	}
 }

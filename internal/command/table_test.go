@@ -95,7 +95,7 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 }
 
 func TestKeysOf_ScriptInAnEnvelopeDoesNotChangeThoseOfLaterScripts(t *testing.T) {
-	for _, line := range []string{"vega as write 1 k eval source 1 key", "eval source 1 key other a b c d"} {
+	for _, line := range []string{"vega as rules 1 k eval source 1 key", "eval source 1 key other a b c d"} {
 		var args [][]byte
 		for _, arg := range strings.Fields(line) {
 			args = append(args, []byte(arg))

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -75,8 +74,6 @@ func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, erro
 		return a.split(ctx, *r.Partition, r.Force)
 	case wire.AdminSettings:
 		return a.settings(ctx, r)
-	case wire.AdminUsers:
-		return a.users(ctx, r)
 	case wire.AdminToken:
 		return a.token()
 	}
@@ -168,63 +165,6 @@ func checkDuration(value string) error {
 		return fmt.Errorf("%q is not a time from 1s to a year, such as 10m", value)
 	}
 	return nil
-}
-
-// errNoAdmin refuses a list of users without an administrator, because nobody could change it again.
-var errNoAdmin = &wire.Error{
-	Status: wire.InvalidArgument,
-	Text: "users: at least one user must have the role admin (be on, and have ACL SETUSER), " +
-		"otherwise nobody could change the users again",
-}
-
-func (a *admin) users(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	hooks := a.o.Users
-	if hooks == nil {
-		return nil, &wire.Error{Status: wire.Unsupported, Text: "this node does not manage users"}
-	}
-	view := a.meta.view.Load()
-	reply := wire.AdminUsersReply{Epoch: view.Epoch, Source: "file"}
-	if r.Document != "" {
-		document, err := hooks.Prepare(r.Document)
-		if err != nil {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
-		}
-		users, err := hooks.List(document)
-		if err != nil {
-			return nil, err
-		}
-		if !slices.ContainsFunc(users, func(u wire.AdminUser) bool { return u.Role == "admin" }) {
-			return nil, errNoAdmin
-		}
-		op := &meta.SetUsers{Document: document, Seen: r.Seen}
-		result, err := a.meta.propose(ctx, op)
-		if err != nil {
-			return nil, &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
-		}
-		if result.Code == meta.Stale {
-			return nil, ErrUsersChanged
-		}
-		if result.Code != meta.OK {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: result.Text}
-		}
-		before := view.UsersDoc
-		view = a.meta.view.Load()
-		reply.Epoch, reply.Changed = view.Epoch, view.UsersDoc != before
-	}
-	if view.UsersDoc == "" {
-		return json.Marshal(reply)
-	}
-	reply.Source = "cluster"
-	if r.Seen == "" {
-		users, err := hooks.List(view.UsersDoc)
-		if err != nil {
-			return nil, err
-		}
-		reply.Users = users
-	} else if r.Seen != wire.UsersMark(view.UsersDoc) {
-		reply.Document = view.UsersDoc
-	}
-	return json.Marshal(reply)
 }
 
 // token returns the secret that a node needs to join.

@@ -18,9 +18,6 @@ const settingAgreed = "peer-protocol"
 // must not be sent to peers or proposed to a group.
 func (m *metaReplica) agreedVersion() uint8 { return agreedVersion(m.view.Load()) }
 
-// KnowsRules reports whether all nodes understand users with the rules of Redis's ACL.
-func (n *Node) KnowsRules() bool { return true }
-
 func agreedVersion(view *meta.State) uint8 {
 	if view == nil {
 		return transport.OldestVersion

@@ -11,7 +11,6 @@ import (
 // Errors that front ends use, too. Package nodeapi documents them.
 var (
 	ErrNotClustered  = nodeapi.ErrNotClustered
-	ErrUsersChanged  = nodeapi.ErrUsersChanged
 	ErrNotPersistent = nodeapi.ErrNotPersistent
 	ErrBackupBusy    = nodeapi.ErrBackupBusy
 	ErrBackupGone    = nodeapi.ErrBackupGone

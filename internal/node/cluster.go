@@ -56,17 +56,13 @@ type ClusterOptions struct {
 	Requests func(conn net.Conn)
 	// Report answers [Node.AskPeers] of another node. It may be nil.
 	Report func(request []byte) ([]byte, error)
-	Users  *UserHooks // nil: the cluster does not store users
-}
 
-// UserHooks connect the cluster's stored document of users with the package that parses it.
-type UserHooks struct {
-	// Prepare returns the document to store for the one that a client has sent, or an error.
-	Prepare func(document string) (string, error)
-	// List returns the users in a stored document.
-	List func(document string) ([]wire.AdminUser, error)
-	// Changed is called with the new document after a change. It must not block.
-	Changed func(document string)
+	// FirstUsers are the users of a cluster that this node begins: see UserStore.
+	FirstUsers string
+	// UsersChanged gets each revision of the users, perhaps more than once. It must not block, and may be nil.
+	UsersChanged func(document string, revision uint64)
+	// UsersProblem returns wire.NodeStatus.UsersProblem. It may be nil.
+	UsersProblem func() string
 }
 
 // cluster is the state that all clusterParts share.
@@ -97,8 +93,9 @@ type cluster struct {
 
 	leaders     leaders
 	relay       relayer
-	users       atomic.Value // string: the document of the last call of Changed
-	metaCurrent atomic.Bool  // the meta state has been confirmed as current since the start
+	knewLeader  atomic.Bool // some partition here has had a leader since the start
+	loadedMs    int64       // when the groups began to run, in steadyMs; set before the node is ready
+	metaCurrent atomic.Bool // the meta state has been confirmed as current since the start
 
 	noSpace atomic.Uint64 // number of writes refused because disks are full
 
@@ -182,7 +179,7 @@ const (
 	callStatus    = 4
 	callTransfer  = 5
 	callPinLeader = 6
-	callLibraries = 9  // returns when the node has a given revision of the function libraries
+	callCatchUp   = 9  // returns when the node has applied a given index of the meta group
 	callReport    = 10 // see ClusterOptions.Report
 
 	callChangeDatabases = 11 // to the coordinator: see wholebatch.go
@@ -359,17 +356,6 @@ func (c *cluster) notifyController() {
 	timeutil.Signal(c.wakeController)
 }
 
-// publishUsers passes the cluster's users to the server if they have changed.
-func (c *cluster) publishUsers() {
-	view := c.meta.view.Load()
-	if c.o.Users == nil || view == nil {
-		return
-	}
-	if old, _ := c.users.Swap(view.UsersDoc).(string); old != view.UsersDoc {
-		c.o.Users.Changed(view.UsersDoc)
-	}
-}
-
 // groupChanged processes a new role, leader or configuration. On the worker.
 func (c *cluster) groupChanged(group uint32) {
 	st, ok := c.worker.host.Status(group)
@@ -378,6 +364,9 @@ func (c *cluster) groupChanged(group uint32) {
 	}
 	if group > 0 {
 		c.partitions[group-1].reading.SetStatus(&st)
+		if st.Leader != 0 {
+			c.knewLeader.Store(true)
+		}
 	}
 	c.worker.maintainSoon.Store(true)
 	c.worker.notify()
@@ -477,6 +466,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	if n.clustered.Load() {
 		n.sharding.beginCounting()
 	}
+	n.cluster.loadedMs = n.cluster.peers.steadyMs()
 	n.worker.begin()
 	n.worker.start()
 	if n.meta.view.Load() == nil {

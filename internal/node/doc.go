@@ -215,8 +215,8 @@
 //	cluster, agreed                   the state that clusterParts share; protocol versions
 //	peerstates, peerhandler, contact, the state of peers, and messages from them
 //	rediscover
-//	meta, membership, controller,     the meta group: members, placement, function libraries
-//	libraries
+//	meta, membership, controller,     the meta group: members, placement, function libraries, users
+//	metasync, libraries, users
 //	leaders, relay, topology, mover   leaders; moves of replicas, with package reconfig
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas

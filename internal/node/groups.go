@@ -145,6 +145,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 		Version: d.Version, Boot: d.Boot, JoinedMs: g.meta.now(),
 	}
 	state := meta.Bootstrap(g.dir.Cluster, self, g.dir.Partitions, g.o.Replicas)
+	state.UsersDoc, state.UsersRevision = g.o.FirstUsers, 1
 	if g.autoSplit {
 		state.Settings = []meta.Setting{{Key: settingAutoSplit, Value: switchOn}}
 	}

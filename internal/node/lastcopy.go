@@ -33,6 +33,7 @@ type LastCopy struct {
 	CommittedBatches, DroppedBatches int
 
 	Unconfirmed int    // number of writes that may not have been committed; they are kept
+	Users       string // an ACL file; "": the first start takes the users from its settings
 	NewNode     string // "": nothing was written
 	NewCluster  string
 
@@ -98,6 +99,14 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 		return nil, err
 	}
 	report := &LastCopy{Node: r.dir.Node.String(), Cluster: r.dir.Cluster.String()}
+	for _, e := range groups[0].Tail() { // the last change of a password may be among them
+		if err := r.meta.replay(e); err != nil {
+			return nil, err
+		}
+	}
+	if state := r.meta.state; state != nil && state.Member(r.dir.Node) != nil {
+		report.Users = state.UsersDoc
+	}
 	for i, g := range groups[1:] {
 		for _, e := range g.Tail() {
 			if err := r.partitions[i].replay(e); err != nil {
@@ -279,7 +288,11 @@ func (f *snapshotFiles) bootstrapMeta(
 	for i, from := range splitOff {
 		state.Placements[f.dir.Partitions+i].From = from
 	}
-	state.Settings, state.UsersDoc = old.Settings, old.UsersDoc
+	state.Settings = old.Settings
+	state.UsersDoc, state.UsersRevision = old.UsersDoc, old.UsersRevision
+	if old.Libraries != nil {
+		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
+	}
 	f.meta.bootstrap(state, self, f.meta.now())
 	f.meta.snapshotIndex.Store(0)
 	return f.writeMeta(ctx)

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -27,9 +25,6 @@ type (
 // ErrLibrariesChanged is the error of SetLibraries if another client was faster.
 var ErrLibrariesChanged = errors.New("the function libraries have changed meanwhile")
 
-// libraryTimeout is how long SetLibraries waits for each other node.
-const libraryTimeout = time.Second
-
 // Libraries returns the present function libraries; nil: there were never any. A new pointer means
 // that they have changed. After a start, it waits until the meta state is current.
 func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
@@ -37,28 +32,11 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 		return n.libraries.load(), nil
 	}
 	if !n.cluster.metaCurrent.Load() {
-		if err := n.cluster.awaitCurrent(ctx); err != nil {
+		if err := n.cluster.syncMeta(ctx, callTimeout); err != nil {
 			return nil, err
 		}
 	}
 	return n.meta.view.Load().Libraries, nil
-}
-
-// awaitCurrent waits until the meta state here is current.
-func (c *cluster) awaitCurrent(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for !c.metaCurrent.Load() {
-		c.worker.read(0, 0, false, &metaReadWaiter{c})
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return ErrNoLeader
-		}
-	}
-	return nil
 }
 
 // SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
@@ -82,7 +60,7 @@ func (n *Node) SetLibraries(
 	defer cancel()
 	// Applications load the same library at each start or connection. That needs no entry.
 	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && n.cluster.hasLatestLibraries(ctx, seen) {
-		n.cluster.awaitLibraries(ctx, seen)
+		n.cluster.awaitPeers(ctx)
 		return nil
 	}
 	var result meta.Result
@@ -100,7 +78,7 @@ func (n *Node) SetLibraries(
 		return ErrReadOnly
 	}
 	if err = libraryError(result); err == nil {
-		n.cluster.awaitLibraries(ctx, n.meta.view.Load().Libraries)
+		n.cluster.awaitPeers(ctx)
 	}
 	return err
 }
@@ -110,19 +88,9 @@ func sameLibrary(a, b Library) bool { return a.Name == b.Name && bytes.Equal(a.C
 // hasLatestLibraries reports whether a linearizable read of the meta group finds these libraries. It
 // returns false if the read fails.
 func (c *cluster) hasLatestLibraries(ctx context.Context, l *Libraries) bool {
-	ctx, cancel := context.WithTimeout(ctx, libraryTimeout)
-	defer cancel()
-	done := make(entryWaiter, 1)
-	if !c.worker.read(0, 0, false, done) {
-		return false
-	}
-	select {
-	case err := <-done:
-		latest := c.meta.view.Load().Libraries
-		return err == nil && latest != nil && latest.Revision == l.Revision
-	case <-ctx.Done():
-		return false
-	}
+	err := c.syncMeta(ctx, catchUpTimeout)
+	latest := c.meta.view.Load().Libraries
+	return err == nil && latest != nil && latest.Revision == l.Revision
 }
 
 // LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits
@@ -136,7 +104,7 @@ func (n *Node) LibrariesSetBy(ctx context.Context, by *command.Session) (done bo
 	}
 	view := n.meta.view.Load()
 	if _, done = attemptOf(view, by); done {
-		n.cluster.awaitLibraries(ctx, view.Libraries)
+		n.cluster.awaitPeers(ctx)
 	}
 	return done
 }
@@ -162,48 +130,6 @@ func libraryError(r meta.Result) error {
 		return ErrLibrariesChanged
 	}
 	return &wire.Error{Status: wire.InvalidArgument, Text: r.Text}
-}
-
-// awaitLibraries waits until the other nodes have the libraries, so that a function can be called
-// at each of them. A node that does not answer cannot lead a partition for long either.
-func (c *cluster) awaitLibraries(ctx context.Context, l *Libraries) {
-	ctx, cancel := context.WithTimeout(ctx, libraryTimeout)
-	defer cancel()
-	var others sync.WaitGroup
-	for _, m := range c.meta.view.Load().Members {
-		if m.ID != c.self && m.Up() {
-			others.Go(func() {
-				_, err := c.transport.CallNode(ctx, m.ID, callLibraries, strconv.AppendUint(nil, l.Revision, 10))
-				if err != nil {
-					c.logger.Debug("a node does not have the function libraries yet", "node", m.ID, "err", err)
-				}
-			})
-		}
-	}
-	others.Wait()
-}
-
-// handleLibraries returns when this node has the libraries of a revision.
-func (c *cluster) handleLibraries(ctx context.Context, body []byte) error {
-	revision, err := strconv.ParseUint(string(body), 10, 64)
-	if err != nil {
-		return err
-	}
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(libraryTimeout)
-	for {
-		if l := c.meta.view.Load().Libraries; l != nil && l.Revision >= revision {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			return errors.New("they have not arrived in time")
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
 
 // localLibraries are the function libraries of an in-memory node, which has no meta group.

@@ -27,9 +27,10 @@ import (
 // Machine is the environment of a node. The default of each field is the real one; tests and
 // simulations replace them.
 type Machine struct {
-	FS      vfs.FS
-	Network network.Network
-	Clock   func() time.Time // the wall clock
+	FS         vfs.FS
+	SettingsFS vfs.FS // has the users file
+	Network    network.Network
+	Clock      func() time.Time // the wall clock
 	// Elapsed returns a monotonic time since any fixed moment. By default, it uses the monotonic part of
 	// Clock's times, which time.Now provides.
 	Elapsed func() time.Duration

@@ -124,8 +124,8 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 		return n.handleChange(ctx, body)
 	case callStandby:
 		return n.handleStandby(ctx, body)
-	case callLibraries:
-		return nil, n.cluster.handleLibraries(ctx, body)
+	case callCatchUp:
+		return nil, n.cluster.handleCatchUp(ctx, body)
 	}
 	return nil, fmt.Errorf("unknown call %d: is this node of an older version?", kind)
 }

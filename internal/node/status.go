@@ -63,6 +63,9 @@ func (c *statusCollector) local() nodeReport {
 	if settings := c.o.Settings; settings != nil {
 		r.Node.Settings = settings()
 	}
+	if c.o.UsersProblem != nil {
+		r.Node.UsersProblem = c.o.UsersProblem()
+	}
 	for _, group := range c.lost.damagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}

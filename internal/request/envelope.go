@@ -22,16 +22,12 @@ import (
 // it runs, so a second envelope carries the user's rules. Its name and address are for the logs:
 //
 //	VEGA AS rules 3 shop 10.0.0.7:50112 "~shop:* -@all +eval +get" EVAL "return redis.call('GET', 'shop:1')" 0
-//	VEGA AS admin 2 ops 10.0.0.7:50112 EVAL "return redis.call('FLUSHALL')" 0
-//
-// Nodes before version 13 of the peer protocol know only a role and prefixes:
-//
-//	VEGA AS write 2 shop: cart: EVAL "return redis.call('GET', KEYS[1])" 1 shop:1
+//	VEGA AS rules 2 ops 10.0.0.7:50112 EVAL "return redis.call('FLUSHALL')" 0      a user with all rights
 
 var (
 	errNotRestricted = &resp.Error{
 		Code: "ERR",
-		Text: "VEGA AS needs RULES or a role, a number of words, these words, and a script or VEGA EXEC",
+		Text: "VEGA AS needs RULES, a number of words, these words, and a script or VEGA EXEC",
 	}
 	errNotTransaction = &resp.Error{
 		Code: "ERR",
@@ -97,11 +93,15 @@ func (c *Caller) restrict(table *command.Table, users *auth.Users, args [][]byte
 	if at == 0 {
 		return inner, errNotRestricted
 	}
-	limit, origin, err := decodeRights(users, string(bytes.ToLower(args[2])), args[firstWord:at])
+	words := args[firstWord:at] // the name, the address, and the sets of rules
+	if !bytes.EqualFold(args[2], []byte("rules")) || len(words) < 2 || len(words) > 2+maxDelegations {
+		return inner, errNotRestricted
+	}
+	limit, err := users.Delegated(string(words[0]), words[2:])
 	if err != nil {
 		return inner, errNotRestricted
 	}
-	c.OnBehalfOf = origin
+	c.OnBehalfOf = &Origin{User: string(words[0]), Address: string(words[1])}
 	if !limit.Unrestricted() {
 		c.User = c.Rights().Narrow(limit)
 	}
@@ -118,28 +118,6 @@ func (c *Caller) restrict(table *command.Table, users *auth.Users, args [][]byte
 
 // maxDelegations limits the sets of rules in one VEGA AS. Each proxy on the way adds one.
 const maxDelegations = 4
-
-// decodeRights reverses WrapRights. origin is nil if the words do not name the client.
-func decodeRights(users *auth.Users, kind string, words [][]byte) (limit *auth.User, origin *Origin, err error) {
-	switch n := len(words); {
-	case kind == "admin" && n == 0:
-		return auth.Everybody(), nil, nil
-	case kind == "admin" && n == 2, kind == "rules" && n > 2 && n <= 2+maxDelegations:
-		origin = &Origin{User: string(words[0]), Address: string(words[1])}
-		limit, err = users.Delegated(origin.User, words[2:])
-		return limit, origin, err
-	}
-	var rights auth.RoleRights
-	rights.Role, err = auth.ParseRole(kind)
-	if err != nil || rights.Role == auth.Admin {
-		return nil, nil, errNotRestricted
-	}
-	for _, prefix := range words {
-		rights.Prefixes = append(rights.Prefixes, string(prefix))
-	}
-	limit, err = users.DelegatedRole(rights)
-	return limit, nil, err
-}
 
 // decodeChecks reads the keys of a transaction, and returns the arguments after them.
 func (r *Request) decodeChecks(args [][]byte) (rest [][]byte, err error) {
@@ -215,22 +193,10 @@ func (r *Request) Wrap() [][]byte {
 }
 
 // WrapRights puts a script, or the result of Wrap for a transaction, into VEGA AS. address is that of the
-// user's client. upgraded says whether all nodes know Redis's rules. Older ones refuse the request if the
-// user has more than a role.
-func WrapRights(user *auth.User, address string, upgraded bool, args [][]byte) [][]byte {
-	role, words := "rules", [][]byte{[]byte(user.Name), []byte(address)}
-	switch rights, isRole := user.RoleRights(); {
-	case user.Unrestricted():
-		role = auth.Admin.String()
-	case isRole && !upgraded:
-		role, words = rights.Role.String(), nil
-		for _, prefix := range rights.Prefixes {
-			words = append(words, []byte(prefix))
-		}
-	default:
-		words = append(words, user.Delegation()...)
-	}
-	head := [][]byte{[]byte("vega"), []byte("as"), []byte(role), []byte(strconv.Itoa(len(words)))}
+// user's client.
+func WrapRights(user *auth.User, address string, args [][]byte) [][]byte {
+	words := append([][]byte{[]byte(user.Name), []byte(address)}, user.Delegation()...)
+	head := [][]byte{[]byte("vega"), []byte("as"), []byte("rules"), []byte(strconv.Itoa(len(words)))}
 	return slices.Concat(head, words, args)
 }
 

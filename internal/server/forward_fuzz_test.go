@@ -119,7 +119,7 @@ func FuzzForwardingSession(f *testing.F) {
 		}
 		h := newForwardingHarness(t, func(o *Options) {
 			if seed&1 != 0 {
-				o.Users = users
+				o.Users = users.Users
 			}
 		})
 		c := h.connect()

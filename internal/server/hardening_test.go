@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -20,13 +23,13 @@ import (
 
 // testUsers writes a users file: root (admin), shop (write, keys shop:*), viewer
 // (read), each with its name as password.
-func testUsers(t testing.TB) (users *auth.Users, path string) {
+func testUsers(t testing.TB) (users *auth.Manager, path string) {
 	t.Helper()
-	path = filepath.Join(t.TempDir(), "users.toml")
+	path = filepath.Join(t.TempDir(), "users.acl")
 	writeUsers(t, path, [][2]string{
-		{"root", `role = "admin"`}, {"viewer", `role = "read"`}, {"shop", "role = \"write\"\nprefixes = [\"shop:\"]"}, {"default", `role = "write"`},
+		{"root", authtest.Admin}, {"viewer", authtest.Reader("")}, {"shop", authtest.Writer("shop:")}, {"default", authtest.Writer("")},
 	})
-	users, err := auth.New(types.Table(), vfs.OS(), &config.Server{UsersFile: path})
+	users, err := auth.NewManager(types.Table(), vfs.OS(), &config.Server{UsersFile: path, InMemory: true}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +45,7 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&text, "[users.%s]\n%s\npassword = %q\n", u[0], u[1], hash)
+		fmt.Fprintf(&text, "user %s on %s #%s\n", u[0], u[1], hash)
 	}
 	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
@@ -53,14 +56,14 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 func (h *harness) rewriteUsers(name, rest string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, [][2]string{{name, rest}})
-	if err := h.srv.shared.Users.Reload(); err != nil {
+	if err := h.srv.shared.Options.UserManager.Reload(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
 }
 
 func guarded(t *testing.T, o harnessOptions) *harness {
 	users, path := testUsers(t)
-	o.server = func(so *Options) { so.Users = users }
+	o.server = func(so *Options) { so.UserManager = users }
 	h := newHarness(t, o)
 	h.users = path
 	return h
@@ -207,6 +210,34 @@ func (h *harness) reaped(c *testConn, after time.Duration) string {
 		}
 	}
 	return ""
+}
+
+func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
+	h := guarded(t, harnessOptions{})
+	checking, goOn := make(chan struct{}), make(chan struct{})
+	hold := sync.OnceFunc(func() { close(checking); <-goOn })
+	var armed atomic.Bool
+	h.srv.shared.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
+		if armed.Load() {
+			hold()
+		}
+		return time.Now()
+	})
+	armed.Store(true)
+	c := h.connect()
+	c.input("AUTH root wrong\r\n")
+	<-checking
+	if got := h.reaped(c, 20*time.Second); got != "" {
+		t.Errorf("cut off during the check: %s", got)
+	}
+	close(goOn)
+	c.settle()
+	if got := h.reaped(c, 4*time.Second); got != "" {
+		t.Errorf("cut off 4 s after the check: %s", got)
+	}
+	if got := h.reaped(c, 2*time.Second); got != "handshake_timeout" {
+		t.Errorf("6 s after the check: %q", got)
+	}
 }
 
 func TestLimits_SlowPeersAreCutOff(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -499,12 +500,12 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	native := h.connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "shop", Password: "shop"}
 	native.send(string(hello.Append(nil)))
-	h.rewriteUsers("shop", "role = \"read\"")
+	h.rewriteUsers("shop", authtest.Reader(""))
 	if got := c.send("GET other\r\nSET shop:1 w\r\n"); got != "$-1\r\n-NOPERM User shop has no permissions to run the 'set' command\r\n" {
 		t.Errorf("another role, other prefixes: %q", got)
 	}
 	expect(t, "over native", native.put("shop:1", "w"), wire.PermissionDenied, "")
-	h.rewriteUsers("somebody", "role = \"admin\"")
+	h.rewriteUsers("somebody", authtest.Admin)
 	// The very first command may be the login that has become necessary.
 	if got := c.send("AUTH somebody somebody\r\nSET other w\r\n"); got != "+OK\r\n+OK\r\n" {
 		t.Errorf("a login after the user was removed: %q", got)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -37,8 +38,8 @@ func (c *testConn) pushed() string {
 // setUsers replaces all users but root.
 func (h *harness) setUsers(users ...[2]string) {
 	h.t.Helper()
-	writeUsers(h.t, h.users, append(users, [2]string{"root", `role = "admin"`}))
-	if err := h.srv.shared.Users.Reload(); err != nil {
+	writeUsers(h.t, h.users, append(users, [2]string{"root", authtest.Admin}))
+	if err := h.srv.shared.Options.UserManager.Reload(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -58,11 +59,11 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 			"unchanged": func(*harness, *testConn) {},
 			"removed":   func(h *harness, _ *testConn) { h.setUsers() },
 			"narrowed": func(h *harness, _ *testConn) {
-				h.setUsers([2]string{"bob", "role = \"read\"\nprefixes = [\"shop:\", \"__key\"]"})
+				h.setUsers([2]string{"bob", authtest.Reader("shop:") + " %R~__key* &__key**"})
 			},
 			"created anew": func(h *harness, _ *testConn) {
 				h.setUsers()
-				h.setUsers([2]string{"bob", `role = "admin"`})
+				h.setUsers([2]string{"bob", authtest.Admin})
 			},
 			"another login": func(_ *harness, c *testConn) { c.send("AUTH shop shop\r\n") },
 		} {
@@ -72,8 +73,8 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 				}
 				t.Run(fmt.Sprint(name, "/", change, "/", queued), func(t *testing.T) {
 					h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.KeyspaceEvents = "KEA" }})
-					h.setUsers([2]string{"bob", `role = "admin"`},
-						[2]string{"shop", "role = \"write\"\nprefixes = [\"shop:\"]"})
+					h.setUsers([2]string{"bob", authtest.Admin},
+						[2]string{"shop", authtest.Writer("shop:")})
 					c, root := h.as("bob"), h.as("root")
 					c.send(listen + "\r\n")
 					if !queued {
@@ -114,7 +115,7 @@ func TestTracking_RedirectsOnlyToTheSameUser(t *testing.T) {
 }
 
 func TestWaitingCommands_ObeyTheRightsWhenTheyRun(t *testing.T) {
-	for change, users := range map[string][][2]string{"removed": nil, "demoted": {{"shop", `role = "read"`}}} {
+	for change, users := range map[string][][2]string{"removed": nil, "demoted": {{"shop", authtest.Reader("")}}} {
 		h := guarded(t, harnessOptions{})
 		blocked, multi, root := h.as("shop"), h.as("shop"), h.as("root")
 		blocked.input("BLPOP shop:q 0\r\n")
@@ -144,7 +145,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 		waiting, _, _ := h.engine().FeedStats()
 		return waiting == 1
 	})
-	h.setUsers([2]string{"viewer", "role = \"read\"\nprefixes = [\"shop:\"]"})
+	h.setUsers([2]string{"viewer", authtest.Reader("shop:")})
 	h.as("root").send("SET k secret\r\n")
 	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, request.ErrKeyDenied.Text) {
 		t.Errorf("%q", got)
@@ -167,7 +168,7 @@ func TestLogin_GetsTheRightsOfAChangeDuringThePasswordCheck(t *testing.T) {
 	c := h.connect()
 	c.ses.Input([]byte("AUTH shop shop\r\n"))
 	checked := <-c.delivered
-	h.setUsers([2]string{"shop", `role = "read"`})
+	h.setUsers([2]string{"shop", authtest.Reader("")})
 	c.ses.Complete(checked)
 	if got := c.send("SET shop:k 1\r\n"); !strings.HasPrefix(got, "+OK\r\n-NOPERM") {
 		t.Errorf("%q", got)

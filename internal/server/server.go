@@ -169,6 +169,11 @@ func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) 
 	s.nodes.Serve(conn, func(c netloop.Conn) netloop.Session { return s.shared.AcceptUser(c, from, user) })
 }
 
+// Admin executes an administrative request of a user who has logged in elsewhere in this process.
+func (s *Server) Admin(ctx context.Context, by *auth.User, request []byte) ([]byte, error) {
+	return s.shared.Admin(ctx, by, request)
+}
+
 // Draining reports whether Stop was called.
 func (s *Server) Draining() bool { return s.shared.Draining() }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -148,7 +149,7 @@ func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	sub.send("AUTH shop shop\r\nSUBSCRIBE shop:news\r\n")
-	h.rewriteUsers("somebody", "role = \"admin\"")
+	h.rewriteUsers("somebody", authtest.Admin)
 	pub.send("AUTH somebody somebody\r\nPUBLISH shop:news secret\r\n")
 	if !sub.ses.Disconnecting.Load() {
 		t.Error("the connection stays open")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -217,7 +218,7 @@ func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
 	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
 	c := h.connect()
 	c.send("AUTH shop shop\r\nMULTI\r\nSET shop:1 v\r\n")
-	h.rewriteUsers("shop", "role = \"read\"")
+	h.rewriteUsers("shop", authtest.Reader(""))
 	if got := c.send("EXEC\r\nGET shop:1\r\n"); !strings.HasPrefix(got, "-EXECABORT Transaction discarded because of: NOPERM") || !strings.HasSuffix(got, "\r\n$-1\r\n") {
 		t.Errorf("EXEC of a user who may only read by now: %q", got)
 	}

@@ -55,7 +55,7 @@ spec:
             - --advertise-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8342
             - --advertise-peer-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8344
             - --join=vega-0.vega-nodes.$(NAMESPACE).svc:8344,vega-1.vega-nodes.$(NAMESPACE).svc:8344,vega-2.vega-nodes.$(NAMESPACE).svc:8344
-            - --users-file=/secrets/users.toml
+            - --users-file=/secrets/users.acl
             - --tls-cert=/secrets/server.crt
             - --tls-key=/secrets/server.key
             - --peer-tls-cert=/secrets/peer.crt

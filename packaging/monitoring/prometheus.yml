@@ -3,7 +3,7 @@
 #   prometheus --config.file=prometheus.yml
 #
 # The targets are the nodes' admin addresses (--admin-addr). A node that runs with a users file asks for
-# a password there too: add basic_auth with a user of the role "read".
+# a password there too: add basic_auth with a user who may run INFO.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
@@ -38,17 +39,19 @@ type browser struct {
 func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) *browser {
 	t.Helper()
 	var users strings.Builder
+	users.WriteString("user default off\n")
 	for name, role := range map[string]string{"ann": "admin", "wes": "write", "rea": "read", "shop": "read"} {
 		hash, err := auth.HashIterations(name, 10_000)
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&users, "[users.%s]\nrole = %q\npassword = %q\n", name, role, hash)
+		rules := map[string]string{"admin": authtest.Admin, "write": authtest.Writer(""), "read": authtest.Reader("")}[role]
 		if name == "shop" {
-			users.WriteString("prefixes = [\"shop:\"]\nrules = \"+slowlog|get\"\n")
+			rules = map[string]string{"admin": authtest.Admin, "write": authtest.Writer("shop:"), "read": authtest.Reader("shop:")}[role] + " +slowlog|get"
 		}
+		fmt.Fprintf(&users, "user %s on #%s %s\n", name, hash, rules)
 	}
-	file := filepath.Join(t.TempDir(), "users.toml")
+	file := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(file, []byte(users.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -366,8 +369,8 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Rights{
-		"ann": {User: "ann", Role: "admin", Read: true, Backup: true},
-		"rea": {User: "rea", Role: "read", Read: true},
+		"ann": {User: "ann", Administrator: true, Read: true, Backup: true},
+		"rea": {User: "rea", Read: true},
 	} {
 		if err := json.Unmarshal([]byte(b.as(user).want(200, "GET", "/console/live", "")), &live); err != nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
@@ -62,7 +63,7 @@ func keylessIncrements(prefix string) (requests [][]string) {
 		requests = append(requests,
 			[]string{"EVAL", incr, "0", key + "eval"},
 			[]string{"EVAL", random, "0", key + "random"},
-			[]string{"VEGA", "AS", "write", "0", "EVAL", incr, "0", key + "as"},
+			[]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer(""), "EVAL", incr, "0", key + "as"},
 			[]string{"VEGA", "EXEC", "0", "4", "EVAL", random, "0", key + "exec"})
 	}
 	return requests

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 )
 
 // Other nodes execute the requests of the proxy port, and they trust the node that forwards. So that node must check
@@ -23,16 +24,17 @@ func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir, "server")
 	var users strings.Builder
-	for name, rights := range map[string]string{"root": `role = "admin"`, "viewer": `role = "read"`, "shop": "role = \"write\"\nprefixes = [\"shop:\"]"} {
+	users.WriteString("user default off\n")
+	for name, rights := range map[string]string{"root": authtest.Admin, "viewer": authtest.Reader(""), "shop": authtest.Writer("shop:")} {
 		hash, err := auth.HashIterations(name, 10_000)
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&users, "[users.%s]\n%s\npassword = %q\n", name, rights, hash)
+		fmt.Fprintf(&users, "user %s on %s #%s\n", name, rights, hash)
 	}
 	cfg := vegadb.DefaultConfig()
 	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", 16, 8<<20, 1<<20
-	cfg.TLSCert, cfg.TLSKey, cfg.UsersFile = cert, key, filepath.Join(dir, "users.toml")
+	cfg.TLSCert, cfg.TLSKey, cfg.UsersFile = cert, key, filepath.Join(dir, "users.acl")
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	if err := os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600); err != nil {
 		t.Fatal(err)
@@ -105,7 +107,7 @@ func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 		{"viewer", `EVAL "return redis.call('GET', KEYS[1])" 1 shop:1`, "x"},
 		{"viewer", `EVAL "return redis.call('SET', KEYS[1], 'y')" 1 shop:1`, "-ERR ACL failure in script"},
 		{"viewer", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-ERR ACL failure in script"},
-		{"shop", `VEGA AS write 0 EVAL "return redis.call('GET', 'other')" 0`, "-ERR ACL failure in script"},
+		{"shop", `VEGA AS rules 3 app - "~* +@all" EVAL "return redis.call('GET', 'other')" 0`, "-ERR ACL failure in script"},
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
 		reply, elements := dial(node.ProxyAddr(), q.user).ask(q.command)

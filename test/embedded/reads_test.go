@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -21,9 +22,9 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const user = "[users.%s]\nrole = %q\npassword = %q\n"
-		users := filepath.Join(t.TempDir(), "users.toml")
-		document := fmt.Sprintf(user+user, "root", "admin", hash, "reader", "read", hash)
+		const user = "user %s on %s #%s\n"
+		users := filepath.Join(t.TempDir(), "users.acl")
+		document := fmt.Sprintf("user default off\n"+user+user, "root", authtest.Admin, hash, "reader", authtest.Reader(""), hash)
 		if err := os.WriteFile(users, []byte(document), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -1,62 +1,206 @@
 package embedded
 
 import (
-	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
+const firstUsers = "user default off\nuser ops on >old ~* &* +@all\nuser gone on >old ~* &* +@all\n"
+
+// usersCluster is three nodes that share a users file, or have none.
+type usersCluster struct {
+	*vegadb.DevCluster
+	t    *testing.T
+	file string
+}
+
+func withUsersCluster(t *testing.T, users string, test func(t *testing.T, c usersCluster)) {
 	t.Parallel()
-	hash, err := auth.HashIterations("root", 10_000)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", 1, 8<<20, 1<<20
-	cfg.UsersFile = filepath.Join(t.TempDir(), "users.toml")
-	if err := os.WriteFile(cfg.UsersFile, fmt.Appendf(nil, "[users.root]\nrole = \"admin\"\npassword = %q\n", hash), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cluster.Close(context.Background())
-	const users = 3
-	var clients []*plainClient
-	for _, node := range cluster.Nodes() {
-		c := dialPlain(t, node.Addr())
-		if reply, _ := c.ask("AUTH root root"); reply != "+OK" {
-			t.Fatal(reply)
+	bubble.Test(t, func(t *testing.T) {
+		c := usersCluster{t: t}
+		if users != "" {
+			c.file = filepath.Join(t.TempDir(), "users.acl")
+			c.must(os.WriteFile(c.file, []byte(users), 0o600))
 		}
-		clients = append(clients, c)
-	}
-	var setters sync.WaitGroup
-	for n, c := range clients {
-		setters.Go(func() {
-			for i := range users {
-				if reply, _ := c.ask(fmt.Sprintf("ACL SETUSER user-%d-%d on nopass ~* +@all", n, i)); reply != "+OK" {
-					t.Errorf("node %d: %s", n+1, reply)
-				}
-			}
+		c.DevCluster = vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+			cfg.Partitions, cfg.UsersFile, cfg.ACLPasswordHash = 1, c.file, "sha256"
 		})
+		test(t, c)
+	})
+}
+
+func (c usersCluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	setters.Wait()
-	suite.EventuallySucceeds(t, func() error { // the last change may have been made at another node, and still be on its way here
-		if _, all := clients[0].ask("ACL USERS"); len(all) != 3*users+1 {
-			return fmt.Errorf("%d users: %q", len(all), all)
+}
+
+// talk sends commands on a new connection. Each is followed by the beginning of its reply.
+func (c usersCluster) talk(addr string, dialogue ...string) *plainClient {
+	c.t.Helper()
+	conn := dialPlain(c.t, addr)
+	for pair := range slices.Chunk(dialogue, 2) {
+		if reply, _ := conn.ask(pair[0]); !strings.HasPrefix(reply, pair[1]) {
+			c.t.Errorf("%s: %q, want %s", pair[0], reply, pair[1])
 		}
-		return nil
+	}
+	return conn
+}
+
+func (c usersCluster) stop(nodes ...int) {
+	for _, i := range nodes {
+		c.must(c.Stop(c.t.Context(), i))
+	}
+}
+
+func (c usersCluster) start(i int) *vegadb.Node {
+	n, err := c.Restart(i)
+	c.must(err)
+	return n
+}
+
+// health returns the first line of cluster status.
+func (c usersCluster) health(n *vegadb.Node, user, password string) string {
+	c.t.Helper()
+	db := inprocess.Open(c.t, client.Options{Addresses: []string{n.Addr()}, Username: user, Password: password})
+	body, err := db.Admin(c.t.Context(), []byte(`{"op":"status"}`))
+	c.must(err)
+	var st wire.ClusterStatus
+	c.must(json.Unmarshal(body, &st))
+	return new(status.Judge(&st)).Line()
+}
+
+func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		const users = 3
+		var setters sync.WaitGroup
+		for n, node := range c.Nodes() {
+			setters.Go(func() {
+				for i := range users {
+					c.talk(node.Addr(), "AUTH ops old", "+OK", fmt.Sprintf("ACL SETUSER user-%d-%d on", n, i), "+OK")
+				}
+			})
+		}
+		setters.Wait()
+		for _, addr := range c.Addrs() {
+			c.talk(addr, "AUTH ops old", "+OK", "ACL USERS", fmt.Sprint("*", 3*users+3))
+		}
+	})
+}
+
+func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		c.stop(2)
+		c.talk(c.Addrs()[0], "AUTH ops old", "+OK", "ACL DELUSER gone", ":1", "ACL SETUSER ops resetpass >new", "+OK")
+		c.stop(0, 1)
+		n := c.start(2)
+		for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+			for _, command := range []string{"AUTH gone old", "AUTH ops old", "HELLO 3 AUTH ops new", "HELLO 3", "GET k", "INFO"} {
+				c.talk(addr, command, "-LOADING")
+			}
+		}
+		if rest, err := io.ReadAll(c.talk(n.Addr(), "MULTI", "-LOADING").in); err != nil {
+			t.Errorf("the connection stays after a refused MULTI: %q, %v", rest, err)
+		}
+		native := client.Options{Addresses: []string{n.Addr()}, Username: "gone", Password: "old", Dial: bubble.Dialer(t)}
+		if _, err := client.Open(t.Context(), native); err == nil || !strings.Contains(err.Error(), "LOADING") {
+			t.Errorf("the native protocol: %v", err)
+		}
+		text, err := os.ReadFile(filepath.Join(n.Settings().DataDir, "OPERATOR"))
+		c.must(err)
+		password := strings.TrimSpace(string(text))
+		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "accepts no login") || n.State().Ready {
+			t.Errorf("the status: %s", health)
+		}
+
+		c.start(0)
+		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
+		c.talk(n.ProxyAddr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
+		c.talk(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
+	})
+}
+
+func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
+	withUsersCluster(t, "", func(t *testing.T, c usersCluster) {
+		c.talk(c.Nodes()[0].ProxyAddr(), "SET k public", "+OK")
+		suite.Eventually(t, "the node has the key", func() bool { return c.Nodes()[2].Facts().Node.Keys == 1 })
+		c.must(c.Nodes()[2].Snapshot(t.Context()))
+		c.stop(2)
+		c.talk(c.Nodes()[0].ProxyAddr(), "ACL SETUSER default >p", "+OK", "SET k secret", "+OK")
+		c.stop(0, 1)
+		n := c.start(2)
+		for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+			for _, command := range []string{
+				"GET k", "SET k v", "ACL SETUSER x on", "FLUSHALL", "PUBLISH c m", `EVAL "return 1" 0`, "AUTH p", "MONITOR", "SYNC",
+			} {
+				c.talk(addr, command, "-LOADING")
+			}
+		}
+		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
+			t.Errorf("the status: %s", health)
+		}
+		guest := c.talk(n.Addr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
+
+		c.start(0)
+		if rest, err := io.ReadAll(guest.in); err != nil {
+			t.Errorf("the connection of the guest stays: %q, %v", rest, err)
+		}
+		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
+		c.talk(n.ProxyAddr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
+	})
+}
+
+func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		c.must(os.WriteFile(c.file, []byte(firstUsers+"user app on >p\n"), 0o600))
+		c.stop(2)
+		n := c.start(2)
+		c.must(c.WaitSettled(t.Context()))
+		c.talk(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL SETUSER unrelated off", "+OK")
+
+		c.must(os.WriteFile(c.file, []byte(firstUsers), 0o600))
+		const difference = "would remove app, remove unrelated"
+		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), difference) {
+			t.Errorf("SIGHUP: %v", err)
+		}
+		if health := c.health(n, "ops", "old"); !strings.HasPrefix(health, "degraded") || !strings.Contains(health, difference) {
+			t.Errorf("the status: %s", health)
+		}
+		c.talk(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL LOAD", "+OK")
+		c.talk(n.Addr(), "AUTH app p", "-WRONGPASS")
+		c.must(c.WaitSettled(t.Context()))
+	})
+}
+
+func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		from, to := c.Nodes()[2].Settings().DataDir, filepath.Join(t.TempDir(), "new")
+		c.talk(c.Nodes()[0].ProxyAddr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
+			`FUNCTION LOAD "#!lua name=lib\nredis.register_function('one', function() return 1 end)"`, "lib")
+		c.stop(2, 1, 0)
+		_, err := node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table(), Dir: from}, to)
+		c.must(err)
+		n := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.UsersFile = false, to, c.file })
+		c.talk(n.Addr(), "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK", "FCALL one 0", ":1")
 	})
 }

@@ -228,11 +228,11 @@ func (p *player) writeUsers() {
 	hash.Stdin = strings.NewReader("secret\n")
 	hashed, err := hash.Output()
 	p.w.must(err)
-	users := strings.Join(p.find("Let others in: users and TLS", "toml").lines, "\n")
-	users += "\n[users.backup]\nrole = \"admin\"\npassword = \"pbkdf2-sha256$600000$…\"\n"
+	users := strings.Join(p.find("Let others in: users and TLS", "acl").lines, "\n")
+	users += "\nuser backup on #pbkdf2-sha256$600000$… ~* &* +@all\n"
 	users = strings.ReplaceAll(users, "pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
 	home := filepath.Join(p.w.root(operator), "home")
-	p.w.must(os.WriteFile(filepath.Join(home, "users.toml"), []byte(users), 0o600))
+	p.w.must(os.WriteFile(filepath.Join(home, "users.acl"), []byte(users), 0o600))
 	p.w.must(os.WriteFile(filepath.Join(home, "ops.password"), []byte("secret\n"), 0o600))
 }
 
@@ -253,7 +253,7 @@ func (p *player) addNode(n string) {
 func (p *player) startOther(machine, address string) {
 	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
 ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d
-scp certs/%[1]s/* users.toml %[1]s:/etc/vegadb/
+scp certs/%[1]s/* users.acl %[1]s:/etc/vegadb/
 sed 's/10.0.0.2/%[2]s/; /VEGA_JOIN/d' vega-server-cluster.conf | ssh %[1]s 'cat > /etc/systemd/system/vega-server.service.d/cluster.conf'
 ssh %[1]s systemctl start vega-server
 until vega-client --addr %[2]s:8342 ping; do sleep 0.1; done`, machine, address))

@@ -22,7 +22,7 @@ func (a *app) clusterCommand() *cobra.Command {
 		Short: "Show or change a cluster: nodes, placement, backups",
 		Long: `Show or change a cluster: nodes, placement of replicas, backups. Any node can execute
 these commands. --addr accepts several addresses, separated by commas, and uses the first
-that answers. The user needs the role admin.
+that answers. The user must be an administrator.
 
 A NODE is an id, the first digits of an id, or an address of the node (host:port).`,
 		Example: `  vega-client cluster status

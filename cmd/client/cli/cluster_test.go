@@ -370,17 +370,16 @@ func TestSettings_AreListedReadAndSet(t *testing.T) {
 
 func TestUsers_AreListedAndReplaced(t *testing.T) {
 	f, w := newFakeCluster(t)
-	w.run(t, "cluster", "users").want(t, exitOK, "~none: each node uses its own users file", "")
 	f.change(func(f *fakeCluster) {
-		f.users.Users = []wire.AdminUser{{Name: "ops", Role: "admin"}, {Name: "shop", Role: "write", Prefixes: []string{"shop:", "cart:"}}}
+		f.users.Users = []wire.AdminUser{{Name: "ops", Login: "off"}, {Name: "shop", Login: "password", Rules: "~shop:* +@read"}}
 	})
-	w.run(t, "cluster", "users").want(t, exitOK, "~shop  write  shop:* cart:*", "")
-	name := filepath.Join(t.TempDir(), "users.toml")
-	if err := os.WriteFile(name, []byte("[users.ops]\n"), 0o600); err != nil {
+	w.run(t, "cluster", "users").want(t, exitOK, "~shop  password  ~shop:* +@read", "")
+	name := filepath.Join(t.TempDir(), "users.acl")
+	if err := os.WriteFile(name, []byte("user ops\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every node\n", "")
-	if asked := f.asked(); asked[len(asked)-1].Document != "[users.ops]\n" {
+	if asked := f.asked(); asked[len(asked)-1].Document != "user ops\n" {
 		t.Errorf("%+v", asked)
 	}
 	w.stdin = " \n"

@@ -98,6 +98,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	} else if err != nil {
 		return err
 	}
+	a.tellUsers(ctx) // before the first entry, so that an interrupted restore has said it, too
 	in, stop := newBackupReader(ctx, b)
 	defer stop()
 	var p loader.Progress

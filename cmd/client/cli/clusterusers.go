@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -18,11 +18,11 @@ func (a *app) clusterUsersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "users",
 		Short: "List the users that all nodes share, or replace them",
-		Long: `List the users with their roles and keys. --set FILE replaces all users with those in a users
-file: TOML (vega-server hash-password creates the password hashes), or an ACL file of Redis. The
-change applies to all nodes. At least one user must have the role admin.`,
+		Long: `List the users with their rules. --set FILE replaces all users with those in an ACL file
+(vega-server hash-password creates the password hashes). The change applies to all nodes.
+At least one user must be an administrator: be on, and have the right to ACL SETUSER.`,
 		Example: `  vega-client cluster users
-  vega-client cluster users --set users.toml
+  vega-client cluster users --set users.acl
   generate-users | vega-client cluster users --set -`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,6 +40,9 @@ change applies to all nodes. At least one user must have the role admin.`,
 			}
 			if file != "" && !a.json {
 				words := countOf(len(reply.Users), "user") + " on every node"
+				if reply.Open {
+					words += "; clients need no password"
+				}
 				if !reply.Changed {
 					words = "nothing changed: the cluster already has these users"
 				}
@@ -87,28 +90,15 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 		}
 		return nil
 	}
-	if len(reply.Users) == 0 {
-		_, err := fmt.Fprintln(a.env.Out,
-			"none: each node uses its own users file; without one, every client is an administrator")
-		return err
-	}
 	columns := []column{
 		{head: "user", left: true},
-		{head: "role", left: true},
-		{head: "keys", left: true, flexible: true, least: 10},
+		{head: "login", left: true},
+		{head: "rules", left: true, flexible: true, least: 10},
 	}
 	var rows [][]cell
 	for i := range reply.Users {
 		u := &reply.Users[i]
-		keys := cmp.Or(resp.OneLine([]byte(u.Rules)), "all")
-		if len(u.Prefixes) > 0 {
-			names := make([]string, len(u.Prefixes))
-			for j, prefix := range u.Prefixes {
-				names[j] = resp.OneLine([]byte(prefix)) + "*"
-			}
-			keys = strings.Join(names, " ")
-		}
-		row := plainCells(resp.OneLine([]byte(u.Name)), u.Role, keys)
+		row := plainCells(resp.OneLine([]byte(u.Name)), u.Login, resp.OneLine([]byte(u.Rules)))
 		row[0].paint = style.bold
 		rows = append(rows, row)
 	}
@@ -116,4 +106,24 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 	drawTable(&out, a.outStyle(), a.tableWidth(), columns, rows)
 	_, err := io.WriteString(a.env.Out, out.String())
 	return err
+}
+
+// tellUsers says who can use the data that a restore or a standby has brought. Users do not travel with
+// data, and its source may have had passwords. The data is there in any case, so it returns no error.
+func (a *app) tellUsers(ctx context.Context) {
+	var reply wire.AdminUsersReply
+	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
+	if err != nil { // for example at a router, or for a user who may only write
+		reply.Summary = "see vega-client cluster users"
+		reply.Open = a.session.anonymous()
+	}
+	if a.json {
+		writeJSON(a.env.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
+		return
+	}
+	fmt.Fprintf(a.env.Err, "Users are not copied. Those of this cluster apply: %s\n", resp.OneLine([]byte(reply.Summary)))
+	if reply.Open {
+		fmt.Fprintln(a.env.Err, "warning: clients can use this data without a password; "+
+			"vega-client cluster users --set FILE changes that")
+	}
 }

@@ -72,3 +72,9 @@ func (c *connection) tls() (*tls.Config, error) {
 	}
 	return config, nil
 }
+
+// anonymous reports whether the session connects without a password.
+func (s *session) anonymous() bool {
+	password, err := s.password()
+	return password == "" && err == nil
+}

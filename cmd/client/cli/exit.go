@@ -256,7 +256,7 @@ func hint(err error, code int) string {
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
 	case errors.Is(err, client.ErrPermission):
-		return "the server's users file sets the permissions of each user"
+		return "an administrator sees the rules of each user with vega-client cluster users"
 	case errors.Is(err, client.ErrProtocol), errors.Is(err, resp.ErrMalformed):
 		return "is this VegaDB's data port? A server with TLS needs --tls"
 	case errors.Is(err, client.ErrMemoryLimit):

@@ -98,7 +98,7 @@ The switch-over, with the same URL while another vega-client follows:
 If keys or commands were left out, it names them and changes nothing, unless --force is given.
 
 With vega://user:password@host:port the source is another VegaDB, and this one becomes its standby:
-it refuses writes, and shows only whole transactions. Both users need the role admin. --switch
+it refuses writes, and shows only whole transactions. Both users must be administrators. --switch
 exchanges the roles; if the source is lost, use vega-client promote. --json prints the lag each second.`,
 		Example: `  vega-client follow redis://old:6379
   vega-client follow redis://old:6379 --verify

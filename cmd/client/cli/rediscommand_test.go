@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
@@ -82,9 +82,9 @@ func TestRedisFlags_NameServerUserAndDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	users := filepath.Join(t.TempDir(), "users.toml")
-	write(t, users, fmt.Sprintf("[users.ann]\nrole = \"write\"\npassword = %q\n", hash), 0o600)
-	address := serve(t, func(c *vegadb.Config) { c.UsersFile, c.HandshakeTimeout = users, time.Minute }).env["VEGA_ADDR"]
+	users := filepath.Join(t.TempDir(), "users.acl")
+	write(t, users, fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer(""), hash), 0o600)
+	address := serve(t, func(c *vegadb.Config) { c.UsersFile = users }).env["VEGA_ADDR"]
 	host, port, _ := net.SplitHostPort(address)
 	w := world{flags: []string{"--timeout", "1m"}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}
 	w.run(t, "-h", host, "-p", port, "--user", "ann", "-a", "right", "-n", "3", "set", "k", "three").

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 )
 
 func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
@@ -25,9 +26,9 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	users := filepath.Join(dir, "users.toml")
-	write(t, users, fmt.Sprintf("[users.reader]\nrole = \"read\"\npassword = %q\n", hash), 0o600)
-	w := serve(t, func(c *vegadb.Config) { c.UsersFile, c.HandshakeTimeout = users, time.Minute })
+	users := filepath.Join(dir, "users.acl")
+	write(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\n", authtest.Reader(""), hash), 0o600)
+	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
 	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")
 	w.env["VEGA_PASSWORD"] = "wrong"

@@ -65,6 +65,7 @@ func preciseTime(t time.Time) string {
 
 // followCluster keeps a standby equal to its source until the promotion.
 func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
+	a.tellUsers(ctx)
 	line := a.statusLine()
 	f := &standby.Follower{Source: source, Target: target, Replace: replace}
 	f.Tell = func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) }
@@ -107,6 +108,7 @@ func (a *app) switchClusters(ctx context.Context, source, target *client.Client,
 	if err != nil {
 		return err
 	}
+	defer a.tellUsers(ctx)
 	if a.json {
 		return json.NewEncoder(a.env.Out).Encode(map[string]float64{"paused_seconds": paused.Seconds()})
 	}
@@ -143,7 +145,9 @@ func (a *app) promote(ctx context.Context, force bool) error {
 		return &refusedError{err.Error(), "--force promotes the keys that have arrived"}
 	case err != nil:
 		return err
-	case a.json:
+	}
+	defer a.tellUsers(ctx)
+	if a.json {
 		return json.NewEncoder(a.env.Out).Encode(struct {
 			Complete string   `json:"complete,omitempty"`
 			Position string   `json:"position,omitempty"`

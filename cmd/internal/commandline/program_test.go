@@ -152,7 +152,7 @@ func TestProgram_ReloadIsLogged(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	Reload(logger, func() error { return nil })
 	Reload(logger, func() error { return errors.New("line 3:\nnonsense") })
-	for _, want := range []string{"users and certificates reloaded", `error="line 3:; nonsense"`} {
+	for _, want := range []string{"the files were read again", `error="line 3:; nonsense"`} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("%s is missing in %s", want, log)
 		}

@@ -63,10 +63,10 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 // Reload calls reload for SIGHUP and logs the result.
 func Reload(logger *slog.Logger, reload func() error) {
 	if err := reload(); err != nil {
-		logger.Error("reload failed; settings that could not be read stay unchanged", "error", OneLine(err.Error()))
+		logger.Error("reload failed; what the error names stays unchanged", "error", OneLine(err.Error()))
 		return
 	}
-	logger.Info("users and certificates reloaded")
+	logger.Info("the files were read again")
 }
 
 // NewLogger returns the log with the settings in c, and sets level to the configured level.

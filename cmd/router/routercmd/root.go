@@ -18,8 +18,7 @@ func Run(env *Env) int {
 	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s) })
 	root.AddCommand(p.Config(
 		`Prints the settings that a router with the same flags, environment and file would use. The output is a
-configuration file, and says where each setting comes from. The value of requirepass is hidden: put it
-back before you use the file. No router is started.`, ""), p.Version(""), p.Licenses())
+configuration file, and says where each setting comes from. No router is started.`, ""), p.Version(""), p.Licenses())
 	return p.Execute(root, env.Args)
 }
 
@@ -34,9 +33,7 @@ Usage:
   vega-router COMMAND [arguments]     see vega-router COMMAND --help
 `,
 		Examples: `  vega-router --cluster 127.0.0.1:8342                       then: redis-cli -p 8350
-  vega-router --cluster 10.0.0.1:8342,10.0.0.2:8342 \
-    --addr 0.0.0.0:8350 --users-file /etc/vegadb/users.toml  for other machines, with logins
-  vega-router --cluster 10.0.0.1:8342 --cluster-tls-ca /etc/vegadb/nodes.crt \
+  vega-router --cluster 10.0.0.1:8342,10.0.0.2:8342 --addr 0.0.0.0:8350 --cluster-tls-ca /etc/vegadb/nodes.crt \
     --cluster-user router --cluster-password-file /etc/vegadb/router.password
   vega-router --config /etc/vegadb/vega-router.toml          settings from a file
   VEGA_ROUTER_CLUSTER=10.0.0.1:8342 vega-router              settings from the environment

@@ -56,16 +56,8 @@ func writeBanner(w io.Writer, s *config.Router, r Router) {
 		cluster += " (TLS)"
 	}
 	fmt.Fprintf(w, "  cluster  %s\n", cluster)
-	switch {
-	case s.Front.UsersFile != "":
-		fmt.Fprintf(w, "  users    %s\n", s.Front.UsersFile)
-	case s.Front.RequirePass != "":
-		fmt.Fprintf(w, "  users    default, with the password of requirepass\n")
-	case s.Front.AllowNoAuth:
-		fmt.Fprintf(w, "  users    none: every client can read and write all data (allow-no-auth)\n")
-	default:
-		if _, port, err := net.SplitHostPort(r.Addr()); err == nil && s.Front.TLSCert == "" {
-			fmt.Fprintf(w, "Try, and stop it with Ctrl-C:\n  redis-cli -p %s\n", port)
-		}
+	fmt.Fprintln(w, "  users    those of the cluster")
+	if _, port, err := net.SplitHostPort(r.Addr()); err == nil && s.Front.TLSCert == "" && s.ClusterUser == "" {
+		fmt.Fprintf(w, "Try, and stop it with Ctrl-C:\n  redis-cli -p %s\n", port)
 	}
 }

@@ -100,10 +100,10 @@ func TestSIGHUP_ReloadsAndNeverEndsTheRouter(t *testing.T) {
 		done := w.start()
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		w.reload = errors.New("users.toml: line 3:\nnonsense")
+		w.reload = errors.New("users.acl: line 3:\nnonsense")
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		if w.reloads != 2 || !strings.Contains(w.err.String(), "users and certificates reloaded") || !strings.Contains(w.err.String(), "line 3:; nonsense") {
+		if w.reloads != 2 || !strings.Contains(w.err.String(), "the files were read again") || !strings.Contains(w.err.String(), "line 3:; nonsense") {
 			t.Errorf("%d reloads: %s", w.reloads, w.err.String())
 		}
 		w.signals <- syscall.SIGTERM

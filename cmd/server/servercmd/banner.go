@@ -46,14 +46,6 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
 		fmt.Fprintf(w, "  promise  %s (fsync %s)\n", promise(c.Fsync), c.Fsync)
 	}
-	switch {
-	case c.UsersFile != "":
-		fmt.Fprintf(w, "  users    %s\n", c.UsersFile)
-	case c.RequirePass != "":
-		fmt.Fprintf(w, "  users    default, with the password of requirepass\n")
-	case c.AllowNoAuth:
-		fmt.Fprintf(w, "  users    none: every client can read and write all data (allow-no-auth)\n")
-	}
 }
 
 func promise(fsync string) string {
@@ -70,6 +62,12 @@ func promise(fsync string) string {
 // writeReady prints that the data is loaded, and a command to try.
 func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
+	users, open := node.Users()
+	fmt.Fprintf(w, "  users    %s\n", users)
+	if f.State.Reason != "" {
+		fmt.Fprintf(w, "The data is loaded, but the node is not ready: %s\n", f.State.Reason)
+		return
+	}
 	if f.Cluster != nil && len(f.Cluster.Members) > 1 {
 		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 		fmt.Fprintf(w,
@@ -81,7 +79,7 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 			status.CountOf(int(f.Node.Keys), "key"), status.CountOf(f.Node.Partitions, "partition"))
 	}
 	host, port, err := net.SplitHostPort(node.Addr())
-	if err != nil || c.HasPasswords() || c.TLSCert != "" {
+	if err != nil || !open || c.TLSCert != "" {
 		fmt.Fprint(w, " Ctrl-C stops it.\n")
 		return
 	}

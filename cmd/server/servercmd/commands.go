@@ -32,7 +32,7 @@ The password cannot be an argument, because every user of the machine could see 
 			}
 			if env.ReadPassword != nil {
 				fmt.Fprint(env.Stderr,
-					"\nPut it into the users file:\n\n  [users.NAME]\n  role = \"write\"\n  password = \"…\"\n\n")
+					"\nPut it into the users file:\n\n  user NAME on #HASH ~* &* +@all -@dangerous\n\n")
 			}
 			_, err = fmt.Fprintln(env.Stdout, text)
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -129,9 +130,9 @@ func TestHashPassword_MakesWhatTheUsersFileWants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fmt.Fprintf(f, "[users.a]\nrole = \"admin\"\npassword = %q\n", strings.TrimSpace(w.out.String()))
+			fmt.Fprintf(f, "user default off\nuser a on %s #%s\n", authtest.Admin, strings.TrimSpace(w.out.String()))
 			f.Close()
-			users, err := auth.New(types.Table(), w.FS, &config.Server{UsersFile: "users"})
+			users, err := auth.NewManager(types.Table(), w.FS, &config.Server{UsersFile: "users", InMemory: true}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -153,7 +154,7 @@ func TestExamples_ConfigurationLoads(t *testing.T) {
 }
 
 func TestExamples_UsersFileIsAccepted(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "users.toml"))
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "users.acl"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,14 +165,14 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	}
 	f.Write(data)
 	f.Close()
-	users, err := auth.New(types.Table(), w.FS, &config.Server{UsersFile: "users"})
+	users, err := auth.NewManager(types.Table(), w.FS, &config.Server{UsersFile: "users", InMemory: true}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, role := range map[string]auth.Role{"default": auth.Read, "shop": auth.Write, "ops": auth.Admin} {
+	for name, may := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
 		if u, err := users.Authenticate(name, "change-me"); err != nil {
 			t.Errorf("the password that the file's comment names does not work for %s", name)
-		} else if u.NearestRole() != role {
+		} else if u.MayWrite() != may[0] || u.MayAdmin() != may[1] {
 			t.Errorf("%s is %+v", name, u)
 		}
 	}

@@ -92,7 +92,8 @@ func convertConfig(env *Env, from, usersFile string) error {
 func createUsersFile(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists: remove it, or name another file for the users with --users-file", path)
+		// It may well be the aclfile of the running Redis.
+		return fmt.Errorf("%s exists and was not changed: name a new file for the users with --users-file", path)
 	}
 	if err != nil {
 		return err

@@ -43,6 +43,7 @@ type Node interface {
 	WaitReady(context.Context) error
 	Progress() (what string, done, total int64)
 	Facts() stats.Facts
+	Users() (summary string, open bool)
 	Reload() error
 	Close(context.Context) error
 }

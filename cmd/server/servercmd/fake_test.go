@@ -140,3 +140,5 @@ func wantOneLine(t *testing.T, w *world, parts ...string) {
 		}
 	}
 }
+
+func (*fakeNode) Users() (string, bool) { return "default (no password)", true }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -68,6 +69,12 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 	if c.Unconfirmed > 0 {
 		fmt.Fprintf(w, "  writes that are kept, although this node does not know whether they were committed: %d\n",
 			c.Unconfirmed)
+	}
+	if users := auth.NewUsers(types.Table(), false); c.Users != "" && users.Install(c.Users, 1) == nil {
+		summary, _ := users.Summary()
+		fmt.Fprintf(w, "  users, with the passwords that this node last knew: %s\n", summary)
+	} else {
+		fmt.Fprintln(w, "  LOST: the users. Without --users-file or --requirepass, clients will need no password")
 	}
 	if to == "" {
 		fmt.Fprintf(w, "Nothing was written. To go on from this copy: vega-server recover %s --to NEW_DIRECTORY\n",

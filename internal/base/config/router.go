@@ -21,7 +21,6 @@ type Router struct {
 	Cluster             string // host:port, separated by commas
 	ClusterUser         string
 	ClusterPasswordFile string
-	ClusterUsers        bool // the users that the cluster has stored replace those of Front
 	ClusterTLS          bool
 	ClusterTLSCA        string
 	ClusterTLSCert      string
@@ -66,8 +65,8 @@ func clusterSettings() []*SettingOf[Router] {
 		{
 			Name: "cluster-user", Group: groupCluster, Example: "router",
 			Help: "user name with which the router logs in to the nodes",
-			Detail: "This user needs all the rights that the router's own users need: " +
-				"the router checks the rights of its user, and the nodes check the rights of this one.",
+			Detail: "This user must be an administrator, because the router gets the users of the cluster through it. " +
+				"The router's clients can do no more than this user.",
 			bind: func(r *Router) value { return stringValue{&r.ClusterUser, "name"} },
 		},
 		{
@@ -75,13 +74,6 @@ func clusterSettings() []*SettingOf[Router] {
 			Help:   "file with the password of cluster-user in its first line",
 			Detail: "There is no flag for the password itself, because other users of the machine could see it.",
 			bind:   func(r *Router) value { return stringValue{&r.ClusterPasswordFile, "file"} },
-		},
-		{
-			Name: "cluster-users", Group: groupCluster, Example: "true",
-			Help: "let the users that the cluster has stored replace those of users-file",
-			Detail: "A router without `users-file` and `requirepass` always has them. " +
-				"It needs a `cluster-user` who is an administrator.",
-			bind: func(r *Router) value { return boolValue{&r.ClusterUsers} },
 		},
 		{
 			Name: "cluster-tls", Group: groupCluster, Example: "true",
@@ -137,7 +129,7 @@ func clusterSettings() []*SettingOf[Router] {
 func frontRows() []*SettingOf[Router] {
 	names := []string{
 		"addr", "admin-addr", "allow-no-auth",
-		"users-file", "requirepass", "auth-failures-per-minute", "tls-cert", "tls-key",
+		"auth-failures-per-minute", "tls-cert", "tls-key",
 		"tls-client-ca", "tls-min-version", "debug-endpoints",
 		"max-value-bytes", "max-connections", "max-connections-per-address", "max-query-bytes", "max-pipeline-bytes",
 		"output-limit", "buffer-limit", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",
@@ -145,8 +137,6 @@ func frontRows() []*SettingOf[Router] {
 	}
 	// Texts that differ from the server's.
 	details := map[string]string{
-		"users-file":  "The users that the cluster has stored replace it only if `cluster-users` is set.",
-		"requirepass": "Other users of the machine can see a flag, so prefer the file or the environment.",
 		"max-pipeline-bytes": "A larger request is sent alone. " +
 			"At the limit the router stops reading from the connection (backpressure).",
 		"shutdown-timeout": "Connections that are still busy are then closed.",
@@ -184,6 +174,9 @@ func frontRows() []*SettingOf[Router] {
 // names the setting and says how to fix it.
 func (r *Router) Validate() error {
 	if err := RouterTable().checkRows(r); err != nil {
+		return err
+	}
+	if err := r.Front.checkExposure(r.ClusterUser != "", "the cluster users and the router --cluster-user"); err != nil {
 		return err
 	}
 	if err := r.Front.checkFront(); err != nil {

@@ -117,7 +117,7 @@ const (
 const (
 	ConsoleNone  = "none"  // statistics only
 	ConsoleRead  = "read"  // nothing that changes data or the cluster
-	ConsoleWrite = "write" // everything that the user's role allows
+	ConsoleWrite = "write" // everything that the user's rules allow
 )
 
 // The durability policies, as Server.Fsync names them.

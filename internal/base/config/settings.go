@@ -106,7 +106,7 @@ func listenSettings() []*Setting {
 			Help: "what the console on admin-addr may do for its users: show statistics, read data, or everything",
 			Detail: "`none` shows statistics only. " +
 				"`read` also shows keys and values and executes commands that change nothing. " +
-				"`write` allows everything that the user's role allows: writes, " +
+				"`write` allows everything that the user's rules allow: writes, " +
 				"and the administration of the cluster. Without `users-file`, everybody who can reach " +
 				"`admin-addr` is an administrator; if `tls-client-ca` is set then, `none` applies.",
 			bind: func(c *Server) value {

@@ -12,20 +12,26 @@ const (
 // HasPasswords reports whether the settings name users or a password.
 func (c *Server) HasPasswords() bool { return c.UsersFile != "" || c.RequirePass != "" }
 
+// ExpectsPasswords reports whether the server may listen on a public address because clients will have to
+// log in. A node that joins gets the users of its cluster, unless certificates take their place.
+func (c *Server) ExpectsPasswords() bool {
+	return c.HasPasswords() || c.Join != "" && c.TLSClientCA == ""
+}
+
 func userSettings() []*Setting {
 	return []*Setting{
 		{
-			Name: "users-file", Redis: "aclfile", Group: groupSecurity, Example: "/etc/vegadb/users.toml",
-			Help: "file with users and their rights, in TOML or as an ACL file of Redis; reloaded on SIGHUP",
+			Name: "users-file", Redis: "aclfile", Group: groupSecurity, Example: "/etc/vegadb/users.acl",
+			Help: "ACL file with the first users of a new cluster; a start or SIGHUP applies an edit",
 			Detail: "Without this file and `requirepass`, every client is an administrator " +
-				"until `ACL SETUSER` changes that.",
+				"until `ACL SETUSER` changes that. See [where users come from](acl.md#where-users-come-from).",
 			bind: func(c *Server) value { return stringValue{&c.UsersFile, "file"} },
 		},
 		{
 			Name: "requirepass", Group: groupSecurity, Example: "a-long-password", Runtime: true,
 			Help: "password of the user default",
-			Detail: "At each start it replaces the passwords that `default` has on this server. " +
-				"`CONFIG SET requirepass` changes them in the whole cluster. " +
+			Detail: "It counts as a part of the users file, unless that gives `default` a password. " +
+				"`CONFIG SET requirepass` changes the password in the whole cluster. " +
 				"Other users of the machine can see a flag, so prefer the file or the environment.",
 			bind: func(c *Server) value { return passwordValue{stringValue{&c.RequirePass, "password"}} },
 		},

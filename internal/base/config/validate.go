@@ -19,6 +19,9 @@ func (c *Server) Validate() error {
 	if err := ServerTable().checkRows(c); err != nil {
 		return err
 	}
+	if err := c.checkExposure(c.ExpectsPasswords(), "--users-file or --requirepass"); err != nil {
+		return err
+	}
 	if err := c.checkFront(); err != nil {
 		return err
 	}
@@ -133,14 +136,8 @@ func (c *Server) RaiseLimits() {
 	c.BufferLimit = max(c.BufferLimit, c.OutputLimit, requestCopies*c.MaxValueBytes)
 }
 
-// checkFront checks the settings for clients: addresses, TLS, limits.
+// checkFront checks the settings for clients: TLS and limits.
 func (c *Server) checkFront() error {
-	if c.Addr == "" {
-		return &ValueError{"addr", errors.New("must not be empty: clients need an address to connect to")}
-	}
-	if err := c.checkExposure(); err != nil {
-		return err
-	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		return errors.New("tls-cert and tls-key: give both or neither")
 	}
@@ -172,30 +169,38 @@ func (c *Server) checkFront() error {
 	return nil
 }
 
-// checkExposure returns an error if a server without passwords can be reached from the network.
-func (c *Server) checkExposure() error {
-	err := c.checkPort("addr", c.Addr, c.TLSClientCA != "")
-	if err == nil && c.ProxyAddr != ProxyAuto && c.ProxyAddr != ProxyNone {
-		err = c.checkPort("proxy-addr", c.ProxyAddr, c.TLSClientCA != "")
+// checkExposure checks the addresses for clients. Unless the server expects passwords, other machines must
+// not reach them. flags names the settings that bring passwords.
+func (c *Server) checkExposure(passwords bool, flags string) error {
+	if c.Addr == "" {
+		return &ValueError{"addr", errors.New("must not be empty: clients need an address to connect to")}
 	}
-	if err != nil || c.AdminAddr == "" {
-		return err
+	for _, port := range []struct {
+		setting, addr string
+		skip          bool
+		certificates  bool // clients need one
+	}{
+		{"addr", c.Addr, false, c.TLSClientCA != ""},
+		{"proxy-addr", c.ProxyAddr, c.ProxyAddr == ProxyAuto || c.ProxyAddr == ProxyNone, c.TLSClientCA != ""},
+		{"admin-addr", c.AdminAddr, c.AdminAddr == "", false},
+	} {
+		if port.skip {
+			continue
+		}
+		local, err := loopback(port.addr)
+		if err != nil {
+			return &ValueError{port.setting, err}
+		}
+		if !local && !passwords && !port.certificates && !c.AllowNoAuth {
+			return &ValueError{port.setting, fmt.Errorf("%s can be reached from other machines and no password is set: "+
+				"give %s, or --allow-no-auth to allow access without a password", port.addr, flags)}
+		}
 	}
-	if _, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
-		return &ValueError{"admin-addr", fmt.Errorf("is the same as addr (%s): they need different ports", c.Addr)}
-	}
-	return c.checkPort("admin-addr", c.AdminAddr, false) // it asks for no client certificates
-}
-
-// checkPort refuses an address that other machines can use without a password or a certificate.
-func (c *Server) checkPort(setting, addr string, needsCertificate bool) error {
-	local, err := loopback(addr)
-	if err != nil {
-		return &ValueError{setting, err}
-	}
-	if !local && !c.HasPasswords() && !needsCertificate && !c.AllowNoAuth {
-		return &ValueError{setting, fmt.Errorf("%s can be reached from other machines and no password is set: "+
-			"give --users-file or --requirepass, or --allow-no-auth to allow access without a password", addr)}
+	if host, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
+		return &ValueError{
+			"admin-addr",
+			fmt.Errorf("is the same as addr (%s): they need different ports", net.JoinHostPort(host, port)),
+		}
 	}
 	return nil
 }

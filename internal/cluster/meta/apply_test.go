@@ -241,7 +241,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 	}
 	m.refused(t, LimitReached, &SetSetting{"one more", "1"})
 
-	m.must(t, &SetUsers{Document: "[users.default]\n"})
+	m.must(t, &SetUsers{Document: "user default\n"})
 	m.refused(t, Invalid, &SetUsers{Document: strings.Repeat("x", maxUsersBytes+1)})
 	m.must(t, &SetReplicas{5})
 	m.refused(t, Invalid, &SetReplicas{0})

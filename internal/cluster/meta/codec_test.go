@@ -26,7 +26,7 @@ func busy(t tb) *machine {
 	m.must(t, &Forget{nodeID(4)})
 	m.must(t, &Report{[]GroupReport{{3, 9, []Replica{{nodeID(0), 1, Voter}, {nodeID(200), 5, Learner}}}}}) // a node nobody knows
 	m.must(t, &SetSetting{"a", "1"})
-	m.must(t, &SetUsers{Document: "[users.default]\n"})
+	m.must(t, &SetUsers{Document: "user default\n"})
 	m.must(t, &SetLibraries{Libraries: []Library{{"counters", []byte("#!lua name=counters\n")}, {"queues", []byte{0xff}}}})
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}, Replica{nodeID(2), 2, Voter}))
 	m.must(t, &Report{[]GroupReport{{1, 9, m.Placements[0].Target}}})

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Pause stops all new moves, except those away from nodes removed by force.
@@ -85,12 +83,11 @@ const SettingStandby = "standby"
 // Standby reports whether the cluster refuses the writes of clients.
 func (s *State) Standby() bool { return s.Setting(SettingStandby) != "" }
 
-// SetUsers replaces the users of the whole cluster by those of a users file. "" removes them. The proposer
-// must check the text.
+// SetUsers replaces the users of the whole cluster, unless they have changed since the proposer has read
+// them (compare-and-swap). The proposer must check the text.
 type SetUsers struct {
 	Document string `json:"document"`
-	// Seen is wire.UsersMark of the users that the proposer has seen; "": it does not matter.
-	Seen string `json:"seen,omitempty"`
+	Seen     uint64 `json:"seen"` // State.UsersRevision
 }
 
 // Type is "set-users".
@@ -100,12 +97,12 @@ func (c *SetUsers) apply(s *State) (bool, Result) {
 	if len(c.Document) > maxUsersBytes || !utf8.ValidString(c.Document) {
 		return false, refuse(Invalid, "the users are not text of at most %d bytes", maxUsersBytes)
 	}
-	if c.Seen != "" && c.Seen != wire.UsersMark(s.UsersDoc) {
+	if c.Seen != s.UsersRevision {
 		return false, refuse(Stale, "another client has changed the users; try again")
 	}
-	changed := s.UsersDoc != c.Document
 	s.UsersDoc = c.Document
-	return changed, Result{}
+	s.UsersRevision++
+	return true, Result{}
 }
 
 // SetReplicas sets the desired number of replicas of each partition.

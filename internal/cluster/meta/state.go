@@ -27,9 +27,11 @@ type State struct {
 
 	RebalanceMs int64         // log time of the last RequestRebalance, 0: never
 	Settings    []Setting     // ascending by key
-	UsersDoc    string        // text of a users file; "": none
 	Libraries   *Libraries    // nil: there were never any
 	Tombstones  []ring.NodeID // ascending; ids of removed nodes
+
+	UsersDoc      string // an ACL file with all users
+	UsersRevision uint64 // 1 for the first users, and one more for each SetUsers
 
 	recent []request // the latest requests, oldest first
 }

@@ -9,12 +9,6 @@ import (
 // ErrNotClustered refuses requests that need a cluster.
 var ErrNotClustered = errors.New("this node has no peer address, so it is not part of a cluster")
 
-// ErrUsersChanged refuses users that were derived from others than the cluster has now. Never change it.
-var ErrUsersChanged = &wire.Error{
-	Status: wire.VersionMismatch,
-	Text:   "another client has changed the users; try again",
-}
-
 // ErrNotPersistent refuses a snapshot because the node stores nothing on disk.
 var ErrNotPersistent = errors.New("an in-memory node cannot write snapshots")
 

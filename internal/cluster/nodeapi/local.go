@@ -69,14 +69,14 @@ type State interface {
 	Now() int64
 	Ready() bool
 	Clustered() bool
+	// Isolated reports whether the node has found no leader since its start, and so has no newer data.
+	Isolated() bool
 	// Topology returns the nodes and leaders. version changes with them. The caller must not change t.
 	Topology() (t *wire.Topology, version uint64)
 	// OnTopology registers f, which is called when the topology may have changed. f must not block.
 	OnTopology(f func())
 	// Slots returns the assignment of slots to partitions, which changes with each split.
 	Slots() *atomic.Pointer[ring.Table]
-	// KnowsRules reports whether all nodes understand users with the rules of Redis's ACL.
-	KnowsRules() bool
 	// KeyspaceEvents returns the cluster's setting keyspace-events; "": none. OnTopology reports changes.
 	KeyspaceEvents() string
 	// ShowsOneShard reports whether the cluster hides its splits from the clients that depend on one shard.
@@ -132,7 +132,7 @@ type Memory interface {
 type Admin interface {
 	// Stats is fast enough to be called every second.
 	Stats() stats.Facts
-	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered, ErrUsersChanged and others.
+	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered and others.
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
 	// NoteFlush records the user and the client address of a flush or a swap. It does not block.
 	NoteFlush(command, user, client string)

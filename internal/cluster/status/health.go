@@ -129,6 +129,9 @@ func (h *Health) judgeNodes(v *View) {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s %s",
 				v.Name(n.ID), NounOf(len(n.Damaged), "partition"), Ranges(n.Damaged))
 		}
+		if n.UsersProblem != "" {
+			h.because(Degraded, "node %s has an error: %s", v.Name(n.ID), n.UsersProblem)
+		}
 		if n.ClockJumps > 0 {
 			h.note("the clock of node %s has jumped %s since the node started; its log says when",
 				v.Name(n.ID), CountOf(int(n.ClockJumps), "time"))

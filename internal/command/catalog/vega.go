@@ -67,11 +67,11 @@ func vegaCommands() []*command.Spec {
 			{
 				Name: "as", Arity: -5, Flags: command.FlagNoScript, Categories: "scripting",
 				Since: "7.2.0", Complexity: "That of the command",
-				Syntax: "rights:(RULES | ADMIN | WRITE | READ) numwords:integer [word...] command [arg...]",
+				Syntax: "RULES numwords:integer [word...] command [arg...]",
 				Kind:   command.KindEngine, FindKeys: restrictedKeys, KeyFlags: "RW access update",
 				Summary: "Executes a script or VEGA EXEC with at most these rights. " +
 					"Proxy ports and routers send it for their users. The words after RULES are the user's name, " +
-					"its address and its ACL rules; after ADMIN the name and the address; otherwise prefixes of keys.",
+					"its address and its ACL rules.",
 			},
 			{
 				Name: "replay", Arity: 5, Flags: command.FlagWrite | command.FlagNoScript | command.FlagNoMulti,

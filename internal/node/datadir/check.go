@@ -231,6 +231,11 @@ func (in *inspection) strangers() error {
 	ours := []string{
 		manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir, historyDir,
 		damagedDir, manifestFile + ".tmp", floorsFile + ".tmp",
+		usersFile, usersFile + ".tmp", operatorFile, operatorFile + ".tmp",
+	}
+	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
+		in.add(Finding{Severity: Note, File: in.file(usersFile),
+			What: "damaged; no data is lost, but an edit of the users file needs ACL LOAD"})
 	}
 	for _, name := range names {
 		if !slices.Contains(ours, name) {

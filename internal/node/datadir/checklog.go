@@ -176,7 +176,7 @@ func (in *inspection) markClustered(fs vfs.FS) error {
 		return nil
 	}
 	f := floors{clustered: true}
-	return writeText(fs, in.file(floorsFile), f.encode())
+	return vfs.ReplaceFile(fs, in.file(floorsFile), f.encode())
 }
 
 // mustReach returns the highest index that the group is known to have reached.

@@ -300,7 +300,7 @@ func (d *Dir) create(want Want) error {
 	if err := d.fs.SyncDir(filepath.Dir(filepath.Clean(d.path))); err != nil && !errors.Is(err, os.ErrPermission) {
 		return err
 	}
-	if err := writeText(d.fs, d.file(manifestFile), d.encode()); err != nil {
+	if err := vfs.ReplaceFile(d.fs, d.file(manifestFile), d.encode()); err != nil {
 		return err
 	}
 	d.floors.byGroup = map[uint32]uint64{}
@@ -400,7 +400,7 @@ func (d *Dir) next() floors {
 
 // write makes next durable as the content of FLOORS. Requires mu.
 func (d *Dir) write(next floors) error {
-	if err := writeText(d.fs, d.file(floorsFile), next.encode()); err != nil {
+	if err := vfs.ReplaceFile(d.fs, d.file(floorsFile), next.encode()); err != nil {
 		return d.named(err)
 	}
 	d.floors, d.marked = next, true

@@ -6,6 +6,8 @@
 //	FLOORS        for each group, the index up to which the log may be truncated, or that
 //	              the group is known to have reached; if the file exists,
 //	              the log has been used
+//	USERS         which users file the node had at its last start or reload (package auth)
+//	OPERATOR      the password of the user node-operator, new at each start
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)
 //	sideloaded/   large collections that entries of the log refer to (package sideload)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // importFile exists while a node fills a new directory with the data of another program. Until it
@@ -78,4 +80,11 @@ func (d *Dir) EndImport() error {
 		return err
 	}
 	return d.fs.SyncDir(d.path)
+}
+
+func removeIfThere(fs vfs.FS, path string) error {
+	if err := fs.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
 }

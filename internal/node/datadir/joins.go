@@ -188,7 +188,7 @@ func (in *inspection) lowerFloors(fs vfs.FS) error {
 		}
 		next.byGroup[id] = floor
 	}
-	return writeText(fs, in.file(floorsFile), next.encode())
+	return vfs.ReplaceFile(fs, in.file(floorsFile), next.encode())
 }
 
 // moveAside returns the step that moves a file to damaged/.

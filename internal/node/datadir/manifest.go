@@ -1,10 +1,8 @@
 package datadir
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -130,11 +128,4 @@ func readManifest(fs vfs.FS, path string) (Manifest, error) {
 		return Manifest{}, err
 	}
 	return decodeManifest(path, text)
-}
-
-func removeIfThere(fs vfs.FS, path string) error {
-	if err := fs.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
 }

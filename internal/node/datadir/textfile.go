@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -102,31 +101,4 @@ func readText(fs vfs.FS, path string) (string, error) {
 		b = b[:n]
 	}
 	return string(b), nil
-}
-
-// writeText replaces a file atomically: after a crash it has the old or the new content.
-func writeText(fs vfs.FS, path, text string) (err error) {
-	tmp := path + ".tmp"
-	f, err := fs.Create(tmp)
-	if err != nil {
-		return fmt.Errorf("create %s: %w", tmp, err)
-	}
-	_, err = f.Write([]byte(text))
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = fs.Rename(tmp, path)
-	}
-	if err != nil {
-		// The old file is still there. Remove the incomplete new one.
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), removeIfThere(fs, tmp))
-	}
-	if err := fs.SyncDir(filepath.Dir(path)); err != nil {
-		return fmt.Errorf("sync the directory of %s: %w", path, err)
-	}
-	return nil
 }

@@ -52,9 +52,8 @@ type AdminRequest struct {
 	Force    bool   `json:"force,omitempty"`
 	Key      string `json:"key,omitempty"`      // name of a setting
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
-	Document string `json:"document,omitempty"` // a users file (TOML or ACL file)
-	// Seen is UsersMark of the users that Document is to replace. If the cluster has others,
-	// nothing changes. "": it replaces any.
+	Document string `json:"document,omitempty"` // an ACL file
+	// Seen is UsersMark of the users that a router has. If the cluster has others, the reply has them.
 	Seen string `json:"seen,omitempty"`
 	// CompleteMs is a follower's report to its standby: see StandbyStatus.
 	CompleteMs int64 `json:"complete_ms,omitempty"`
@@ -71,7 +70,7 @@ var (
 	ErrAdminExtra     = &Error{InvalidArgument, "a field does not belong to this administrative operation"}
 )
 
-// UsersMark identifies the users of a cluster by their document; "": the cluster has none.
+// UsersMark identifies the users of a cluster by their document.
 func UsersMark(document string) string {
 	sum := sha256.Sum256([]byte(document))
 	return hex.EncodeToString(sum[:16])
@@ -139,7 +138,10 @@ func (r *AdminRequest) check() error {
 			return ErrAdminKey
 		}
 	case AdminUsers:
-		may.Document, may.Seen = r.Document, r.Seen
+		may.Document = r.Document
+		if r.Document == "" {
+			may.Seen = r.Seen
+		}
 	case AdminStandby:
 		if r.Value == "on" || r.Value == "off" {
 			may.Value = r.Value
@@ -233,6 +235,8 @@ type NodeStatus struct {
 
 	// partitions whose replica on this node is damaged and will be replaced
 	Damaged []int `json:"damaged,omitempty"`
+	// UsersProblem says why the node has not applied its edited users file, or accepts no login.
+	UsersProblem string `json:"users_problem,omitempty"`
 }
 
 // Roles of a replica in its group.
@@ -386,19 +390,19 @@ type AdminSettingsReply struct {
 
 // AdminUser is a user without the password.
 type AdminUser struct {
-	Name string `json:"name"`
-	// Role is read, write or admin. With Rules it only sums them up, or is off if nobody can log in.
-	Role     string   `json:"role"`
-	Prefixes []string `json:"prefixes,omitempty"` // prefixes of the keys that the user may access; empty: all keys
-	Rules    string   `json:"rules,omitempty"`    // of a user who has other rights than a role and prefixes
+	Name  string `json:"name"`
+	Login string `json:"login"` // "password", "nopass", or "off" if nobody can log in
+	Rules string `json:"rules"` // its rights, as in an ACL file
 }
 
 // AdminUsersReply is the reply to the operation users.
 type AdminUsersReply struct {
-	Epoch   uint64      `json:"epoch"`
-	Changed bool        `json:"changed"`
-	Source  string      `json:"source"` // "cluster", or "file" if the node uses its own users file
-	Users   []AdminUser `json:"users"`  // empty if the request has Seen
+	Revision uint64 `json:"revision"` // counts the changes of the users
+	Changed  bool   `json:"changed"`
+	// The next three are empty if the request has Seen.
+	Users   []AdminUser `json:"users"`
+	Summary string      `json:"summary"` // for people: the users who can log in
+	Open    bool        `json:"open"`    // clients need no login
 	// Document has the users with their password hashes, if the request has Seen and they differ from it.
 	Document string `json:"document,omitempty"`
 }

@@ -30,7 +30,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 		{`{"op":"settings","key":"replicas","value":"5"}`, nil},
 		{`{"op":"settings","key":"zone"}`, nil}, // an empty value is a value
 		{`{"op":"users"}`, nil},
-		{`{"op":"users","document":"[users.a]"}`, nil},
+		{`{"op":"users","document":"user a"}`, nil},
 		{``, ErrAdminRequest},
 		{`null`, ErrAdminOp},
 		{`[]`, ErrAdminRequest},
@@ -103,7 +103,7 @@ func TestStatus_SurvivesJSON(t *testing.T) {
 
 func FuzzAdminRequest(f *testing.F) {
 	f.Add([]byte(`{"op":"transfer","node":"` + someNode + `","partition":3}`))
-	f.Add([]byte(`{"op":"users","document":"[users.a]\nrole = \"read\""}`))
+	f.Add([]byte(`{"op":"users","document":"user a on"}`))
 	f.Add([]byte(`{"op":"settings","key":"replicas","value":"\u0033"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		within(t, noise+20*uint64(len(body)), func() {

@@ -31,8 +31,8 @@ const (
 	OpSnapshot Op = 67
 	OpFlush    Op = 68
 	OpCommand  Op = 69 // a Redis command, see CommandArgs
-	OpAdmin    Op = 70 // request and reply are JSON; needs the role admin
-	OpBackup   Op = 71 // see BackupBody; needs the role admin
+	OpAdmin    Op = 70 // request and reply are JSON; needs an administrator
+	OpBackup   Op = 71 // see BackupBody; needs an administrator
 	// 72 is reserved.
 	OpPublish Op = 73 // see PublishBody
 )

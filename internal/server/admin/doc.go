@@ -15,7 +15,7 @@
 //   - All requests are GET or HEAD and change nothing. Only the console can change the cluster; see its package
 //     comment.
 //   - If there are users, all paths except /healthz and /readyz require one (HTTP basic
-//     authentication, any role). Profiles require the role admin, because they show memory. Failed
+//     authentication, right to INFO). Profiles require an administrator, because they show memory. Failed
 //     logins count towards the same limit as on the data port.
 //   - All paths except /healthz and /readyz refuse host names that are not configured. Otherwise a
 //     web page could read them by DNS rebinding.

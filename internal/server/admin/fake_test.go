@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -85,23 +84,10 @@ func options(s Source) Options { return Options{Source: s, Logger: slog.New(slog
 // name as password.
 func threeUsers(t *testing.T) *auth.Users {
 	t.Helper()
-	fs := vfs.NewMem()
-	f, err := fs.Create("users")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	for name, role := range map[string]string{"ann": "admin", "wes": "write", "rea": "read"} {
-		hash, err := auth.HashIterations(name, 10_000)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.Write([]byte(fmt.Sprintf("[users.%s]\nrole = %q\npassword = %q\n", name, role, hash))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	users, err := auth.New(types.Table(), fs, &config.Server{UsersFile: "users"})
-	if err != nil {
+	users := auth.NewUsers(types.Table(), false)
+	file := fmt.Sprintf("user ann on >ann %s\nuser wes on >wes %s\nuser rea on >rea %s\n",
+		authtest.Admin, authtest.Writer(""), authtest.Reader(""))
+	if err := users.Install(file, 1); err != nil {
 		t.Fatal(err)
 	}
 	return users

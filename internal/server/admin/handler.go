@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// handler routes requests. The package comment lists the paths and the necessary roles.
+// handler routes requests. The package comment lists the paths and the necessary rights.
 type handler struct {
 	opts Options
 	mux  *http.ServeMux
@@ -94,7 +94,9 @@ func (h *handler) guardedFor(
 		case err == nil && action == auth.Statistics:
 			http.Error(w, "this requires a user who may run INFO", http.StatusForbidden)
 		case err == nil:
-			http.Error(w, "this requires a user with the role admin", http.StatusForbidden)
+			http.Error(w, "this requires an administrator: a user who may run ACL SETUSER", http.StatusForbidden)
+		case err == auth.ErrLoading:
+			http.Error(w, auth.ErrLoading.Text, http.StatusServiceUnavailable)
 		case errors.As(err, &limited):
 			w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(limited.RetryAfter.Seconds()))))
 			http.Error(w, limited.Error(), http.StatusTooManyRequests)
@@ -134,8 +136,11 @@ func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error)
 	if name, password, ok := r.BasicAuth(); ok && !users.Open() {
 		return users.Login(h.opts.Limiter, addr, name, password)
 	}
-	if user := users.WithoutPassword(addr, auth.DefaultName); user.May(action) {
+	if user := users.Anonymous(addr); user.May(action) {
 		return user, nil
+	}
+	if !users.Known() {
+		return nil, auth.ErrLoading
 	}
 	return nil, auth.ErrWrong // there was no attempt to log in, so this is not a failure
 }

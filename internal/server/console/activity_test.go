@@ -4,17 +4,11 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func TestActivity_SlowCommandsNeedTheRightToSlowLog(t *testing.T) {
-	settings := config.Default()
-	users, err := auth.New(types.Table(), vfs.NewMem(), &settings)
-	if err != nil {
-		t.Fatal(err)
-	}
+	users := auth.NewUsers(types.Table(), false)
 	for rules, want := range map[string]int{"~* +@all -slowlog": 0, "~* +info +slowlog|get": 1} {
 		user, err := users.Delegated("u", [][]byte{[]byte(rules)})
 		if err != nil {

@@ -45,10 +45,10 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	body := request.Append(nil)
-	reply, err := c.opts.Admin(r.Context(), body)
+	reply, err := c.opts.Admin(r.Context(), userOf(r), body)
 	var coded *wire.Error
 	if errors.As(err, &coded) && coded.Status == wire.UnknownOutcome && r.Context().Err() == nil {
-		reply, err = c.opts.Admin(r.Context(), body) // a second execution has no further effect
+		reply, err = c.opts.Admin(r.Context(), userOf(r), body) // a second execution has no further effect
 	}
 	if !request.Reads() {
 		c.opts.Logger.Info("a user has changed the cluster in the console",
@@ -153,7 +153,7 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 			Text: "The setting applies at once to all nodes, and to those that join later."}
 	case wire.AdminUsers:
 		return &Consequences{Question: "Replace the users of all nodes?", Button: "Replace",
-			Text: "The users in the file replace those of the cluster and of the nodes' own files. " +
+			Text: "The users in the file replace those of the cluster. " +
 				"Users who are not in it must log in again, and cannot."}
 	case wire.AdminStandby:
 		return &Consequences{Question: fmt.Sprintf("Turn standby %s?", r.Value), Button: "Change",

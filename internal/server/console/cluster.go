@@ -81,7 +81,7 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 		return c.cache.last, nil
 	}
 	request := wire.AdminRequest{Op: wire.AdminStatus}
-	body, err := c.opts.Admin(ctx, request.Append(nil))
+	body, err := c.opts.Admin(ctx, nil, request.Append(nil))
 	if err != nil {
 		return nil, err
 	}

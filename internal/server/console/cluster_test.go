@@ -80,7 +80,7 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 		case wire.AdminSettings:
 			r.Key, r.Value = "replicas", "5"
 		case wire.AdminUsers:
-			r.Document = "[users.ann]"
+			r.Document = "user ann"
 		case wire.AdminStandby:
 			r.Value = "on"
 		case wire.AdminStatus:

@@ -37,8 +37,8 @@ type Options struct {
 	Access   func() string // what the console may do now: config.ConsoleNone …
 	// Connect returns a connection that executes RESP commands on this node as the user.
 	Connect func(user *auth.User, from netip.AddrPort) net.Conn
-	// Admin executes an administrative request and returns the reply, both as JSON.
-	Admin func(ctx context.Context, request []byte) ([]byte, error)
+	// Admin executes an administrative request and returns the reply, both as JSON. by is nil for the status.
+	Admin func(ctx context.Context, by *auth.User, request []byte) ([]byte, error)
 	// Backup writes a backup of the whole cluster as a tar archive.
 	Backup func(ctx context.Context, w io.Writer) error
 	// AskPeers passes a request to [Console.Report] of the other nodes, and returns the replies by
@@ -152,23 +152,23 @@ func addressOf(r *http.Request) netip.AddrPort {
 
 // Rights are what a user may do in the console. The page shows no buttons for anything else.
 type Rights struct {
-	User   string `json:"user"`
-	Role   string `json:"role"`
-	Read   bool   `json:"read"`  // keys and commands that read
-	Write  bool   `json:"write"` // commands that write
-	Admin  bool   `json:"admin"` // changes of the cluster
-	Backup bool   `json:"backup"`
+	User          string `json:"user"`
+	Administrator bool   `json:"administrator"` // by its rules, whatever the setting console says
+	Read          bool   `json:"read"`          // keys and commands that read
+	Write         bool   `json:"write"`         // commands that write
+	Admin         bool   `json:"admin"`         // changes of the cluster
+	Backup        bool   `json:"backup"`
 }
 
 func (c *Console) rights(user *auth.User) Rights {
 	access := c.opts.Access()
 	return Rights{
-		User:   user.Name,
-		Role:   user.NearestRole().String(),
-		Read:   access != config.ConsoleNone,
-		Write:  access == config.ConsoleWrite && user.MayWrite(),
-		Admin:  access == config.ConsoleWrite && user.MayAdmin(),
-		Backup: access != config.ConsoleNone && user.MayAdmin(),
+		User:          user.Name,
+		Administrator: user.MayAdmin(),
+		Read:          access != config.ConsoleNone,
+		Write:         access == config.ConsoleWrite && user.MayWrite(),
+		Admin:         access == config.ConsoleWrite && user.MayAdmin(),
+		Backup:        access != config.ConsoleNone && user.MayAdmin(),
 	}
 }
 

@@ -18,9 +18,12 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	}
 	body := bytes.Clone(req.Body)
 	user := s.conn.Login.CurrentUser()
-	seesKeys := user != nil && user.MayOnPrefix(auth.Scan, nil)
+	if user == nil {
+		return request.ErrUserRemoved
+	}
+	seesKeys := user.MayOnPrefix(auth.Scan, nil)
 	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
-		w.Buf, err = s.shared.Local.Admin.Execute(ctx, body)
+		w.Buf, err = s.shared.Admin(ctx, user, body)
 		if err == nil && !seesKeys {
 			w.Buf, err = wire.AdminReplyWithoutKeys(body, w.Buf)
 		}

@@ -99,6 +99,8 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 		return request.ErrDeadline
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return errNotReady
+	case s.conn.Login.Early:
+		return s.permitGuest(req)
 	case s.conn.Login.Rights != nil:
 		return s.permitOp(req.Op)
 	}

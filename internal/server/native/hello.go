@@ -76,6 +76,9 @@ func (s *frontEnd) sendHello(reply *wire.ServerHello) {
 func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 	if hello.Auth != wire.AuthPassword {
 		err := &wire.Error{Status: wire.Unauthenticated, Text: "this server requires a user name and a password"}
+		if s.conn.Login.Early {
+			err = auth.ErrLoading
+		}
 		s.refuseHello(err)
 		s.conn.Fail(metrics.ClosedRefused, err)
 		return
@@ -87,20 +90,15 @@ func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 	}
 	var user *auth.User
 	var loginErr error
-	ready := s.conn.Ready
 	s.conn.Paused, s.conn.Barrier = true, true
 	pending := s.conn.InBackground(func(context.Context, *resp.Writer) error {
-		user, loginErr = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password)
+		user, loginErr = s.conn.Login.Authenticate("native.hello", name, password)
 		return nil
 	})
 	pending.Detached = true
 	pending.Then = func() {
 		s.conn.Barrier = false // Resume processes the input after the hello
 		if loginErr != nil {
-			s.conn.Login.NoteWrongLogin("native.hello", name)
-			if !ready && s.shared.HasNode() { // it may be one of the stored users
-				loginErr = errNotReady
-			}
 			s.refuseHello(loginErr)
 			s.conn.Fail(metrics.ClosedRefused, loginErr)
 			return

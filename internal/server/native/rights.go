@@ -46,3 +46,24 @@ func (s *frontEnd) permitOp(op wire.Op) error {
 	}
 	return nil
 }
+
+// permitGuest returns auth.ErrLoading for all requests that a guest may not make: see auth.User.Guest.
+func (s *frontEnd) permitGuest(req *wire.Request) error {
+	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
+	allowed := false
+	switch req.Op {
+	case wire.OpPing, wire.OpStats, wire.OpTopology:
+		return nil
+	case wire.OpGet, wire.OpGetBatch, wire.OpScan:
+		allowed = local
+	case wire.OpCommand:
+		allowed = local && req.OpFlags == wire.CommandReads
+	case wire.OpAdmin:
+		var r wire.AdminRequest
+		allowed = r.Decode(req.Body) == nil && r.Reads()
+	}
+	if !allowed || !s.conn.Login.IsolatedGuest() {
+		return auth.ErrLoading
+	}
+	return nil
+}

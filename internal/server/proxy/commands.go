@@ -244,7 +244,7 @@ func (c *Conn) wrap(r *request.Request) [][]byte {
 	if r.User == nil {
 		return args
 	}
-	return request.WrapRights(r.User, c.address, c.proxy.MayForwardRules(), args)
+	return request.WrapRights(r.User, c.address, args)
 }
 
 // track reports the declared reads of a client with a cache. The node reports the keys of scripts,

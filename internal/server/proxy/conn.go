@@ -31,8 +31,6 @@ type Proxy struct {
 	NowMs func() int64
 	// Users compiles the rules in VEGA AS.
 	Users *auth.Users
-	// MayForwardRules reports whether the nodes accept VEGA AS RULES.
-	MayForwardRules func() bool
 }
 
 // Conn lets the leaders of the partitions execute the requests of one connection. It implements

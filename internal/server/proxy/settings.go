@@ -8,23 +8,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// StoreSetting changes a setting of the whole cluster. It does nothing if the value is invalid, if the
-// nodes are too old for the setting, or if there is only one node, which may belong to no cluster.
+// StoreSetting changes a setting of the whole cluster. It does nothing if there is only one node, which
+// may belong to no cluster.
 func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 	c.Connect()
 	if view := c.awaitView(ctx); view != nil && view.Nodes == 1 {
 		return nil
 	}
-	change := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
+	_, err := c.Admin(ctx, wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value})
+	return err
+}
+
+// Admin sends an administrative request to any node, and returns the reply as JSON. A refusal is a
+// *wire.Error. The statistics do not count it, because it is no request of a client.
+func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error) {
 	var reply wire.Response
-	err := c.Forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: change.Append(nil)}, &reply)
-	if err != nil {
-		return err
+	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply, false)
+	if err == nil && reply.Status != wire.OK {
+		err = &wire.Error{Status: reply.Status, Text: string(reply.Body)}
 	}
-	if reply.Status == wire.OK || reply.Status == wire.InvalidArgument {
-		return nil
-	}
-	return &wire.Error{Status: reply.Status, Text: string(reply.Body)}
+	return reply.Body, err
 }
 
 // ForwardToEach is ForwardToAll for a request that each node should get. It waits for up to the request

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
@@ -21,9 +20,9 @@ import (
 
 func handleACLSetUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 	words := asStrings(args[2:])
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer) error {
+	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		w.OK()
-		return s.service.storeUsers(ctx, s.shared.Users.Set(words[0], words[1:]))
+		return users.SetUser(ctx, by, words[0], words[1:])
 	})
 }
 
@@ -35,33 +34,25 @@ func handleACLDelUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 		s.conn.Out.Error(errDefaultUser)
 		return
 	}
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer) error {
-		deleted := 0
-		err := s.service.storeUsers(ctx, func() (c auth.Change, err error) {
-			c, deleted, err = s.shared.Users.Delete(names)
-			return c, err
-		})
+	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+		deleted, err := users.Delete(ctx, by, names)
 		w.Int(int64(deleted))
 		return err
 	})
 }
 
 func handleACLLoad(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer) error {
+	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		w.OK()
-		return s.service.storeUsers(ctx, s.shared.Users.LoadFile)
+		return users.Load(ctx, by)
 	})
 }
 
 func handleACLSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	s.async(spec, func(_ context.Context, w *resp.Writer) {
-		err := s.shared.Users.SaveFile()
-		if err == nil || err == auth.ErrNoFile && !s.shared.Live.Current().InMemory { // the node has stored them
-			w.OK()
-			return
-		}
-		w.Errorf("ERR", "%s", err)
-	}, nil)
+	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, _ *auth.User) error {
+		w.OK()
+		return users.Save(ctx)
+	})
 }
 
 var errRequirePassInExec = &resp.Error{Code: "ERR", Text: "requirepass cannot be set inside a transaction"}
@@ -73,7 +64,9 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 		return
 	}
 	toAll := s.conn.UsesProxy()
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer) error {
+	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+		s.service.requirePassMu.Lock()
+		defer s.service.requirePassMu.Unlock()
 		var before []config.Pair
 		for _, p := range pairs {
 			if setting := config.Lookup(p.Name); setting != nil {
@@ -84,7 +77,7 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 			return err
 		}
 		password := s.shared.Live.Current().RequirePass
-		err := s.service.storeUsers(ctx, s.shared.Users.RequirePass(password))
+		err := users.RequirePass(ctx, by, password)
 		if err != nil {
 			s.service.changeSettings(before)
 			return err
@@ -98,18 +91,27 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	})
 }
 
-// changeUsers runs change in the background, while no other client of this process changes the users. An
-// error replaces the reply that change has written. If the client has removed its own user, it gets the
-// reply before its connection ends.
-func changeUsers(s *frontEnd, spec *command.Spec, change func(ctx context.Context, w *resp.Writer) error) {
+var errRouterUsers = &resp.Error{Code: "ERR", Text: "a router cannot change users: send this command to a node"}
+
+// usersChange changes the users for the client's user by, and writes the reply. An error replaces the reply.
+type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
+
+// changeUsers runs change in the background. If the client has removed its own user, it gets the reply
+// before its connection ends.
+func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
+	users, by := s.shared.Options.UserManager, s.conn.Login.User
+	if users == nil {
+		s.conn.Out.Error(errRouterUsers)
+		return
+	}
 	revoked := false
 	s.conn.Login.ChangesUsers.Store(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
-		s.service.usersMu.Lock()
-		defer s.service.usersMu.Unlock()
-		if err := change(ctx, w); err != nil {
+		if err := change(ctx, w, users, by); err != nil {
 			reply, ok := errors.AsType[*resp.Error](err)
-			if !ok {
+			if coded, isCoded := errors.AsType[*wire.Error](err); isCoded {
+				reply = request.RESPError(coded)
+			} else if !ok {
 				reply = resp.Errorf("ERR", "%s", err)
 			}
 			w.Buf = w.Buf[:0]
@@ -122,51 +124,6 @@ func changeUsers(s *frontEnd, spec *command.Spec, change func(ctx context.Contex
 			s.conn.Fail(metrics.ClosedKilled, errors.New(session.Revoked))
 		}
 	})
-}
-
-// changeUsersTimeout is how long a change of the users is repeated while clients of other nodes
-// change them, too.
-const changeUsersTimeout = 10 * time.Second
-
-// storeUsers makes the change that edit returns. It repeats edit if a client of another node was faster.
-func (s *Service) storeUsers(ctx context.Context, edit auth.Edit) error {
-	c, err := edit() // hashing passwords does not count against the timeout
-	ctx, cancel := context.WithTimeout(ctx, changeUsersTimeout)
-	defer cancel()
-	for ; err == nil && c.Document != c.Seen; c, err = edit() {
-		if err := s.tryStoreUsers(ctx, c); !errors.Is(err, nodeapi.ErrUsersChanged) {
-			return err
-		}
-	}
-	return err
-}
-
-var errRouterUsers = errors.New("a router cannot change users: change its users file, or the cluster's users at a node")
-
-// tryStoreUsers is one attempt of storeUsers. Afterwards this node knows the cluster's users, also if
-// they have changed meanwhile.
-func (s *Service) tryStoreUsers(ctx context.Context, c auth.Change) error {
-	if !s.HasNode() {
-		return errRouterUsers
-	}
-	request := wire.AdminRequest{Op: wire.AdminUsers, Document: c.Document, Seen: wire.UsersMark(c.Seen)}
-	_, err := s.Local.Admin.Execute(ctx, request.Append(nil))
-	if errors.Is(err, nodeapi.ErrNotClustered) {
-		return s.Users.SetDocument(c.Document)
-	}
-	if err != nil && !errors.Is(err, nodeapi.ErrUsersChanged) {
-		return err
-	}
-	again := time.NewTicker(time.Millisecond)
-	defer again.Stop()
-	for s.Users.Document() == c.Seen { // the node passes them on in a moment
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return err
 }
 
 func asStrings(args [][]byte) []string {

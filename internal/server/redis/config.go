@@ -67,6 +67,7 @@ func rewriteHere(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
 		w.Errorf("ERR", "Rewriting config file: %s", err)
 		return
 	}
+	s.Options.UserManager.Rewritten()
 	w.OK()
 }
 
@@ -76,7 +77,7 @@ func (s *Service) applySettings(old, now *config.Server) error {
 	s.Local.Memory.SetMemoryLimit(now.MemoryLimit)
 	s.Local.Memory.SetEviction(now.Eviction)
 	s.Hub.SetKeyspaceEvents(now.KeyspaceEvents)
-	s.Users.Configure(now)
+	s.Options.UserManager.Configure(now)
 	s.Hooks.timeEach(now.MeasuresEach())
 	if now.MaxConnections != old.MaxConnections {
 		s.CheckConnections(now)

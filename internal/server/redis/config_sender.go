@@ -77,8 +77,8 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 		args = append(args, []byte(p.Name), []byte(p.Value))
 	}
 	if len(pairs) == 1 && isRequirePass(pairs[0]) {
-		// The password is already stored with the users. The nodes need the setting for CONFIG REWRITE:
-		// the old one in a file would become valid again at the next start.
+		// The password is already stored with the users. The nodes need the setting for CONFIG REWRITE
+		// and ACL LOAD.
 		return x.Execute(ctx, args, false)
 	}
 	events := slices.IndexFunc(pairs, isEventsSetting)

@@ -67,22 +67,17 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 		success(&s.conn.Out)
 		return
 	}
-	ready := s.conn.Ready
+	s.publishWork() // for the entry in ACL LOG
 	w := s.async(spec, func(_ context.Context, w *resp.Writer) {
 		var err error
-		user, err = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password)
-		switch {
-		case err != nil && !ready && s.shared.HasNode(): // it may be one of the stored users
-			w.Error(errLoading)
-		case err != nil:
+		user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password)
+		if err != nil {
 			w.Error(loginError(err))
 		}
 	}, nil)
 	w.Then = func() {
 		s.conn.Barrier = false
 		if user == nil {
-			s.publishWork()
-			s.conn.Login.NoteWrongLogin(strings.ToUpper(spec.Name), name)
 			return
 		}
 		s.conn.Login.LogIn(user)
@@ -109,6 +104,8 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 	switch {
 	case h.User != nil:
 		authenticate(s, spec, string(h.User), string(h.Password), finish)
+	case s.conn.Login.User == nil && s.conn.Login.Early:
+		s.conn.Out.Error(errNoUsers)
 	case s.conn.Login.User == nil:
 		s.conn.Out.Error(errHelloNoAuth)
 	default:
@@ -222,6 +219,9 @@ func parseAuth(args [][]byte) (name, password string, err *resp.Error) {
 
 // loginError returns the reply for an error of auth.Users.Login.
 func loginError(err error) *resp.Error {
+	if err == auth.ErrLoading {
+		return errNoUsers
+	}
 	var limited *auth.LimitedError
 	if errors.As(err, &limited) {
 		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s",
@@ -232,6 +232,7 @@ func loginError(err error) *resp.Error {
 
 // Errors of RESP commands, with the texts of Redis. They are shared, so never change them.
 var (
+	errNoUsers       = &resp.Error{Code: "LOADING", Text: auth.ErrLoading.Text}
 	errNoAuth        = &resp.Error{Code: "NOAUTH", Text: "Authentication required."}
 	errWrongPassword = &resp.Error{Code: "WRONGPASS", Text: "invalid username-password pair or user is disabled."}
 	// errHelloNoAuth is the reply to a HELLO without the necessary AUTH.

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -171,6 +172,10 @@ func (s *frontEnd) refuseCommand(spec *command.Spec, args [][]byte, err error) {
 	switch {
 	case err == request.ErrNotYet:
 		s.postpone(args)
+	case err == errNoUsers && spec.Name == "multi":
+		// If the users arrived now, the rest of the transaction would run as single commands.
+		s.replyError(spec, err)
+		s.conn.Fail(metrics.ClosedRefused, err)
 	case spec != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
 		s.replyError(spec, errWatchLost)
 	default:
@@ -228,22 +233,37 @@ var errLoading = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the datas
 
 // mayRefuse reports whether refuse can return an error at all.
 func (s *frontEnd) mayRefuse() bool {
-	return s.conn.Login.User == nil || !s.conn.Ready || s.conn.Busy.On || s.subscribed()
+	return s.conn.Login.User == nil || s.conn.Login.Early || !s.conn.Ready || s.conn.Busy.On || s.subscribed()
 }
 
 // refuse returns an error if the state of the connection or of the server does not allow a command.
 func (s *frontEnd) refuse(spec *command.Spec) error {
 	switch {
-	case s.conn.Login.User == nil && spec.Flags&command.FlagNoAuth == 0:
+	case s.conn.Login.User == nil && !s.conn.Login.Early && spec.Flags&command.FlagNoAuth == 0:
 		return errNoAuth
 	case !s.conn.Ready && !mayRunWhileLoading(spec):
 		return errLoading
+	case s.conn.Login.Early && !s.mayRunEarly(spec):
+		return errNoUsers
 	case s.conn.Busy.On && spec.Flags&command.FlagAllowBusy == 0:
 		return request.ErrBusyScript
 	case s.subscribed() && s.conn.Out.Proto == 2:
 		return refuseWhileSubscribed(spec)
 	}
 	return nil
+}
+
+// mayRunEarly reports whether a command works before the server knows the users: see auth.User.Guest.
+func (s *frontEnd) mayRunEarly(spec *command.Spec) bool {
+	switch {
+	case s.conn.Login.User == nil:
+		return spec.Flags&command.FlagNoAuth != 0
+	case mayRunWhileLoading(spec):
+		return spec.Access != command.AccessWrite
+	case spec.Access != command.AccessRead, spec.Wait != nil, s.transaction.open:
+		return false
+	}
+	return s.conn.Login.IsolatedGuest() && (spec.Kind == command.KindServer || s.readLevel().Level == wire.Local)
 }
 
 // mayRunWhileLoading reports whether a command works before the node has loaded its data. The commands

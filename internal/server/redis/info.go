@@ -143,7 +143,7 @@ func infoClients(s infoView, b *infoText) {
 
 func infoPersistence(s infoView, b *infoText) {
 	st := s.Local.Stats()
-	b.Flag("loading", !s.Local.Ready())
+	b.Flag("loading", !s.Local.Ready() || !s.Users.Known())
 	b.Field("durability", st.Node.Durability)
 	b.Field("rdb_changes_since_last_save", s.Local.Snapshots.Unsaved())
 	b.Flag("rdb_bgsave_in_progress", st.Snapshot.Running)

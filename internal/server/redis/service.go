@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -21,7 +22,7 @@ type Service struct {
 	Hooks    commandHooks
 	hotKeys  hotkeys.Profiler
 
-	usersMu sync.Mutex // held while a client changes the users
+	requirePassMu longlock.Mutex // held while the setting requirepass and the stored password change together
 
 	sender settingsSender
 

@@ -13,7 +13,7 @@ import (
 
 func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) == 2 {
-		s.conn.Out.BulkString(consistency(s))
+		s.conn.Out.BulkString(s.readLevel().String())
 		return
 	}
 	chosen, err := parseReadLevel(args)
@@ -25,15 +25,16 @@ func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
 	s.conn.Out.OK()
 }
 
-// consistency returns the name of the connection's consistency level.
-func consistency(s *frontEnd) string {
-	level, age := s.reads.Level, s.reads.MaxAgeMs
-	if level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
-		if level, age = request.DefaultLevel(s.shared.Live.Current()); s.fromReplicas {
-			level = wire.Local
+// readLevel returns the connection's consistency level.
+func (s *frontEnd) readLevel() readLevel {
+	level := s.reads
+	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
+		level.Level, level.MaxAgeMs = request.DefaultLevel(s.shared.Live.Current())
+		if s.fromReplicas {
+			level.Level = wire.Local
 		}
 	}
-	return readLevel{Level: level, MaxAgeMs: age}.String()
+	return level
 }
 
 func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
@@ -52,7 +53,7 @@ func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	b.Field("partitions_led", st.Led)
 	b.Field("partitions_held", st.Replicated)
 	b.Field("durability", s.shared.Local.DurabilityName())
-	b.Field("consistency", consistency(s))
+	b.Field("consistency", s.readLevel().String())
 	b.Flag("reads_from_replicas", s.fromReplicas)
 	if s.conn.UsesProxy() {
 		infoForwarding(infoView{Service: s.service}, &b)

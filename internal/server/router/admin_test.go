@@ -75,7 +75,7 @@ func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	if code, body := r.get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no cluster in this test") {
 		t.Errorf("%d %s", code, body)
 	}
-	if code, body := r.get("/metrics"); code != http.StatusOK || !strings.Contains(body, "vegadb_router_ready 0") {
+	if code, body := r.get("/metrics"); code != http.StatusServiceUnavailable { // no user may see them yet
 		t.Errorf("%d %s", code, body)
 	}
 }

@@ -21,7 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -29,7 +31,7 @@ import (
 // do everything. All have the password "secret".
 func usersFile(t testing.TB) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "users.toml")
+	path := filepath.Join(t.TempDir(), "users.acl")
 	writeUsers(t, path, "default", "app", "ops")
 	return path
 }
@@ -40,21 +42,38 @@ func writeUsers(t testing.TB, path string, names ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roles := map[string]string{"default": `role = "read"`, "app": "role = \"write\"\nprefixes = [\"app:\"]", "ops": `role = "admin"`}
+	roles := map[string]string{"default": authtest.Reader(""), "app": authtest.Writer("app:"), "ops": authtest.Admin}
 	var text strings.Builder
 	for _, name := range names {
-		fmt.Fprintf(&text, "[users.%s]\n%s\npassword = %q\n", name, roles[name], hash)
+		fmt.Fprintf(&text, "user %s on %s #%s\n", name, roles[name], hash)
 	}
 	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestAuth_UsersMayDoWhatTheirRoleAllows(t *testing.T) {
-	f := newFakeCluster(t)
-	f.data["app:1"], f.data["other"] = "x", "y"
-	r := startRouter(t, f, func(s *config.Router) { s.Front.UsersFile = usersFile(t) })
+// guardedRouter starts a node with the users in a file, and a router that logs in there as ops.
+func guardedRouter(t *testing.T, users string, change ...func(*config.Router)) (*testRouter, *vegadb.Node) {
+	t.Helper()
+	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.UsersFile = users })
+	return startRealRouter(t, []string{node.Addr()}, append(change, loggingInAs(t, "ops", "secret"))...), node
+}
+
+func loggingInAs(t *testing.T, user, password string) func(*config.Router) {
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = user, file }
+}
+
+func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
+	r, _ := guardedRouter(t, usersFile(t))
 	c := r.dial()
+	c.ask("AUTH ops secret", "OK")
+	c.ask("MSET app:1 x other y", "OK")
+	c.ask("ACL SAVE", "-ERR a router cannot change users: send this command to a node")
+	c = r.dial()
 	c.ask("GET k", "-NOAUTH Authentication required.")
 	c.ask("AUTH wrong", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.ask("AUTH secret", "OK")
@@ -83,9 +102,8 @@ func TestAuth_UsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	}
 }
 
-func TestAuth_NativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
-	node := vegadbtest.Start(t)
-	r := startRealRouter(t, []string{node.Addr()}, func(s *config.Router) { s.Front.UsersFile = usersFile(t) })
+func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
+	r, _ := guardedRouter(t, usersFile(t))
 	open := func(name, password string) (*client.Client, error) {
 		return client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: name, Password: password})
 	}
@@ -149,30 +167,52 @@ func TestAuth_NativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	}
 }
 
-func TestAuth_ReloadTakesUsersTheirRights(t *testing.T) {
-	path := usersFile(t)
-	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.UsersFile = path })
-	c := r.dial()
-	c.ask("AUTH app secret", "OK")
-	c.ask("GET app:1", "(nil)")
-	writeUsers(t, path, "ops")
-	if err := r.Reload(); err != nil {
-		t.Fatal(err)
-	}
-	c.wantClosed()
-	if err := os.WriteFile(path, []byte("nonsense"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Reload(); err == nil {
-		t.Error("a bad file was accepted")
-	}
-	r.dial().ask("AUTH ops secret", "OK")
+func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		path := usersFile(t)
+		r, node := guardedRouter(t, path)
+		reload := func() {
+			t.Helper()
+			if err := node.Reload(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantLoading := func(r *testRouter) {
+			t.Helper()
+			for _, command := range []string{"GET k", "AUTH ops secret", "HELLO 3"} {
+				r.dial().ask(command, "-LOADING "+auth.ErrLoading.Text)
+			}
+			if r.State().Ready {
+				t.Error("the router is ready")
+			}
+		}
+		wantLoading(launch(t, Options{}, node.Addr(), nil))
+		wantLoading(launch(t, Options{}, node.Addr(), []func(*config.Router){loggingInAs(t, "app", "secret")}))
+
+		c := r.dial()
+		c.ask("AUTH app secret", "OK")
+		writeUsers(t, path, "ops")
+		reload()
+		c.wantClosed()
+
+		c = r.dial()
+		c.ask("AUTH ops secret", "OK")
+		if err := os.WriteFile(path, []byte("user ops on >secret ~* +@all -acl"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		reload()
+		c.wantClosed()
+		wantLoading(r)
+
+		writeUsers(t, path, "ops")
+		reload()
+		r.eventually("the router serves again", func() bool { return r.State().Ready })
+		r.dial().ask("AUTH ops secret", "OK")
+	})
 }
 
 func TestAuth_FailedLoginsAreLimited(t *testing.T) {
-	r := startRouter(t, newFakeCluster(t), func(s *config.Router) {
-		s.Front.UsersFile, s.Front.AuthFailuresPerMinute = usersFile(t), 2
-	})
+	r, _ := guardedRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
 	c := r.dial()
 	c.ask("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.ask("AUTH b", "-WRONGPASS invalid username-password pair or user is disabled.")
@@ -237,7 +277,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	r := startRealRouter(t, []string{node.Addr()}, func(s *config.Router) {
 		s.ClusterUser, s.ClusterPasswordFile, s.ClusterTLSCA = "ops", password, nodeCert
 		s.ClusterTLSCert, s.ClusterTLSKey = frontCert, frontKey
-		s.Front.UsersFile, s.Front.TLSCert, s.Front.TLSKey = usersFile(t), frontCert, frontKey
+		s.Front.TLSCert, s.Front.TLSKey = frontCert, frontKey
 	})
 	c, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: trusting(t, frontCert)})
 	if err != nil {
@@ -279,7 +319,6 @@ func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 		"no CA":              {func(s *config.Router) { s.ClusterTLSCA = empty + "x" }, "cluster-tls-ca"},
 		"a CA without one":   {func(s *config.Router) { s.ClusterTLSCA = empty }, "no PEM certificate"},
 		"no certificate":     {func(s *config.Router) { s.ClusterTLS, s.ClusterTLSCert, s.ClusterTLSKey = true, empty, empty }, "cluster-tls-cert"},
-		"no users":           {func(s *config.Router) { s.Front.UsersFile = empty + "x" }, "users"},
 		"a front without it": {func(s *config.Router) { s.Front.TLSCert, s.Front.TLSKey = empty, empty }, "certificate"},
 		"a used port":        {func(s *config.Router) { s.Front.Addr = usedPort(t) }, "--addr"},
 		"a used admin port":  {func(s *config.Router) { s.Front.AdminAddr = usedPort(t) }, "--admin-addr"},

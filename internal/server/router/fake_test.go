@@ -144,6 +144,10 @@ func (f *fakeCluster) answerFromSession(req *wire.Request, reply *wire.Response)
 
 // Forward implements proxy.Client. Like the Go client, it turns to the coordinator if it is asked to.
 func (f *fakeCluster) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+	if req.Op == wire.OpAdmin && bytes.Contains(req.Body, []byte(wire.AdminUsers)) {
+		reply.Body = []byte(`{"revision":1,"document":"user default on nopass ~* &* +@all"}`)
+		return nil
+	}
 	err := f.attempt(ctx, partition, req, reply)
 	if err == nil && reply.Status == wire.NeedsCoordinator {
 		req.OpFlags |= wire.CommandAcross

@@ -14,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
@@ -42,7 +41,7 @@ type Router struct {
 	server   *server.Server
 	cluster  *proxy.Cluster
 	users    *auth.Users
-	follower *usersFollower      // nil: the router keeps its own users
+	follower *usersFollower
 	certs    *certs.Certificates // nil: plain TCP
 	admin    *admin.HTTP         // nil: none
 	// adminAddr is the address of admin, "" without one.
@@ -55,8 +54,8 @@ type Router struct {
 	closeErr  error
 }
 
-// Start starts a router and returns when it listens. It connects to the cluster in the background. Until
-// then, clients get CLUSTERDOWN.
+// Start starts a router and returns when it listens. Until it has the users of the cluster, clients
+// get LOADING.
 func Start(o Options) (*Router, error) {
 	if o.Clock == nil {
 		o.Clock = time.Now
@@ -76,9 +75,7 @@ func Start(o Options) (*Router, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stopWatch = cancel
-	if r.follower != nil {
-		r.watcher.Go(func() { r.follower.follow(ctx, r.cluster, o.poll) })
-	}
+	r.watcher.Go(func() { r.follower.follow(ctx, o.poll) })
 	if r.certs != nil {
 		r.watcher.Go(func() { r.certs.Watch(ctx, o.Logger) })
 	}
@@ -88,10 +85,7 @@ func Start(o Options) (*Router, error) {
 // load reads the files in the settings.
 func (r *Router) load() (err error) {
 	s, front := &r.opts.Settings, &r.opts.Settings.Front
-	r.users, err = auth.New(types.Table(), vfs.OS(), front)
-	if err != nil {
-		return err
-	}
+	r.users = auth.NewUsers(types.Table(), s.ClusterUser != "" && !front.AllowNoAuth)
 	if front.TLSCert != "" {
 		r.certs, err = certs.Load(certs.Files{
 			Cert: front.TLSCert, Key: front.TLSKey, ClientCA: front.TLSClientCA, MinVersion: front.TLSMinVersion,
@@ -111,10 +105,6 @@ func (r *Router) load() (err error) {
 			}
 		}
 		r.opts.open = func(ctx context.Context) (proxy.Client, error) { return proxy.Dial(ctx, o) }
-		if s.ClusterUsers || !front.HasPasswords() { // the cluster's users may have more rights than its own
-			r.follower = &usersFollower{users: r.users, logger: r.opts.Logger, timeout: s.RequestTimeout}
-			r.opts.open = r.follower.opening(r.opts.open)
-		}
 	}
 	return nil
 }
@@ -137,6 +127,8 @@ func (r *Router) listen() error {
 		Logger:         r.opts.Logger,
 	})
 	r.cluster.Connect()
+	r.follower = &usersFollower{cluster: r.cluster, users: r.users, logger: r.opts.Logger}
+	r.follower.fetchFirst()
 	o := server.Options{
 		Commands:   types.Table(),
 		Cluster:    r.cluster,
@@ -172,19 +164,21 @@ func (r *Router) Addr() string { return r.server.Addr().String() }
 // AdminAddr returns the address of the admin server, or "".
 func (r *Router) AdminAddr() string { return r.adminAddr }
 
-// Reload reads the users file and the certificates again. If a file cannot be read, its old contents stay
-// in use, and the error names the file.
+// Reload reads the certificates again. If a file cannot be read, its old contents stay in use, and the
+// error names the file.
 func (r *Router) Reload() error {
-	errs := []error{r.users.Reload()}
-	if r.certs != nil {
-		errs = append(errs, r.certs.Reload())
+	if r.certs == nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	return r.certs.Reload()
 }
 
 // State reports whether the router can execute requests.
 func (r *Router) State() stats.State {
 	err := r.cluster.Err()
+	if err == nil && !r.users.Known() {
+		err = errors.New("it has not given its users to this router; the log says why")
+	}
 	s := stats.State{Stopping: r.server.Draining(), Ready: err == nil}
 	if err != nil {
 		s.What = "waiting for the cluster: " + firstLine(err)

@@ -6,101 +6,83 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// usersFollower gives a router the users that its cluster has stored. As on a node, they replace the
-// users file.
+// usersFollower gives a router the users of its cluster. A node answers only after a majority has confirmed
+// them, so each answer is at least as new as the one before. One goroutine uses it at a time.
 type usersFollower struct {
+	cluster *proxy.Cluster
 	users   *auth.Users
 	logger  *slog.Logger
-	timeout time.Duration // of one request
 
-	mu      sync.Mutex
-	epoch   uint64      // guarded by mu; of the users in use
-	refusal wire.Status // guarded by mu; of the last request
+	document string // the users in use; "": none
+	failure  string // the last error that was logged; "": the last request has succeeded
 }
 
-// forwarder is a proxy.Client or a *proxy.Cluster.
-type forwarder interface {
-	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+const (
+	// usersInterval is the pause between two requests for the users.
+	usersInterval = 500 * time.Millisecond
+	// usersTimeout limits one request. The next one probably goes to another node.
+	usersTimeout = 2 * time.Second
+)
+
+// fetchFirst tries once to get the users, so that the first clients of a healthy cluster get no error.
+func (f *usersFollower) fetchFirst() {
+	for f.cluster.Connecting() {
+		time.Sleep(time.Millisecond)
+	}
+	f.update(context.Background())
 }
 
-// opening returns a function that connects like open, and gets the users before the first request of a
-// client can be forwarded.
-func (f *usersFollower) opening(
-	open func(context.Context) (proxy.Client, error),
-) func(context.Context) (proxy.Client, error) {
-	return func(ctx context.Context) (proxy.Client, error) {
-		client, err := open(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if err := f.fetch(ctx, client, f.users.RestoreDocument); err != nil {
-			return nil, errors.Join(err, client.Close())
-		}
-		return client, nil
+// follow asks for changes until ctx ends. interval replaces usersInterval unless it is 0.
+func (f *usersFollower) follow(ctx context.Context, interval time.Duration) {
+	for timeutil.Sleep(ctx, cmp.Or(interval, usersInterval)) {
+		f.update(ctx)
 	}
 }
 
-// follow asks for changes until ctx ends. A router that is cut off keeps the users that it last knew.
-func (f *usersFollower) follow(ctx context.Context, cluster *proxy.Cluster, interval time.Duration) {
-	tick := time.NewTicker(cmp.Or(interval, time.Second))
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if cluster.View() == nil {
-			continue
-		}
-		if err := f.fetch(ctx, cluster, f.users.SetDocument); err != nil && ctx.Err() == nil {
-			f.logger.Debug("the cluster's users are not known", "err", err)
-		}
+// update gets the users. A router that is cut off keeps those that it last knew, as a node does. But if the
+// cluster refuses to show them, the router could go on forwarding requests and would miss all changes.
+func (f *usersFollower) update(ctx context.Context) {
+	if f.cluster.View() == nil {
+		return // package proxy logs why
 	}
+	err := f.fetch(ctx)
+	if err == nil || ctx.Err() != nil {
+		f.failure = ""
+		return
+	}
+	level, failure := slog.LevelWarn, "the cluster does not confirm its users"
+	refusal, _ := errors.AsType[*wire.Error](err)
+	if errors.Is(err, client.ErrUnauthenticated) || refusal != nil && refusal.Status == wire.PermissionDenied {
+		f.users.Forget()
+		f.document = ""
+		level, failure = slog.LevelError, "this router serves no client: cluster-user must be an administrator"
+	}
+	if failure != f.failure {
+		f.logger.Log(ctx, level, failure, "err", err)
+	}
+	f.failure = failure
 }
 
-// fetch passes the cluster's users to use, if they have changed.
-func (f *usersFollower) fetch(ctx context.Context, cluster forwarder, use func(document string) error) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+func (f *usersFollower) fetch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
-	ask := wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(f.users.Document())}
-	var response wire.Response
-	err := cluster.Forward(ctx, proxy.AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: ask.Append(nil)}, &response)
+	body, err := f.cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(f.document)})
 	if err != nil {
 		return err
 	}
-	switch response.Status {
-	case wire.OK:
-	case wire.Unsupported, wire.InvalidArgument: // a node in memory, or an older version
-		return nil
-	case wire.PermissionDenied:
-		if f.refusal != response.Status {
-			f.logger.Warn("changes of the cluster's users do not reach this router: " +
-				"make cluster-user an administrator, or give the router its own users")
-		}
-		f.refusal = response.Status
-		return nil
-	default:
-		return &wire.Error{Status: response.Status, Text: string(response.Body)}
-	}
-	f.refusal = wire.OK
 	var reply wire.AdminUsersReply
-	if err := json.Unmarshal(response.Body, &reply); err != nil {
+	if err := json.Unmarshal(body, &reply); err != nil || reply.Document == "" {
 		return err
 	}
-	if reply.Document == "" || reply.Epoch < f.epoch { // the node that has answered may lag behind
-		return nil
-	}
-	f.epoch = reply.Epoch
-	return use(reply.Document)
+	f.document = reply.Document
+	return f.users.Install(reply.Document, reply.Revision)
 }

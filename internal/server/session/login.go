@@ -16,6 +16,9 @@ type Login struct {
 	// that a server without users checks nothing.
 	Rights  *auth.User
 	removed bool // the user was removed, so the connection must not become one of default
+	// Early is set if the client is a guest, or has no user because the server does not know them yet.
+	// Most of its requests get LOADING.
+	Early bool
 
 	// ChangesUsers is set while a command of this session changes the users. It gets its reply even if
 	// the change ends the connection: see Shared.EndRevoked.
@@ -29,6 +32,7 @@ var nobody = &auth.User{}
 func (l *Login) setUser(user *auth.User) {
 	s := l.session
 	l.User, l.Rights = user, user
+	l.Early = user != nil && user.Guest
 	switch {
 	case user == nil:
 		l.Rights = nobody
@@ -50,7 +54,12 @@ func (l *Login) Reset() {
 		l.setUser(auth.Everybody())
 		return
 	}
-	l.setUser(l.session.Shared.Users.WithoutPassword(l.session.RemoteAddr.Addr(), auth.DefaultName))
+	users := l.session.Shared.Users
+	known := users.Known() // first, so that a cluster without passwords never answers NOAUTH
+	l.setUser(users.Anonymous(l.session.RemoteAddr.Addr()))
+	if l.User == nil && !known {
+		l.Early = true
+	}
 }
 
 // CurrentUser gives the session's user its present rights, and returns it. The result is nil if the
@@ -70,6 +79,29 @@ func (l *Login) CurrentUser() *auth.User {
 // LoadUser is CurrentUser for other goroutines than the session's.
 func (l *Login) LoadUser() *auth.User {
 	return l.session.Shared.Users.Current(l.session.Status.user.Load())
+}
+
+// IsolatedGuest reports whether the client is a guest of a node that finds no majority. It may then see
+// the node's status, and read at the level local: all that data was written when it needed no password.
+func (l *Login) IsolatedGuest() bool {
+	return l.Early && l.User != nil && l.session.Shared.Local.State.Isolated()
+}
+
+// Authenticate checks a password, and records a failure under the name of the command. It can block for
+// seconds on a busy server, which is not the client's fault: handshake-timeout stands still meanwhile.
+// Call it on another goroutine than the session's.
+func (l *Login) Authenticate(command, name, password string) (*auth.User, error) {
+	shared, status := l.session.Shared, &l.session.Status
+	began := shared.NowMs()
+	status.hashing.Store(true)
+	user, err := shared.Users.Login(shared.LoginLimiter, l.session.RemoteAddr.Addr(), name, password)
+	status.hashedMs.Add(shared.NowMs() - began)
+	status.hashing.Store(false)
+	if err != nil && err != auth.ErrLoading {
+		shared.Counters.AuthFailures.Add(1)
+		l.noteRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
+	}
+	return user, err
 }
 
 // LogIn sets the session's user.

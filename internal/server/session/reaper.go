@@ -83,7 +83,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		return since > 0 && limit > 0 && now-since > limit.Milliseconds()
 	}
 	switch m := &ses.Status; {
-	case !m.LoggedIn.Load() && over(m.OpenedAt, c.HandshakeTimeout):
+	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.hashedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case over(m.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")

@@ -32,12 +32,6 @@ const (
 	InScript      = "lua"
 )
 
-// NoteWrongLogin records a failed login. command is the one that has tried it.
-func (l *Login) NoteWrongLogin(command, user string) {
-	l.session.Shared.Counters.AuthFailures.Add(1)
-	l.noteRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: user})
-}
-
 // NoteDenial records a command that the user may not run. It is safe for concurrent use.
 func (l *Login) NoteDenial(d *auth.Denial, context string) {
 	counts := &l.session.Shared.Counters.Denied

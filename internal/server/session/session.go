@@ -95,6 +95,8 @@ type Status struct {
 	OutSince   atomic.Int64 // unix ms; since then output is unread; 0: none
 	refused    atomic.Bool  // see refuseOutput
 	LoggedIn   atomic.Bool  // logged in, or no login necessary
+	hashing    atomic.Bool  // the server is checking a password
+	hashedMs   atomic.Int64 // the time of all earlier checks
 	Subscribed atomic.Bool  // the client has subscribed to channels
 	Proxied    atomic.Bool  // Session.Proxy is set
 	Protocol   atomic.Uint32

@@ -39,11 +39,14 @@ type Options struct {
 	// port.
 	Cluster *proxy.Cluster
 	Live    *config.Live
-	Users   *auth.Users     // nil: only the user default, without a password
-	Network network.Network // nil: that of the operating system
-	TLS     *tls.Config     // nil: plain TCP
-	Logger  *slog.Logger
-	Clock   func() time.Time
+	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
+	// vega-router has none. Without both, there is only the user default, without a password.
+	Users       *auth.Users
+	UserManager *auth.Manager
+	Network     network.Network // nil: that of the operating system
+	TLS         *tls.Config     // nil: plain TCP
+	Logger      *slog.Logger
+	Clock       func() time.Time
 	// Shutdown is called when a client requests the end of the process. It must return at once.
 	Shutdown func()
 	// SettingsChanged is called after CONFIG SET. If it returns an error, the change is undone. May be nil.
@@ -144,10 +147,9 @@ func NewShared(o Options, redisVersion string) *Shared {
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Table, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
-		Connections:     s.openConnections,
-		Users:           s.Users,
-		NowMs:           s.NowMs,
-		MayForwardRules: func() bool { return !s.HasNode() || s.Local.State.KnowsRules() },
+		Connections: s.openConnections,
+		Users:       s.Users,
+		NowMs:       s.NowMs,
 	}
 	s.SlowLog.Init(s.Buffers)
 	s.LargeRequests.Init(s.Buffers)
@@ -171,8 +173,11 @@ func (o *Options) setDefaults() {
 		live := o.Live
 		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(live.Current(), match) }
 	}
+	if o.Users == nil && o.UserManager == nil {
+		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger) // it reads no file
+	}
 	if o.Users == nil {
-		o.Users, _ = auth.New(o.Commands, nil, &config.Server{}) // it reads no file
+		o.Users = o.UserManager.Users
 	}
 	if o.Network == nil {
 		o.Network = network.OS()

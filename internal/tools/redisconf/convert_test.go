@@ -137,7 +137,9 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	if err := os.WriteFile(r.Settings.UsersFile, []byte(r.Users), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	users, err := auth.New(types.Table(), vfs.OS(), &r.Settings)
+	settings := r.Settings
+	settings.InMemory = true
+	users, err := auth.NewManager(types.Table(), vfs.OS(), &settings, nil)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, r.Users)
 	}

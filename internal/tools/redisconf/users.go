@@ -1,24 +1,17 @@
 package redisconf
 
 import (
-	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // convertUsers converts user, aclfile, requirepass and rename-command. It reports whether the user default can
 // log in without a password.
 func (c *converter) convertUsers() (open bool) {
-	parser, err := auth.New(types.Table(), vfs.NewMem(), &c.Settings)
-	if err != nil {
-		c.err = err
-		return false
-	}
+	parser := auth.NewUsers(types.Table(), false)
 	c.readACLFile()
 	forbidden, lines := c.convertRenames(), c.all("user")
 	passwordLine, password := c.text("requirepass", "")
@@ -67,20 +60,14 @@ func (c *converter) convertUsers() (open bool) {
 // is left out.
 func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []string) *auth.User {
 	name := line.args[0]
-	words := []string{"user"}
-	for _, word := range slices.Concat(line.args[:1], forbid(line.args[1:], forbidden)) {
-		words = append(words, strconv.Quote(word))
-	}
-	users, err := parser.List(strings.Join(words, " "))
+	user, err := parser.ParseUser(&c.Settings, name, forbid(line.args[1:], forbidden))
 	if err != nil {
-		_, reason, _ := strings.Cut(err.Error(), "line 1: ")
-		line.judge(NotPossible, "%s is turned off: %s", name, cmp.Or(reason, err.Error()))
+		line.judge(NotPossible, "%s is turned off: %s", name, err)
 		if name == auth.DefaultName { // without a line, it would have all rights
 			c.Users += "user default off\n"
 		}
 		return nil
 	}
-	user := users[slices.IndexFunc(users, func(u *auth.User) bool { return u.Name == name })]
 	c.Users += user.Line() + "\n"
 	line.judge(Taken, "%s is in %s", name, c.opts.UsersFile)
 	return user

@@ -32,7 +32,7 @@ const (
 // ErrNeedsCopy means that a standby cannot continue. It stays as it is, and Follower.Replace copies anew.
 var ErrNeedsCopy = errors.New("the standby needs a new copy")
 
-// Follower keeps Target equal to Source. Both users need the role admin.
+// Follower keeps Target equal to Source. Both users must be administrators.
 type Follower struct {
 	Source, Target *client.Client
 	// Replace deletes what Target has, and begins with a new copy.

@@ -39,7 +39,7 @@ type Past struct {
 	archive *archive.Reader // nil: the source is a running cluster
 }
 
-// Open lists the snapshots and records on all nodes of a cluster. The user needs the role admin.
+// Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	source := &running{client.History{Client: db}}
 	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})

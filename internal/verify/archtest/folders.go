@@ -54,8 +54,8 @@ var mayImport = map[string]string{
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
 
 	// The middle: from a request to the log. Data types do not import each other.
-	"auth":    "command",
-	"request": "auth cluster/ring command script storage/store",
+	"auth/...": "command",
+	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
 		"history/... node/monoclock node request script storage/store storage/wal",
 	"script/...":  "script/...",

@@ -47,7 +47,7 @@ type Traffic struct {
 	running   sync.WaitGroup
 }
 
-// Start starts the workload. It ends with the test at the latest. db needs the role admin.
+// Start starts the workload. It ends with the test at the latest. db needs an administrator.
 func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &Traffic{Began: time.Now(), t: t, seed: o.Seed, cancel: cancel}

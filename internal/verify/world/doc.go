@@ -70,7 +70,7 @@
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
 //   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost for good.
 //   - Monotonic clocks that jump, or differ by more than leases allow.
-//   - Data races, the server's epoll loop, TLS, users and overload. Other tests have them.
+//   - Data races, the server's epoll loop, TLS, rights and overload. Other tests have them.
 //
 // # Workloads
 //
@@ -90,6 +90,7 @@
 //	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
 //	pipelines     the writes and scripts of a connection to a proxy port take effect once and in order, and
 //	              none after one with an unknown outcome that has not
+//	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the present one
 //	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before

@@ -16,6 +16,7 @@ const (
 	featureStreams      = "streams"
 	featurePubSub       = "pubsub"
 	featurePipelines    = "pipelines"
+	featureLogins       = "logins" // and a users file
 	featureExpiry       = "expiry"
 	featureBatches      = "batches"
 	featureScans        = "scans"
@@ -41,6 +42,7 @@ var workloadFeatures = []feature{
 	{featureStreams, 7, "versions"},
 	{featurePubSub, 7, "versions"},
 	{featurePipelines, 7, ""},
+	{featureLogins, 5, ""},
 	{featureExpiry, 5, ""},
 	{featureBatches, 10, ""},
 	{featureScans, 7, ""},
@@ -81,6 +83,8 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.LocalExpiry:        small + "-faults clocks -features expiry",
 	mutant.StaleBackup:        small + "-faults none -features backups",
 	mutant.UncountedCopy:      small + "-faults none -features cache",
+	mutant.UsersOfTheFile:     small + "-faults kill -features logins",
+	mutant.UnconfirmedUsers:   small + "-faults kill -features logins",
 	mutant.EvictsNewest:       small + "-faults none -features cache",
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
 	mutant.TornHistory:        across + "-faults none -features feed",

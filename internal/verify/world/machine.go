@@ -64,6 +64,7 @@ func (m *machine) start() {
 	m.w.result.Figures.Lives++
 	l := &life{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
 	m.life = l
+	m.w.workloads.logins.tryAtStart(m)
 	l.goroutines.Go(func() {
 		n, err := vegadb.Launch(m.w.stage.configure(m, m.config(l)))
 		if err != nil {

@@ -62,6 +62,11 @@ func (m *machine) config(l *life) vegadb.Config {
 		Elapsed: m.clock.elapsed,
 		Adjust:  m.adjust,
 	}
+	if run.uses(featureLogins) {
+		c.UsersFile, c.ACLPasswordHash = usersFile, "sha256"
+		c.AuthFailuresPerMinute = 0
+		c.Machine.SettingsFS = m.w.settingsFiles()
+	}
 	return c
 }
 

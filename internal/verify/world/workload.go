@@ -27,6 +27,7 @@ type workloads struct {
 	all     []workload
 	running sync.WaitGroup
 	serial  *serial  // nil: the run does not have it
+	logins  *logins  // nil: the run has no users, or its clients have not begun
 	backups *backups // nil: the run takes none
 }
 
@@ -70,6 +71,9 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(&messages{w: w})
 		case featurePipelines:
 			start(&pipelines{w: w})
+		case featureLogins:
+			w.workloads.logins = &logins{admin: w.newUser(name, 0).speakRedis(proxyPort)}
+			start(w.workloads.logins)
 		case featureExpiry:
 			start(&expiry{user: w.newUser(name, 1)})
 		case featureCache:

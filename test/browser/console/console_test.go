@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/test/browser"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -172,8 +173,8 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	users := filepath.Join(t.TempDir(), "users.toml")
-	text := fmt.Sprintf("[users.rea]\nrole = \"read\"\npassword = %[1]q\n[users.ann]\nrole = \"admin\"\npassword = %[1]q\n", hash)
+	users := filepath.Join(t.TempDir(), "users.acl")
+	text := fmt.Sprintf("user default off\nuser rea on #%s %s\nuser ann on #%[1]s ~* &* +@all\n", hash, authtest.Reader(""))
 	if err := os.WriteFile(users, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ function draw() {
   renew(head, h('h1', {}, 'The cluster is ', h('span', { class: { whole: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] }, cluster.verdict)),
     h('div', { class: 'buttons' }, rights.admin && [button('Rebalance', { op: 'rebalance' }), cluster.paused ? button('Resume moves', { op: 'resume' }) : button('Pause moves', { op: 'pause' })], backup()));
   renew(reasons, (cluster.reasons ?? []).map(r => h('li', { class: 'bad' }, r)), (cluster.notes ?? []).map(n => h('li', {}, n)),
-    rights.role === 'admin' && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the data port of this node allows changes'),
+    rights.administrator && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the data port of this node allows changes'),
     !cluster.reasons && !cluster.notes && h('li', {}, `every partition works and has its ${cluster.replicas === 1 ? 'copy' : `${cluster.replicas} copies`}`));
   drawNodes();
   map.show(cluster);
@@ -111,7 +111,7 @@ function drawDifferences() {
 
 // drawMore has the settings and users of all nodes, which only administrators may see.
 function drawMore() {
-  more.hidden = rights.role !== 'admin' || !rights.read;
+  more.hidden = !rights.administrator || !rights.read;
   if (more.hidden) return;
   const settings = h('div'), users = h('div');
   const load = async () => {
@@ -122,10 +122,10 @@ function drawMore() {
         const set = e => { e.preventDefault(); if (input.value !== x.value) change({ op: 'settings', key: x.key, value: input.value }, load); };
         return [x.key, h('form', { class: 'inline', onsubmit: set }, input, rights.admin && h('button', {}, 'Set')), x.default, x.describe];
       })));
-      put(users, u.source === 'file' ? h('p', { class: 'none' }, 'Each node uses its own users file.') : table(['user', 'role', 'keys'], u.users.map(x => [x.name, x.role, x.prefixes?.map(p => `${p}*`).join(' ') ?? 'all'])));
+      put(users, table(['user', 'login', 'rules'], u.users.map(x => [x.name, x.login, x.rules])));
     } catch (error) { tell(error.message, true); }
   };
-  const file = h('input', { type: 'file', accept: '.toml', hidden: true, 'aria-label': 'Users file' });
+  const file = h('input', { type: 'file', accept: '.acl', hidden: true, 'aria-label': 'Users file' });
   file.onchange = async () => { if (file.files[0]) change({ op: 'users', document: await file.files[0].text() }, load); file.value = ''; };
   put(more, h('details', { ontoggle: e => { if (e.target.open) load(); } }, h('summary', {}, h('h2', {}, 'Settings and users of all nodes')), settings, users,
     rights.admin && h('p', { class: 'buttons' }, h('button', { onclick: () => file.click() }, 'Replace users…'), file, button('Show the secret for new nodes', { op: 'token' }))));

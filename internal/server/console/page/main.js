@@ -33,7 +33,7 @@ function draw() {
   const { facts, rights } = state.live, { text, nodes, tone, reasons } = health(), failed = errors(5);
   renew($('state'), text, nodes && h('span', {}, ` · ${nodes}`));
   $('state').className = tone;
-  $('state').title = [...reasons, `${facts.node.addr}, as ${rights.user} (${rights.role})`].join('\n');
+  $('state').title = [...reasons, `${facts.node.addr}, as ${rights.user}`].join('\n');
   renew($('errors'), failed > 0 && [counted(failed, 'error'), h('span', {}, ' in 5 min')]);
   document.title = `${tone === 'bad' || tone === 'odd' ? `${text} · ` : ''}${facts.node.addr} · VegaDB`;
   if (shown) pages[shown].show?.();

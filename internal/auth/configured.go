@@ -1,0 +1,263 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+)
+
+// The configured users of a node are those of its users file and of requirepass. No request is checked
+// against them. They are the first users of a new cluster, and an edit of them is a request to change the
+// stored users. To recognise an edit, the node records which configured users it had before:
+//
+//	before  now  stored
+//	A       A    B       no edit. A client has changed a password, and the old one must not return
+//	A       B    A       the edit is applied to the whole cluster
+//	A       B    B       another node has applied the same edit
+//	A       B    C       a conflict: B would undo the change to C. It is an error until a person decides
+//	none    B    A       the node has joined. Its first file is no edit
+//
+// Suppose that all nodes get the file B, one of them applies it, and a client changes the users back to A.
+// No other node may then apply B again. So a node reads its file after each change of the users, and a node
+// that has missed a change applies no edit.
+
+// record is what a node remembers about users from one start to the next. It is not replicated: if a
+// machine is set back, its old users file must return together with its old record.
+type record struct {
+	configured  userSet // the column "before"; empty: none
+	requirePass string  // a hash of that setting at the last start; "-": none
+	revision    uint64  // of the newest stored users
+	unprotected bool    // of these users: see User.Guest
+}
+
+// recordHead is the first line of a record. An ACL file follows.
+const recordHead = "revision %d unprotected %t requirepass %s\n"
+
+func (m *Manager) loadRecord() error {
+	text, err := m.store.LoadUsersRecord()
+	if err != nil || text == "" {
+		return err
+	}
+	r := &m.record
+	if _, err := fmt.Sscanf(text, recordHead, &r.revision, &r.unprotected, &r.requirePass); err != nil {
+		return err
+	}
+	if hash, err := parseHash(r.requirePass); err == nil && m.required.password != "" {
+		m.required.edited = len(passwords{hash}.matching(m.required.password, m.derive)) == 0
+	}
+	m.saved = text
+	_, users, _ := strings.Cut(text, "\n")
+	m.record.configured, err = m.parseStored(users)
+	return err
+}
+
+// saveRecord brings the record on the disk up to date. A failure is only logged. With an older record,
+// the next start sees an edit that is applied already, or a conflict. The caller holds changing.
+func (m *Manager) saveRecord(ctx context.Context) {
+	stored, revision, err := m.latest()
+	if err != nil || m.store == nil || m.missedChanges { // the next start must notice them, too
+		return
+	}
+	if revision < m.record.revision {
+		m.logger.Error("changes of the users were lost, probably by a repair: check the users and their passwords",
+			"users", stored.summary())
+	}
+	m.record.revision = revision
+	text := fmt.Sprintf(recordHead, revision, stored.unprotected(), m.record.requirePass) +
+		m.record.configured.String()
+	if text == m.saved {
+		return
+	}
+	if err := m.store.SaveUsersRecord(ctx, text); err == nil {
+		m.saved = text
+	} else if ctx.Err() == nil {
+		m.logger.Warn("this node cannot record its users file: the next edit may need ACL LOAD", "err", err)
+	}
+}
+
+// readFile returns the users in the users file, or an empty set without that setting.
+func (m *Manager) readFile(settings *config.Server) (userSet, error) {
+	if settings.UsersFile == "" {
+		return userSet{}, nil
+	}
+	f, err := m.fs.Open(settings.UsersFile)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the users file: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the users file: %w", err)
+	}
+	users, err := m.fileDialect(settings).parse(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", settings.UsersFile, err)
+	}
+	return users, nil
+}
+
+// Reload reads the users file again, and applies it to the cluster if it was edited: SIGHUP. After an
+// error, Problem repeats it until the cause is gone.
+func (m *Manager) Reload(ctx context.Context) error {
+	if m.started.UsersFile == "" {
+		return nil
+	}
+	return m.exclusively(ctx, func(ctx context.Context) (err error) {
+		m.file, err = m.readFile(m.started)
+		if err != nil {
+			return m.setProblem(err)
+		}
+		if !m.Known() {
+			return errors.New("the users file is not applied yet, because this node is still starting")
+		}
+		if err := m.Sync(ctx); err != nil {
+			return m.setProblem(fmt.Errorf("the users file was not applied; send SIGHUP again: %w", err))
+		}
+		return m.applyFile(ctx)
+	})
+}
+
+// setProblem makes err the result of Problem, and returns it.
+func (m *Manager) setProblem(err error) error {
+	m.problem.Store(new(err.Error()))
+	return err
+}
+
+// applyFile applies an edit of the configured users, if there is one. The caller holds changing.
+func (m *Manager) applyFile(ctx context.Context) error {
+	defer m.saveRecord(ctx)
+	if m.file == nil {
+		return nil // Reload has reported it
+	}
+	var configured userSet
+	err := m.update(ctx, "this node's settings", func(stored userSet) (_ userSet, err error) {
+		var pending bool
+		configured, pending, err = m.compare(m.file, m.required, stored)
+		switch {
+		case err != nil:
+			return nil, err
+		case pending:
+			return configured, m.checkEdit(stored, configured)
+		case m.started.HasPasswords() && len(stored.differing(configured)) > 0:
+			m.logger.Warn("the cluster's users apply. They differ from users-file and requirepass, "+
+				"which have no new edit", "these_would", stored.changesTo(configured))
+		}
+		return stored, nil
+	})
+	if err != nil {
+		return m.setProblem(err)
+	}
+	m.accept(m.file, configured)
+	return nil
+}
+
+// accept records that the cluster lacks no edit of the configured users. The caller holds changing.
+func (m *Manager) accept(file, configured userSet) {
+	m.file = file
+	m.record.configured = configured
+	if m.required.edited && m.required.password != "" && file.usesRequirePass() {
+		m.record.requirePass = configured.defaultPasswords()[0].text()
+		m.required.edited = false
+	}
+	m.missedChanges = false
+	m.problem.Store(nil)
+}
+
+// compare returns the configured users. pending is set if they have an edit that the stored users lack.
+func (m *Manager) compare(
+	file userSet, required requirePass, stored userSet,
+) (configured userSet, pending bool, err error) {
+	before := m.record.configured
+	switch unset := m.started.UsersFile == "" && required.password == ""; {
+	case unset && stored.unprotected():
+		return stored, false, nil
+	case unset:
+		return before, false, nil // a forgotten setting must not delete the users
+	case len(before) == 0 && !m.missedChanges:
+		configured, err = m.complete(file, required, stored, stored)
+		// This is no edit. But an operator who has configured passwords must learn that none apply.
+		return configured, stored.open() && !configured.open(), err
+	}
+	configured, err = m.complete(file, required, before, stored)
+	lacking := stored.differing(configured)
+	pending = slices.ContainsFunc(before.differing(configured), func(edited string) bool {
+		_, found := slices.BinarySearch(lacking, edited)
+		return found
+	})
+	return configured, pending, err
+}
+
+// checkEdit returns an error if only a person may replace the stored users by the configured ones.
+func (m *Manager) checkEdit(stored, configured userSet) error {
+	var why string
+	switch before := m.record.configured; {
+	case len(before) == 0 && m.missedChanges:
+		why = "the file USERS in the data directory is damaged"
+	case len(before) == 0:
+		why = "a node that joins never applies its own users, and the cluster needs no password"
+	case len(before.differing(stored)) > 0:
+		why = fmt.Sprintf("the cluster's users have changed since its last version (%s)", before.changesTo(stored))
+	case m.missedChanges:
+		why = "the cluster's users have changed while this node was down"
+	case configured.open() && !stored.open():
+		why = "clients would need no password"
+	case m.checkAdministrator(stored, configured) != nil:
+		why = "no administrator would be left"
+	default:
+		return nil
+	}
+	if m.started.UsersFile == "" {
+		return fmt.Errorf("requirepass is not applied, because %s. CONFIG SET requirepass applies it", why)
+	}
+	return fmt.Errorf("the users file %s is not applied, because %s. ACL LOAD at this node would %s",
+		m.started.UsersFile, why, stored.changesTo(configured))
+}
+
+// reviewFile runs after each change of the stored users. It notices if the cluster has got an edit of this
+// node's settings in another way, for example from another node. It never applies one. The caller holds
+// changing.
+func (m *Manager) reviewFile(ctx context.Context) error {
+	defer m.saveRecord(ctx)
+	stored, _, err := m.latest()
+	if err != nil {
+		return err
+	}
+	file, err := m.readFile(m.started)
+	if err != nil {
+		return err
+	}
+	required := m.required
+	if password := m.rewritten.Swap(nil); password != nil && *password != required.password {
+		required = requirePass{*password, true}
+	}
+	configured, pending, err := m.compare(file, required, stored)
+	if err != nil || pending {
+		return err
+	}
+	m.required.password = required.password
+	m.accept(file, configured)
+	return nil
+}
+
+// Rewritten tells the manager that CONFIG REWRITE has put the present requirepass into the node's settings.
+func (m *Manager) Rewritten() {
+	m.rewritten.Store(&m.live.Load().RequirePass)
+	m.wakeRun()
+}
+
+// adoptFile records that a person has made the users file and the stored users equal. The caller holds
+// changing.
+func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
+	configured, err := m.complete(file, m.required, stored, stored)
+	if err != nil {
+		return err
+	}
+	m.accept(file, configured)
+	m.saveRecord(ctx)
+	return nil
+}

@@ -1,0 +1,302 @@
+package auth
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Store is a node with a disk, which has a replica of the cluster's users. It passes each revision that
+// it applies to Manager.Changed.
+type Store interface {
+	// SyncUsers returns when Changed has got all revisions that were committed before the call. It
+	// returns an error if no majority confirms that in a few seconds.
+	SyncUsers(ctx context.Context) error
+	// SwapUsers stores document as the revision after seen, unless that revision exists already. It
+	// returns when Changed has got that revision.
+	SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error)
+	// LoadUsersRecord returns the lines that SaveUsersRecord has written on this node; "": none.
+	LoadUsersRecord() (string, error)
+	SaveUsersRecord(ctx context.Context, lines string) error
+	// NewOperatorPassword writes a new password into the data directory. After an error, it returns the
+	// old one if there is one.
+	NewOperatorPassword() (string, error)
+}
+
+// Manager keeps the Users of a node equal to those of its cluster, and makes all changes of them. It is
+// safe for concurrent use.
+type Manager struct {
+	*Users
+	fs      vfs.FS // of the users file
+	logger  *slog.Logger
+	store   Store          // nil: the node keeps everything in memory
+	started *config.Server // the settings at the start of the process
+	live    atomic.Pointer[config.Server]
+	first   userSet // the configured users at the start
+
+	wake      chan struct{}          // tells Run that there is a new revision
+	accepting chan struct{}          // closed when the node begins to accept logins
+	rewritten atomic.Pointer[string] // see Rewritten; nil: Run has seen it
+	problem   atomic.Pointer[string] // why the users file is not applied; nil: it is
+
+	// changing is held from reading the users until their change is stored. It is locked before latestMu.
+	// It is a channel, so that a client can stop waiting.
+	changing chan struct{}
+	file     userSet     // guarded by changing; as last read; nil: the file is unreadable
+	record   record      // guarded by changing
+	required requirePass // guarded by changing
+	// missedChanges is set from a start after which the record is out of date, until the cluster has the
+	// edits of the file. Guarded by changing.
+	missedChanges bool
+	saved         string // guarded by changing; record as it is on the disk
+
+	latestMu sync.Mutex
+	document string // guarded by latestMu; the newest users that this node has seen
+	revision uint64 // guarded by latestMu
+	serving  bool   // guarded by latestMu; Users get each new revision
+}
+
+// NewManager reads the users file of the settings. With the setting in-memory, its users apply at once.
+// Otherwise the node has no users until Attach and Run have been called. logger may be nil.
+func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, logger *slog.Logger) (*Manager, error) {
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	m := &Manager{
+		Users:     NewUsers(commands, settings.ExpectsPasswords() && !settings.AllowNoAuth),
+		fs:        fs,
+		logger:    logger,
+		started:   settings,
+		required:  requirePass{settings.RequirePass, settings.RequirePass != ""},
+		record:    record{requirePass: "-"},
+		wake:      make(chan struct{}, 1),
+		accepting: make(chan struct{}),
+		changing:  make(chan struct{}, 1),
+	}
+	m.Configure(settings)
+	var err error
+	m.file, err = m.readFile(settings)
+	if err != nil {
+		return nil, err
+	}
+	m.first, err = m.complete(m.file, m.required, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.parseStored(m.FirstUsers()); err != nil { // it can be longer than the file
+		return nil, err
+	}
+	if settings.RequirePass != "" && !m.file.usesRequirePass() {
+		logger.Warn("requirepass has no effect, because the users file says how default logs in")
+	}
+	if settings.InMemory {
+		m.accept(m.file, m.first)
+		m.Changed(m.FirstUsers(), 1)
+		m.acceptLogins()
+	}
+	return m, nil
+}
+
+// FirstUsers returns the users of a cluster that this node begins.
+func (m *Manager) FirstUsers() string { return m.first.String() }
+
+// Configure passes on the settings after a CONFIG SET. They count for later commands of clients.
+func (m *Manager) Configure(settings *config.Server) { m.live.Store(settings) }
+
+// Attach connects the manager with its node, before the node loads its data and serves clients.
+func (m *Manager) Attach(store Store) {
+	m.store = store
+	if err := m.loadRecord(); err != nil {
+		m.logger.Error("this node does not know which users file it had before, so it cannot apply an edit", "err", err)
+		m.missedChanges = true
+	}
+	beginsCluster := m.saved == "" && m.started.Join == ""
+	if m.first.unprotected() && (m.record.unprotected || beginsCluster) {
+		m.admitGuests()
+	}
+	if mutant.On(mutant.UsersOfTheFile) {
+		m.install(m.FirstUsers(), 1)
+	}
+}
+
+// Run gets the present users from a majority, applies an edited users file, and only then lets clients
+// in. Call it when the node has loaded its data. It returns when ctx ends.
+func (m *Manager) Run(ctx context.Context) {
+	password, err := m.store.NewOperatorPassword()
+	if err != nil {
+		m.logger.Warn("the user "+OperatorName+" has no new password", "err", err)
+	}
+	if password != "" {
+		m.operatorPassword.Store(&password)
+	}
+	for attempt := 0; !mutant.On(mutant.UnconfirmedUsers) && m.store.SyncUsers(ctx) != nil; attempt++ {
+		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
+			return
+		}
+		if attempt == 0 {
+			m.logger.Warn("clients get LOADING until a majority of the nodes confirms the users")
+		}
+	}
+	err = m.exclusively(ctx, func(ctx context.Context) error {
+		if _, revision := m.Document(); len(m.record.configured) > 0 && revision > m.record.revision {
+			m.missedChanges = true
+		}
+		return m.applyFile(ctx)
+	})
+	if err != nil {
+		m.logger.Error("the cluster keeps its users", "err", err)
+	}
+	m.acceptLogins()
+	if password := m.started.RequirePass; password != "" {
+		if _, err := m.Authenticate(DefaultName, password); err != nil {
+			m.logger.Warn("requirepass is not a password of the cluster's user default: CONFIG SET requirepass sets one")
+		}
+	}
+	for {
+		select {
+		case <-m.wake:
+			_ = m.exclusively(ctx, m.reviewFile) // a start or SIGHUP reports errors of the file
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Accepting returns a channel that is closed when the node begins to accept logins.
+func (m *Manager) Accepting() <-chan struct{} { return m.accepting }
+
+func (m *Manager) acceptLogins() {
+	m.latestMu.Lock()
+	defer m.latestMu.Unlock()
+	m.serving = true
+	m.install(m.document, m.revision)
+	close(m.accepting)
+	if _, open := m.Summary(); open && m.started.HasPasswords() {
+		m.logger.Warn("the user default needs no password: the line 'user default off' in the users file changes that")
+	}
+}
+
+// Changed takes a revision of the cluster's users. It ignores one that is not newer than the last.
+func (m *Manager) Changed(document string, revision uint64) {
+	m.latestMu.Lock()
+	defer m.latestMu.Unlock()
+	if revision <= m.revision {
+		return
+	}
+	m.document, m.revision = document, revision
+	if m.serving {
+		m.install(document, revision)
+	} else if !m.Known() && document != m.FirstUsers() {
+		m.Forget() // the cluster has users now, so there are no guests any more
+	}
+	m.wakeRun()
+}
+
+func (m *Manager) wakeRun() {
+	select {
+	case m.wake <- struct{}{}:
+	default: // Run will wake up anyway
+	}
+}
+
+func (m *Manager) install(document string, revision uint64) {
+	if err := m.Install(document, revision); err != nil {
+		m.logger.Error("this node accepts no login", "err", err)
+	}
+}
+
+// Problem returns what an operator has to know about the users of this node; "": nothing.
+func (m *Manager) Problem() string {
+	if !m.Known() {
+		return "it accepts no login until a majority of the nodes confirms the users"
+	}
+	if problem := m.problem.Load(); problem != nil {
+		return *problem
+	}
+	return ""
+}
+
+// changeTimeout limits a change of the users, with the time in which it waits for other changes.
+const changeTimeout = time.Minute
+
+// exclusively runs f with the lock changing.
+func (m *Manager) exclusively(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	select {
+	case m.changing <- struct{}{}:
+	case <-ctx.Done():
+		return errBusy
+	}
+	defer func() { <-m.changing }()
+	return f(ctx)
+}
+
+// Sync returns when the node has all changes of the users that were complete before the call.
+func (m *Manager) Sync(ctx context.Context) error {
+	if m.store == nil {
+		return nil
+	}
+	return m.store.SyncUsers(ctx)
+}
+
+// Document returns the newest users that this node has seen, as the arguments for Users.Install.
+func (m *Manager) Document() (document string, revision uint64) {
+	m.latestMu.Lock()
+	defer m.latestMu.Unlock()
+	return m.document, m.revision
+}
+
+// latest is Document with parsed users.
+func (m *Manager) latest() (users userSet, revision uint64, err error) {
+	document, revision := m.Document()
+	users, err = m.parseStored(document)
+	return users, revision, err
+}
+
+// update is the only way in which users change. It stores the users that edit makes of the present ones,
+// with a compare-and-swap. If another node was faster, it calls edit again. by names the author in the
+// log. The caller holds changing.
+func (m *Manager) update(ctx context.Context, by string, edit func(stored userSet) (userSet, error)) error {
+	for {
+		stored, revision, err := m.latest()
+		if err != nil {
+			return err
+		}
+		next, err := edit(stored)
+		if err != nil || len(stored.differing(next)) == 0 {
+			return err
+		}
+		swapped, err := m.swap(ctx, revision, next.String())
+		if err != nil {
+			return err
+		}
+		if !swapped {
+			continue
+		}
+		m.logger.Info("the users of the cluster have changed", "by", by, "changes", stored.changesTo(next))
+		if next.open() && !stored.open() {
+			m.logger.Warn("clients need no password any more", "by", by)
+		}
+		return nil
+	}
+}
+
+func (m *Manager) swap(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
+	if _, err := m.parseStored(document); err != nil { // for the limits
+		return false, err
+	}
+	if m.store == nil {
+		m.Changed(document, seen+1)
+		return true, nil
+	}
+	return m.store.SwapUsers(ctx, seen, document)
+}

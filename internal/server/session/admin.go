@@ -1,0 +1,67 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Admin executes an encoded wire.AdminRequest on a node, for a user whose right to it the caller has
+// checked. It returns the reply as JSON.
+func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte, error) {
+	var r wire.AdminRequest
+	if err := r.Decode(body); err != nil {
+		return nil, err
+	}
+	if r.Op != wire.AdminUsers {
+		return s.Local.Admin.Execute(ctx, body)
+	}
+	reply, err := adminUsers(ctx, s.Options.UserManager, by, &r)
+	if _, hasStatus := errors.AsType[*wire.Error](err); err != nil && !hasStatus {
+		err = &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(reply)
+}
+
+// adminUsers executes the operation users. The reply has the present users of the cluster, also if this
+// node was lagging: routers rely on that.
+func adminUsers(
+	ctx context.Context, users *auth.Manager, by *auth.User, r *wire.AdminRequest,
+) (reply wire.AdminUsersReply, err error) {
+	switch {
+	case !users.Known():
+		return reply, auth.ErrLoading
+	case r.Document != "":
+		reply.Changed, err = users.Replace(ctx, by, r.Document)
+	default:
+		err = users.Sync(ctx)
+	}
+	if err != nil {
+		return reply, err
+	}
+	document, revision := users.Document()
+	reply.Revision = revision
+	if r.Seen != "" {
+		if r.Seen != wire.UsersMark(document) {
+			reply.Document = document
+		}
+		return reply, nil
+	}
+	reply.Summary, reply.Open = users.Summary()
+	for _, u := range users.All() {
+		login := "password"
+		if !u.CanLogIn() {
+			login = "off"
+		} else if !u.NeedsPassword() {
+			login = "nopass"
+		}
+		reply.Users = append(reply.Users, wire.AdminUser{Name: u.Name, Login: login, Rules: u.Rules()})
+	}
+	return reply, nil
+}
