@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
 // startRouter starts a router in front of a cluster.
-func startRouter(t *testing.T, c *clustertest.Cluster) *router.Router {
+func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	t.Helper()
 	s := config.DefaultRouter()
 	s.Front.Addr, s.Front.AdminAddr, s.RequestTimeout = "127.0.0.1:0", "", patience
@@ -30,7 +30,7 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *router.Router {
 		addrs = append(addrs, n.Addr)
 	}
 	s.Cluster = strings.Join(addrs, ",")
-	r, err := router.Start(router.Options{Settings: s, Version: "test"})
+	r, err := app.StartRouter(app.RouterOptions{Settings: s})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
-	routers := []*router.Router{startRouter(t, c), startRouter(t, c)}
+	routers := []*app.Router{startRouter(t, c), startRouter(t, c)}
 	var counters []*counter
 	for i := range 4 {
 		addr := routers[i%2].Addr()

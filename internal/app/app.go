@@ -3,21 +3,16 @@ package app
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
-	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -28,7 +23,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
-	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -51,28 +45,20 @@ func (c *Config) simulated() bool { return c.Machine != nil && c.Machine.FS != n
 
 // Node is a running node. Its methods are safe for concurrent use.
 type Node struct {
-	cfg       Config
-	network   network.Network
-	live      *config.Live
-	node      *node.Node
-	server    *server.Server
-	proxy     *proxy.Cluster   // requests of the proxy port that other nodes execute
-	admin     *admin.HTTP      // nil: none
-	console   *console.Console // nil: no admin port
-	traces    *otlp.Exporter   // nil: none
-	archiver  archiver         // nil: none
-	archived  archivedNode
-	users     *auth.Manager
-	certs     *certs.Certificates
-	peerCerts *certs.Certificates
+	ports
+	cfg      Config
+	live     *config.Live
+	node     *node.Node
+	console  *console.Console // nil: no admin port
+	traces   *otlp.Exporter   // nil: none
+	archiver archiver         // nil: none
+	archived archivedNode
+	users    *auth.Manager
 
-	adminAddr   string
-	stopLoad    context.CancelFunc
-	watchers    sync.WaitGroup // of certificates and users; they end with stopLoad
-	ready       chan struct{}  // closed when the node can serve data
-	loaded      chan struct{}  // closed when loading has ended, successfully or not
-	loadErr     error          // set before loaded is closed
-	servesPeers atomic.Bool    // the data is loaded; other nodes need no users
+	ready       chan struct{} // closed when the node can serve data
+	loaded      chan struct{} // closed when loading has ended, successfully or not
+	loadErr     error         // set before loaded is closed
+	servesPeers atomic.Bool   // the data is loaded; other nodes need no users
 	closeOnce   sync.Once
 	closeErr    error
 	closed      chan struct{}
@@ -110,64 +96,27 @@ func Launch(cfg Config) (*Node, error) {
 	if cfg.Machine == nil {
 		n.cfg.Machine = &node.Machine{Network: network.OS()}
 	}
+	n.settings = new(cfg.Server)
 	n.network = n.cfg.Machine.Network
-	if err := n.loadSecurity(); err != nil {
-		return nil, err
-	}
-	adminLn, err := n.bind()
+	n.logger = cfg.Logger
+	var err error
+	n.users, err = auth.NewManager(types.Table(), cmp.Or(n.cfg.Machine.SettingsFS, vfs.OS()), n.settings, n.logger)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.open(adminLn); err != nil {
-		if adminLn != nil {
-			adminLn.Close()
-		}
+	if err := n.bind(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	n.stopLoad = cancel
-	for _, c := range n.certificates() {
-		n.watchers.Go(func() { c.Watch(ctx, cfg.Logger) })
+	if err := n.open(); err != nil {
+		n.unbind()
+		return nil, err
 	}
-	go n.load(ctx)
+	go n.load(n.watchCertificates())
 	return n, nil
 }
 
-// loadSecurity reads the users file and the certificates.
-func (n *Node) loadSecurity() (err error) {
-	files := cmp.Or(n.cfg.Machine.SettingsFS, vfs.OS())
-	n.users, err = auth.NewManager(types.Table(), files, new(n.cfg.Server), n.cfg.Logger)
-	if err != nil {
-		return err
-	}
-	if n.cfg.TLSCert != "" {
-		n.certs, err = certs.Load(certs.Files{
-			Cert: n.cfg.TLSCert, Key: n.cfg.TLSKey, ClientCA: n.cfg.TLSClientCA, MinVersion: n.cfg.TLSMinVersion,
-		})
-	}
-	return err
-}
-
-// bind opens the admin port and checks that the data port is free, before the node changes anything on
-// disk.
-func (n *Node) bind() (adminLn net.Listener, err error) {
-	probe, err := n.network.Listen(n.cfg.Addr, net.KeepAliveConfig{})
-	if err != nil {
-		return nil, fmt.Errorf("cannot serve clients on --addr %s: %w", n.cfg.Addr, err)
-	}
-	probe.Close()
-	if n.cfg.AdminAddr == "" {
-		return nil, nil
-	}
-	if adminLn, err = n.network.Listen(n.cfg.AdminAddr, net.KeepAliveConfig{}); err != nil {
-		return nil, fmt.Errorf("cannot serve HTTP on --admin-addr %s: %w", n.cfg.AdminAddr, err)
-	}
-	n.adminAddr = adminLn.Addr().String()
-	return adminLn, nil
-}
-
 // open locks the data directory and opens the ports.
-func (n *Node) open(adminLn net.Listener) (err error) {
+func (n *Node) open() (err error) {
 	o, err := n.nodeOptions()
 	if err != nil {
 		return err
@@ -191,50 +140,31 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
-	so := server.Options{
-		Commands:        types.Table(),
+	n.node.SetEviction(n.cfg.Eviction)
+	facts := func() any { return n.Facts() }
+	err = n.serveClients(server.Options{
 		Local:           local.New(n.node),
-		Network:         n.network,
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
-		Cluster:         n.proxy,
 		Live:            n.live,
 		UserManager:     n.users,
-		Logger:          n.cfg.Logger,
-		Version:         version.Build(),
 		Shutdown:        n.cfg.OnShutdown,
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,
-		Facts:           func() any { return n.Facts() },
+		Facts:           facts,
 		WriteRDB:        n.writeRDB,
 		Traces:          n.traces,
 		TraceEvery:      n.cfg.TraceEvery,
-	}
-	if n.certs != nil {
-		so.TLS = n.certs.Config()
-	}
-	n.node.SetEviction(n.cfg.Eviction)
-	n.server = server.New(so)
-	if err := n.server.Start(n.cfg.Addr); err != nil {
+	})
+	if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
 	if err := errors.Join(n.startProxy(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
 	}
-	if adminLn != nil {
+	if n.adminLn != nil {
 		n.console = n.newConsole()
-		var secure *tls.Config
-		if n.cfg.AdminTLS {
-			secure = n.certs.ConfigForAnyClient()
-		}
-		n.admin = admin.Serve(adminLn, admin.Options{
-			TLS:            secure,
-			Source:         n,
-			Console:        n.console,
-			Hosts:          n.cfg.AdminNames(),
-			Users:          n.users.Users,
-			Limiter:        n.server.LoginLimiter(),
-			DebugEndpoints: n.cfg.DebugEndpoints,
-			Logger:         n.cfg.Logger,
+		n.serveAdmin(admin.Options{
+			State: n.State, Stats: facts, Metrics: admin.NodeMetrics(n), Console: n.console, Users: n.users.Users,
 		})
 	}
 	return nil
@@ -280,21 +210,21 @@ func (n *Node) nodeOptions() (node.Options, error) {
 func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
-	n.node.Advertise(n.advertised(), n.adminAddr)
+	n.node.Advertise(n.advertised(), n.AdminAddr())
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {
 		return
 	}
 	if libraries := n.node.ImportedLibraries(); len(libraries) > 0 {
 		if err := n.server.RestoreFunctions(ctx, libraries); err != nil {
-			n.cfg.Logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD",
+			n.logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD",
 				"libraries", len(libraries), "err", err)
 		}
 	}
 	if n.archiver != nil {
 		n.archiver.Start()
 	}
-	n.cfg.Logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
+	n.logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
 	n.servesPeers.Store(true)
 	n.awaitUsers(ctx)
 	if n.cfg.Import != "" {
@@ -329,9 +259,9 @@ func (n *Node) awaitUsers(ctx context.Context) {
 // logUsersOfImport says who can use imported data, whose source may have had passwords.
 func (n *Node) logUsersOfImport() {
 	users, open := n.users.Summary()
-	n.cfg.Logger.Info("an import brings no users: those of this node's settings apply", "users", users)
+	n.logger.Info("an import brings no users: those of this node's settings apply", "users", users)
 	if open {
-		n.cfg.Logger.Warn("clients can use the imported data without a password: see --users-file and --requirepass")
+		n.logger.Warn("clients can use the imported data without a password: see --users-file and --requirepass")
 	}
 }
 
@@ -357,27 +287,9 @@ func (n *Node) Progress() (what string, done, total int64) {
 	return p.What, p.Done, p.Total
 }
 
-// Addr returns the address for clients, host:port.
-func (n *Node) Addr() string { return n.server.Addr().String() }
-
-// AdminAddr returns the address of the admin HTTP API, or "" without one.
-func (n *Node) AdminAddr() string { return n.adminAddr }
-
 // Reload reads the users file and the certificates again.
 func (n *Node) Reload() error {
-	errs := []error{n.users.Reload(context.Background())}
-	for _, c := range n.certificates() {
-		errs = append(errs, c.Reload())
-	}
-	return errors.Join(errs...)
-}
-
-// certificates returns those of the data port and of the peer port, by the port's name. Ports
-// without TLS are missing.
-func (n *Node) certificates() map[string]*certs.Certificates {
-	all := map[string]*certs.Certificates{"data": n.certs, "peer": n.peerCerts}
-	maps.DeleteFunc(all, func(_ string, c *certs.Certificates) bool { return c == nil })
-	return all
+	return errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
 }
 
 // Settings returns the present settings. The caller must not change them.
@@ -398,17 +310,15 @@ func (n *Node) Done() <-chan struct{} { return n.closed }
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		defer close(n.closed)
-		n.stopLoad()
+		n.stopWatchers() // and the load
 		<-n.loaded
-		n.watchers.Wait()
 		n.node.HandOver(ctx)
-		errs := []error{n.server.Stop(ctx), n.proxy.Close()}
+		errs := []error{n.close(ctx)}
 		if n.archiver != nil {
 			n.archiver.Stop()
 		}
 		n.stopTraces(ctx)
-		if n.admin != nil {
-			errs = append(errs, n.admin.Close(ctx))
+		if n.console != nil {
 			n.console.Close()
 		}
 		errs = append(errs, n.node.Close())

@@ -17,7 +17,7 @@ import (
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
-		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.cfg.Logger,
+		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.logger,
 		AskPeers: n.askPeers, Audited: n.server.Audited,
 	}
 	if !n.cfg.InMemory {

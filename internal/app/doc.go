@@ -5,5 +5,7 @@
 // [Launch] reads the users and the certificates and checks the ports before it changes anything on disk.
 // [Node.Close] stops the parts that serve clients before the part that holds the data.
 //
-// Programs use it through package vegadb, which documents the public methods.
+// A [Router] has the same ports (ports.go), and no data.
+//
+// Programs use a node through package vegadb, which documents the public methods.
 package app

@@ -1,8 +1,6 @@
 package app
 
 import (
-	"time"
-
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -40,10 +38,7 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.Version, f.Node.Addr = version.Build(), srv.Addr
 	f.Archive = n.archiveFacts()
 	f.Server, f.Commands = srv.Server, srv.Commands
-	f.Server.CertificateExpiry = map[string]time.Time{}
-	for port, c := range n.certificates() {
-		f.Server.CertificateExpiry[port] = c.Expires()
-	}
+	f.Server.CertificateExpiry = n.certificateExpiry()
 	return f
 }
 

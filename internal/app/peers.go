@@ -44,7 +44,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		if c.PeerAddr != config.PeerAuto {
 			return nil, fmt.Errorf("cannot serve peers on --peer-addr %s: %w", o.PeerAddr, err)
 		}
-		n.cfg.Logger.Info("the usual port for peers is taken: another one is used; see --peer-addr",
+		n.logger.Info("the usual port for peers is taken: another one is used; see --peer-addr",
 			"taken", o.PeerAddr)
 		o.PeerAddr = "127.0.0.1:0"
 	}
@@ -65,7 +65,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.peerCerts = peerCerts
+		n.certs[peerPort] = peerCerts
 	}
 	return o, nil
 }
@@ -80,7 +80,7 @@ func (n *Node) loadSecret(o *node.ClusterOptions) error {
 		}
 		o.SecretCreated = created
 		if created {
-			n.cfg.Logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
+			n.logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
 		}
 	}
 	var err error
@@ -97,15 +97,6 @@ func autoAddr(addr string, offset int) string {
 		return "127.0.0.1:0"
 	}
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(p+offset))
-}
-
-// probe checks that the node can listen on an address, before it changes anything on disk.
-func (n *Node) probe(addr string) error {
-	ln, err := n.network.Listen(addr, net.KeepAliveConfig{})
-	if err != nil {
-		return err
-	}
-	return ln.Close()
 }
 
 // advertised returns the address at which clients reach the node.

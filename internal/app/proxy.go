@@ -22,7 +22,7 @@ const (
 // client first needs it.
 func (n *Node) newProxy() *proxy.Cluster {
 	return proxy.New(proxy.Options{
-		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.cfg.Logger,
+		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: n.cfg.ProxyTimeout,
@@ -66,7 +66,7 @@ func (n *Node) startProxy() error {
 	}
 	err := n.server.StartProxy(addr)
 	if err != nil && n.cfg.ProxyAddr == config.ProxyAuto {
-		n.cfg.Logger.Info("the usual proxy port is taken: another one is used; see --proxy-addr", "taken", addr)
+		n.logger.Info("the usual proxy port is taken: another one is used; see --proxy-addr", "taken", addr)
 		err = n.server.StartProxy("127.0.0.1:0")
 	}
 	if err != nil {

@@ -1,13 +1,12 @@
-package app
+package app_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,19 +16,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // role is a kind of test user. Each includes the ones before.
@@ -55,13 +57,10 @@ var testUsers = []testUser{
 
 // guardedCluster is two nodes with one partition and a router, all with testUsers.
 type guardedCluster struct {
-	configs  [2]Config
-	nodes    [2]*Node
 	t        *testing.T
-	leader   *Node
-	follower *Node
+	leader   *vegadb.Node
+	follower *vegadb.Node
 	ports    map[string]string // addresses by name
-	requests int               // to the console
 
 	mu  sync.Mutex
 	log bytes.Buffer // guarded by mu; of nodes and router
@@ -97,85 +96,26 @@ func startGuarded(t *testing.T) *guardedCluster {
 		rules := map[role]string{administers: authtest.Admin, writes: authtest.Writer(u.prefix), reads: authtest.Reader(u.prefix)}
 		fmt.Fprintf(&users, "user %s on #%s %s\n", u.name, hash, rules[u.role])
 	}
-	c, dir, cfg := &guardedCluster{t: t}, t.TempDir(), Config{Server: config.Default()}
-	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes, cfg.Fsync = 1, 8<<20, 1<<20, "never"
-	cfg.UsersFile, cfg.Logger = filepath.Join(dir, "users.acl"), slog.New(slog.NewTextHandler(c, nil))
-	cfg.Console = config.ConsoleWrite
-	must(os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600))
-	must(os.WriteFile(filepath.Join(dir, "password"), []byte("ops"), 0o600))
-	cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.ClusterSecretFile = filepath.Join(dir, "cluster.secret")
-	for i := range c.nodes {
-		cfg.DataDir = t.TempDir()
-		c.configs[i] = cfg
-		c.start(i)
-		cfg.Join = c.nodes[i].PeerAddr()
-	}
-	c.await("the replicas", func() bool { return status.Settled(c.nodes[1].ClusterStatus(t.Context())) == nil })
-
-	r := c.startRouter(func(*config.Router) {})
-	c.await("a leader, the newest protocol and the router", func() bool {
-		c.leader, c.follower = c.nodes[0], c.nodes[1]
-		if !c.leader.node.Leads(c.leader.node.Partitions()[0]) {
-			c.leader, c.follower = c.follower, c.leader
-		}
-		return c.leader.node.Leads(c.leader.node.Partitions()[0]) && r.State().Ready
+	c, file := &guardedCluster{t: t}, filepath.Join(t.TempDir(), "users.acl")
+	must(os.WriteFile(file, []byte(users.String()), 0o600))
+	logger := slog.New(slog.NewTextHandler(c, nil))
+	cluster := vegadbtest.StartCluster(t, 2, func(cfg *vegadb.Config) {
+		cfg.Partitions, cfg.UsersFile, cfg.Logger = 1, file, logger
+		cfg.AdminAddr, cfg.Console = "127.0.0.1:0", config.ConsoleWrite
 	})
+	c.leader, c.follower = cluster.Nodes()[0], cluster.Nodes()[1]
+	if c.leader.Facts().Node.Led == 0 {
+		c.leader, c.follower = c.follower, c.leader
+	}
+	r := launch(t, app.RouterOptions{Logger: logger}, c.leader.Addr(), []func(*config.Router){loggingInAs(t, "ops", "ops")})
+	suite.Eventually(c.t, "the router", func() bool { return r.State().Ready })
 	c.ports = map[string]string{"data port": c.leader.Addr(), "proxy port": c.follower.ProxyAddr(), "router": r.Addr()}
 	return c
 }
 
-// startRouter starts a router that logs in to the cluster as an administrator.
-func (c *guardedCluster) startRouter(change func(*config.Router)) *router.Router {
-	c.t.Helper()
-	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr = "127.0.0.1:0", ""
-	s.Cluster, s.RequestTimeout = c.nodes[0].Addr(), time.Minute
-	s.ClusterUser, s.ClusterPasswordFile = "ops", filepath.Join(filepath.Dir(c.configs[0].UsersFile), "password")
-	change(&s)
-	r, err := router.Start(router.Options{Settings: s, Logger: c.configs[0].Logger})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() {
-		if err := r.Close(context.Background()); err != nil {
-			c.t.Error(err)
-		}
-	})
-	return r
-}
-
-// start starts node i and waits until its data is loaded.
-func (c *guardedCluster) start(i int) {
-	c.t.Helper()
-	n, err := Start(c.configs[i])
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.nodes[i] = n
-	c.t.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			c.t.Error(err)
-		}
-	})
-}
-
-func (c *guardedCluster) await(what string, holds func() bool) {
-	c.t.Helper()
-	tick, deadline := time.NewTicker(time.Millisecond), time.After(time.Minute)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			c.t.Fatalf("waited in vain: %s", what)
-		}
-	}
-}
-
 func (c *guardedCluster) dial(addr, user string) *redis.Conn {
 	c.t.Helper()
-	server := redis.Server{Address: addr, Username: user, Password: user, Timeout: time.Minute}
+	server := redis.Server{Address: addr, Username: user, Password: user, Timeout: time.Minute, Dialer: bubble.Dialer(c.t)}
 	conn, err := server.Dial(c.t.Context())
 	if err != nil {
 		c.t.Fatal(err)
@@ -260,31 +200,32 @@ func (c *guardedCluster) ways(user string) map[string]way {
 func (c *guardedCluster) open(addr, user string) *client.Client {
 	c.t.Helper()
 	o := client.Options{Addresses: []string{addr}, Username: user, Password: user, Connections: 1, Timeout: time.Minute}
-	db, err := client.Open(c.t.Context(), o)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() { db.Close() })
-	return db
+	return inprocess.Open(c.t, o)
 }
 
-func (c *guardedCluster) console(n *Node, name string) way {
-	user, err := n.users.Authenticate(name, name)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+func (c *guardedCluster) console(n *vegadb.Node, user string) way {
+	browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(c.t)}}
 	return func(args []string) string {
 		line := ""
 		for _, arg := range args {
 			line += resp.Quote([]byte(arg)) + " "
 		}
 		body, _ := json.Marshal(map[string]any{"line": line})
-		r, w := httptest.NewRequest(http.MethodPost, "/console/command", bytes.NewReader(body)), httptest.NewRecorder()
-		r.Header.Set("Content-Type", "application/json")
-		c.requests++
-		r.RemoteAddr = fmt.Sprintf("127.0.0.%d:4000", 1+c.requests%200) // each address has a rate limit
-		n.console.ServeUser(w, r, user)
-		return w.Body.String()
+		url := fmt.Sprintf("http://%s:%[1]s@%s/console/command", user, n.AdminAddr())
+		var text []byte
+		suite.Eventually(c.t, "the rate limit of the console allows a command", func() bool {
+			reply, err := browser.Post(url, "application/json", bytes.NewReader(body))
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			defer reply.Body.Close()
+			text, _ = io.ReadAll(reply.Body)
+			if reply.StatusCode == http.StatusTooManyRequests {
+				<-time.After(time.Second)
+			}
+			return reply.StatusCode != http.StatusTooManyRequests
+		})
+		return string(text)
 	}
 }
 
@@ -337,7 +278,7 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 	return args, named
 }
 
-// leastRole is the table of roles in docs/operations.md. It does not use command.Access.
+// leastRole returns the first kind of test user that may run a command. It does not use command.Access.
 func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
@@ -388,144 +329,158 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 
 func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 	t.Parallel()
-	c, checked := startGuarded(t), 0
-	for _, u := range testUsers {
-		ways, names := c.ways(u.name), []string{"other"}
-		if u.prefix != "" {
-			names = append(names, u.prefix+"1")
+	bubble.Test(t, func(t *testing.T) {
+		c, checked := startGuarded(t), 0
+		for _, u := range testUsers {
+			ways, names := c.ways(u.name), []string{"other"}
+			if u.prefix != "" {
+				names = append(names, u.prefix+"1")
+			}
+			for _, name := range names {
+				eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
+					// The quick form sends most commands on data in fewer ways, and as fewer users.
+					short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
+						spec.Name != "get" && spec.Name != "set"
+					if !named && name != names[0] || short && u.name == "guest" {
+						return
+					}
+					foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
+					allowed := u.role >= leastRole(spec) && !foreign
+					for wayName, send := range ways {
+						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
+							continue // the native protocol has no subscriptions
+						}
+						if short && containsAny(wayName, "VEGA", "native script") {
+							continue
+						}
+						checked++
+						switch reply := send(args); {
+						case allowed && denied(reply):
+							t.Errorf("%s may run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+						case !allowed && !denied(reply) && !unavailable(reply):
+							t.Errorf("%s must not run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+						}
+					}
+				})
+			}
 		}
-		for _, name := range names {
-			eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
-				// The quick form sends most commands on data in fewer ways, and as fewer users.
-				short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
-					spec.Name != "get" && spec.Name != "set"
-				if !named && name != names[0] || short && u.name == "guest" {
-					return
-				}
-				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
-				allowed := u.role >= leastRole(spec) && !foreign
-				for wayName, send := range ways {
-					if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
-						continue // the native protocol has no subscriptions
-					}
-					if short && containsAny(wayName, "VEGA", "native script") {
-						continue
-					}
-					checked++
-					switch reply := send(args); {
-					case allowed && denied(reply):
-						t.Errorf("%s may run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
-					case !allowed && !denied(reply) && !unavailable(reply):
-						t.Errorf("%s must not run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
-					}
-				}
-			})
-		}
-	}
-	t.Logf("%d requests", checked)
+		t.Logf("%d requests", checked)
+	})
 }
 
 func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
-	c := startGuarded(t)
-	least := map[wire.Op]role{
-		wire.OpSnapshot: administers, wire.OpFlush: administers, wire.OpAdmin: administers, wire.OpBackup: administers,
-		wire.OpPut: writes, wire.OpDelete: writes, wire.OpIncrement: writes, wire.OpExpire: writes,
-		wire.OpPersist: writes, wire.OpWriteBatch: writes, wire.OpPublish: writes,
-	}
-	for port, addr := range c.ports {
-		for _, u := range testUsers {
-			db := c.open(addr, u.name)
-			for _, op := range wire.Ops() { // the role is checked before the body
-				var reply wire.Response
-				err := db.Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
-				refused := strings.Contains(fmt.Sprint(string(reply.Body), err), "rules do not allow")
-				if refused != (u.role < least[op]) {
-					t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		least := map[wire.Op]role{
+			wire.OpSnapshot: administers, wire.OpFlush: administers, wire.OpAdmin: administers, wire.OpBackup: administers,
+			wire.OpPut: writes, wire.OpDelete: writes, wire.OpIncrement: writes, wire.OpExpire: writes,
+			wire.OpPersist: writes, wire.OpWriteBatch: writes, wire.OpPublish: writes,
+		}
+		for port, addr := range c.ports {
+			for _, u := range testUsers {
+				db := c.open(addr, u.name)
+				for _, op := range wire.Ops() { // the role is checked before the body
+					var reply wire.Response
+					err := db.Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
+					refused := strings.Contains(fmt.Sprint(string(reply.Body), err), "rules do not allow")
+					if refused != (u.role < least[op]) {
+						t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 func TestConsole_ChangesNothingInReadMode(t *testing.T) {
-	c := startGuarded(t)
-	conn := c.dial(c.follower.Addr(), "ops")
-	defer conn.Close()
-	exchange(conn, []string{"CONFIG", "SET", "console", "read"})
-	console := c.console(c.follower, "ops")
-	inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
-		"doctor", "replicas", "slaves", "lastsave", "no-evict"}
-	eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
-		changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
-		for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
-			append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
-			refusal := "the console only reads"
-			if request[0] == "monitor" { // no mode allows it
-				refusal = "a connection of its own"
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		conn := c.dial(c.follower.Addr(), "ops")
+		defer conn.Close()
+		exchange(conn, []string{"CONFIG", "SET", "console", "read"})
+		console := c.console(c.follower, "ops")
+		inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
+			"doctor", "replicas", "slaves", "lastsave", "no-evict"}
+		eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
+			changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
+			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
+				append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
+				refusal := "the console only reads"
+				if request[0] == "monitor" { // no mode allows it
+					refusal = "a connection of its own"
+				}
+				if reply := console(request); changes && !strings.Contains(reply, refusal) {
+					t.Errorf("%q: %s", request, reply)
+				}
 			}
-			if reply := console(request); changes && !strings.Contains(reply, refusal) {
-				t.Errorf("%q: %s", request, reply)
-			}
+		})
+		if reply := console([]string{"GET", "key"}); !strings.Contains(reply, `"failed":false`) {
+			t.Errorf("GET: %s", reply)
 		}
 	})
-	if reply := console([]string{"GET", "key"}); !strings.Contains(reply, `"failed":false`) {
-		t.Errorf("GET: %s", reply)
-	}
 }
 
 func TestAudit_NamesUserAndAddressOnEveryWayIn(t *testing.T) {
-	c := startGuarded(t)
-	logged := func(what, name string) {
-		t.Helper()
-		lines := c.takeLog()
-		if !slices.ContainsFunc(lines, func(line string) bool {
-			return strings.Contains(line, "command="+name) && strings.Contains(line, " user=ops remote=127.0.0.")
-		}) {
-			t.Errorf("%s leaves no line: %q", what, lines)
-		}
-		if strings.Contains(strings.Join(lines, " "), "hunter2") {
-			t.Errorf("%s logs a password: %q", what, lines)
-		}
-	}
-	for wayName, send := range c.ways("ops") {
-		for _, line := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH", "FUNCTION FLUSH", "SWAPDB 0 1",
-			"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
-			args := strings.Fields(line)
-			if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
-				spec, _ := types.Table().Resolve(asBytes(args))
-				logged(line+" at the "+wayName, spec.FullName())
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		logged := func(what, name string) {
+			t.Helper()
+			lines := c.takeLog()
+			if !slices.ContainsFunc(lines, func(line string) bool {
+				return strings.Contains(line, "command="+name) && strings.Contains(line, " user=ops remote=127.0.0.")
+			}) {
+				t.Errorf("%s leaves no line: %q", what, lines)
+			}
+			if strings.Contains(strings.Join(lines, " "), "hunter2") {
+				t.Errorf("%s logs a password: %q", what, lines)
 			}
 		}
-	}
-	for port, addr := range c.ports {
-		if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
-			t.Fatal(err)
+		for wayName, send := range c.ways("ops") {
+			for _, line := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH", "FUNCTION FLUSH", "SWAPDB 0 1",
+				"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
+				args := strings.Fields(line)
+				if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
+					spec, _ := types.Table().Resolve(asBytes(args))
+					logged(line+" at the "+wayName, spec.FullName())
+				}
+			}
 		}
-		logged("FLUSH at the "+port, "native.FLUSH")
-	}
-	change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
-	c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil)) // refused, but attempted
-	logged("ADMIN", "native.admin")
+		for port, addr := range c.ports {
+			if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			logged("FLUSH at the "+port, "native.FLUSH")
+		}
+		change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
+		c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil)) // refused, but attempted
+		logged("ADMIN", "native.admin")
+	})
 }
 
 func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
-	c := startGuarded(t)
-	for _, subscribe := range []string{"SUBSCRIBE", "SSUBSCRIBE"} {
-		conn := c.dial(c.leader.Addr(), "ops")
-		defer conn.Close()
-		exchange(conn, []string{subscribe, "shop:news"}, []string{subscribe, "secret"})
-	}
-	for wayName, send := range c.ways("guest") {
-		for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
-			reply := send([]string{"PUBSUB", list})
-			anyNode := wayName == "data port, native" // the client picks a node, and asks only that one
-			missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
-			if missing || strings.Contains(reply, "secret") {
-				t.Errorf("%s at the %s: %s", list, wayName, reply)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		for _, subscribe := range []string{"SUBSCRIBE", "SSUBSCRIBE"} {
+			conn := c.dial(c.leader.Addr(), "ops")
+			defer conn.Close()
+			exchange(conn, []string{subscribe, "shop:news"}, []string{subscribe, "secret"})
+		}
+		for wayName, send := range c.ways("guest") {
+			for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
+				reply := send([]string{"PUBSUB", list})
+				anyNode := wayName == "data port, native" // the client picks a node, and asks only that one
+				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
+				if missing || strings.Contains(reply, "secret") {
+					t.Errorf("%s at the %s: %s", list, wayName, reply)
+				}
+			}
+			if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
+				t.Errorf("NUMSUB at the %s: %s", wayName, reply)
 			}
 		}
-		if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
-			t.Errorf("NUMSUB at the %s: %s", wayName, reply)
-		}
-	}
+	})
 }

@@ -1,4 +1,4 @@
-package app
+package app_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -24,7 +25,7 @@ func (c *guardedCluster) change(args ...string) {
 	for port, addr := range c.ports {
 		other := c.dial(addr, "ops")
 		defer other.Close()
-		c.await("the users at the "+port, func() bool { return exchange(other, []string{"ACL", "LIST"}) == want })
+		suite.Eventually(c.t, "the users at the "+port, func() bool { return exchange(other, []string{"ACL", "LIST"}) == want })
 	}
 }
 
@@ -32,108 +33,114 @@ func (c *guardedCluster) change(args ...string) {
 // any two commands apart. The commands that the ways themselves need are always allowed.
 func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 	t.Parallel()
-	c, bits := startGuarded(t), 1
-	if suite.Long {
-		bits = 9
-	}
-	needed := []string{"multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
-	for n := range 2 * bits {
-		if n > 1 && n%2 == 0 { // one user for each further bit is enough for that
-			continue
+	bubble.Test(t, func(t *testing.T) {
+		c, bits := startGuarded(t), 1
+		if suite.Long {
+			bits = 9
 		}
-		name := fmt.Sprint("user", n)
-		has := func(spec *command.Spec) bool {
-			spec = spec.CheckedAs()
-			harmless := leastRole(spec) < leastRole(types.Table().Find("flushall"))
-			return slices.Contains(needed, spec.FullName()) || harmless && int(spec.ID)>>(n/2)&1 == n%2
-		}
-		rules := []string{"ACL", "SETUSER", name, "on", "nopass", "~mine", "&mine"}
-		for id := range types.Table().MaxID() + 1 {
-			spec := types.Table().ByID(uint16(id)) // a container comes before its subcommands
-			rules = append(rules, map[bool]string{true: "+", false: "-"}[has(spec)]+spec.FullName())
-		}
-		c.change(rules...)
-		ways := c.ways(name)
-		eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
-			for wayName, send := range ways {
-				if !suite.Long && !containsAny(wayName, "router, script", "proxy port, MULTI", "proxy port, native") {
-					continue
-				}
-				reply := send(args)
-				refusedToAll := unavailable(reply) || strings.Contains(reply, "always use database 0")
-				if has(spec) == denied(reply) && (has(spec) || !refusedToAll) {
-					t.Errorf("%s at the %s, allowed %v: %q gets %.150q", name, wayName, has(spec), args, reply)
-				}
+		needed := []string{"multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
+		for n := range 2 * bits {
+			if n > 1 && n%2 == 0 { // one user for each further bit is enough for that
+				continue
 			}
-		})
-	}
+			name := fmt.Sprint("user", n)
+			has := func(spec *command.Spec) bool {
+				spec = spec.CheckedAs()
+				harmless := leastRole(spec) < leastRole(types.Table().Find("flushall"))
+				return slices.Contains(needed, spec.FullName()) || harmless && int(spec.ID)>>(n/2)&1 == n%2
+			}
+			rules := []string{"ACL", "SETUSER", name, "on", "nopass", "~mine", "&mine"}
+			for id := range types.Table().MaxID() + 1 {
+				spec := types.Table().ByID(uint16(id)) // a container comes before its subcommands
+				rules = append(rules, map[bool]string{true: "+", false: "-"}[has(spec)]+spec.FullName())
+			}
+			c.change(rules...)
+			ways := c.ways(name)
+			eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
+				for wayName, send := range ways {
+					if !suite.Long && !containsAny(wayName, "router, script", "proxy port, MULTI", "proxy port, native") {
+						continue
+					}
+					reply := send(args)
+					refusedToAll := unavailable(reply) || strings.Contains(reply, "always use database 0")
+					if has(spec) == denied(reply) && (has(spec) || !refusedToAll) {
+						t.Errorf("%s at the %s, allowed %v: %q gets %.150q", name, wayName, has(spec), args, reply)
+					}
+				}
+			})
+		}
+	})
 }
 
 func TestRules_LimitKeysChannelsAndDatabasesOnEveryWayIn(t *testing.T) {
 	t.Parallel()
-	c := startGuarded(t)
-	ops := c.dial(c.leader.Addr(), "ops")
-	defer ops.Close()
-	exchange(ops, strings.Fields("MSET r1 public w1 secret other-secret secret s1 public"))
-	c.change(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
-	for wayName, send := range c.ways("mixed") {
-		for line, allowed := range map[string]bool{
-			"GET r1": true, "SET r1 x": false, "SET w2 x": true, "GET w1": false, "SET w1 x GET": false,
-			"GET s1": true, "MGET r1 s1": false, "PUBLISH c1 m": true, "PUBLISH c12 m": false, "SELECT 1": false,
-			"SORT r1 GET other-*": false, "FLUSHALL": false, "KEYS *": true, "SCAN 0 COUNT 1000": true, "RANDOMKEY": true,
-		} {
-			reply := send(strings.Fields(line))
-			refused := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
-			if refused == allowed && !unavailable(reply) || strings.Contains(reply, "secret") {
-				t.Errorf("%s at the %s: %.150q", line, wayName, reply)
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		ops := c.dial(c.leader.Addr(), "ops")
+		defer ops.Close()
+		exchange(ops, strings.Fields("MSET r1 public w1 secret other-secret secret s1 public"))
+		c.change(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
+		for wayName, send := range c.ways("mixed") {
+			for line, allowed := range map[string]bool{
+				"GET r1": true, "SET r1 x": false, "SET w2 x": true, "GET w1": false, "SET w1 x GET": false,
+				"GET s1": true, "MGET r1 s1": false, "PUBLISH c1 m": true, "PUBLISH c12 m": false, "SELECT 1": false,
+				"SORT r1 GET other-*": false, "FLUSHALL": false, "KEYS *": true, "SCAN 0 COUNT 1000": true, "RANDOMKEY": true,
+			} {
+				reply := send(strings.Fields(line))
+				refused := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
+				if refused == allowed && !unavailable(reply) || strings.Contains(reply, "secret") {
+					t.Errorf("%s at the %s: %.150q", line, wayName, reply)
+				}
 			}
 		}
-	}
-	for port, addr := range c.ports {
-		db := c.open(addr, "mixed")
-		for _, test := range []struct {
-			op      wire.Op
-			flags   uint8
-			key     string
-			allowed bool
-		}{
-			{wire.OpGet, 0, "r1", true}, {wire.OpGet, 0, "w1", false}, {wire.OpDelete, 0, "w3", true},
-			{wire.OpDelete, wire.WriteReturnOld, "w1", false}, {wire.OpDelete, 0, "r1", false},
-		} {
-			request := wire.Request{Op: test.op, OpFlags: test.flags, Body: []byte(test.key)}
-			if test.op == wire.OpDelete {
-				request.Body = wire.AppendDelete(nil, test.flags, test.key, 0)
+		for port, addr := range c.ports {
+			db := c.open(addr, "mixed")
+			for _, test := range []struct {
+				op      wire.Op
+				flags   uint8
+				key     string
+				allowed bool
+			}{
+				{wire.OpGet, 0, "r1", true}, {wire.OpGet, 0, "w1", false}, {wire.OpDelete, 0, "w3", true},
+				{wire.OpDelete, wire.WriteReturnOld, "w1", false}, {wire.OpDelete, 0, "r1", false},
+			} {
+				request := wire.Request{Op: test.op, OpFlags: test.flags, Body: []byte(test.key)}
+				if test.op == wire.OpDelete {
+					request.Body = wire.AppendDelete(nil, test.flags, test.key, 0)
+				}
+				var reply wire.Response
+				err := db.Forward(t.Context(), 0, &request, &reply)
+				if err != nil || (reply.Status == wire.PermissionDenied) == test.allowed {
+					t.Errorf("%+v at the %s: %v, %v", test, port, reply.Status, err)
+				}
 			}
-			var reply wire.Response
-			err := db.Forward(t.Context(), 0, &request, &reply)
-			if err != nil || (reply.Status == wire.PermissionDenied) == test.allowed {
-				t.Errorf("%+v at the %s: %v, %v", test, port, reply.Status, err)
+			var keys []string
+			for e, err := range db.Scan(t.Context()) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				keys = append(keys, string(e.Key))
+			}
+			if slices.Sort(keys); !slices.Equal(keys, []string{"r1", "s1"}) {
+				t.Errorf("a scan at the %s has the values of %q", port, keys)
 			}
 		}
-		var keys []string
-		for e, err := range db.Scan(t.Context()) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			keys = append(keys, string(e.Key))
-		}
-		if slices.Sort(keys); !slices.Equal(keys, []string{"r1", "s1"}) {
-			t.Errorf("a scan at the %s has the values of %q", port, keys)
-		}
-	}
+	})
 }
 
 func TestRemovedUser_LosesItsConnectionsAtEveryPort(t *testing.T) {
 	t.Parallel()
-	c := startGuarded(t)
-	ping := map[string]func() string{}
-	for port, addr := range c.ports {
-		conn := c.dial(addr, "app")
-		defer conn.Close()
-		ping[port] = func() string { return exchange(conn, []string{"PING"}) }
-	}
-	c.change("ACL", "DELUSER", "app")
-	for port, send := range ping {
-		c.await("the end of the connection at the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		ping := map[string]func() string{}
+		for port, addr := range c.ports {
+			conn := c.dial(addr, "app")
+			defer conn.Close()
+			ping[port] = func() string { return exchange(conn, []string{"PING"}) }
+		}
+		c.change("ACL", "DELUSER", "app")
+		for port, send := range ping {
+			suite.Eventually(c.t, "the end of the connection at the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
+		}
+	})
 }

@@ -19,7 +19,7 @@ func (n *Node) startTraces() (err error) {
 		Service:  "vegadb",
 		Version:  version.Build(),
 		Instance: cmp.Or(n.cfg.AdvertiseAddr, n.cfg.Addr),
-		Logger:   n.cfg.Logger,
+		Logger:   n.logger,
 	})
 	if err != nil {
 		return fmt.Errorf("otlp-endpoint: %w", err)

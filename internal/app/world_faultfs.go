@@ -14,7 +14,7 @@ import (
 // contain it.
 func (n *Node) enterWorld(o *node.Options) error {
 	socket := os.Getenv(faultfs.Variable)
-	n.cfg.Logger.Warn(
+	n.logger.Warn(
 		"THIS IS A BUILD FOR TESTS (tag faultfs): its disk and its clock fail on command. Keep no data with it",
 		"version", version.Release, "commanded_by", socket)
 	if socket == "" || o.Dir == "" {

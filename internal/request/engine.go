@@ -58,7 +58,7 @@ type Host interface {
 }
 
 // Engine is the part of *engine.Engine that a server uses. Package engine documents the methods. A
-// router has no Engine, so it links neither Raft nor the log.
+// router has no Engine.
 type Engine interface {
 	Connect(client Client) LocalBackend
 

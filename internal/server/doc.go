@@ -12,7 +12,7 @@
 //	sockets     a connection  └─▶ native ─┘                      └─▶ proxy    the data of a cluster
 //
 // Read package session first. Packages redis and native import it, and not each other. None of the three
-// imports the engine or the node: Options.NewEngine and Options.Local supply them, so a router links
+// imports the engine or the node: Options.NewEngine and Options.Local supply them, and a router has
 // neither.
 //
 // # Goroutines

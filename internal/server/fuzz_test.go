@@ -37,7 +37,7 @@ func FuzzSession(f *testing.F) {
 		}
 		o := harnessOptions{}
 		if seed&1 != 0 {
-			o.server = func(so *Options) { so.Users = users }
+			o.server = func(so *Options) { so.UserManager = users }
 		}
 		if seed&4 != 0 {
 			o.peer = newPeer()

@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/prakashpandey/vegadb/internal/server/router"
+	"github.com/prakashpandey/vegadb/internal/app"
 )
 
 // Env is the environment of a command: arguments, variables, streams and signals. Tests replace it.
@@ -20,10 +20,10 @@ type Env struct {
 	// Signals delivers SIGINT, SIGTERM and SIGHUP.
 	Signals <-chan os.Signal
 	// Start starts a router and returns when it listens.
-	Start func(router.Options) (Router, error)
+	Start func(app.RouterOptions) (Router, error)
 }
 
-// Router is a running router. *router.Router implements it.
+// Router is a running router. *app.Router implements it.
 type Router interface {
 	Addr() string
 	AdminAddr() string
@@ -38,10 +38,10 @@ func Main() int {
 	return Run(&Env{
 		Args: os.Args[1:], Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr,
 		ReadFile: os.ReadFile, Signals: signals,
-		Start: func(o router.Options) (Router, error) {
-			r, err := router.Start(o)
+		Start: func(o app.RouterOptions) (Router, error) {
+			r, err := app.StartRouter(o)
 			if err != nil {
-				return nil, err // a nil *router.Router in the interface would not equal nil
+				return nil, err // a nil *app.Router in the interface would not equal nil
 			}
 			return r, nil
 		},

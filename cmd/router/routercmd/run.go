@@ -8,16 +8,16 @@ import (
 	"syscall"
 
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 )
 
 // run runs a router until a signal ends it.
 func run(env *Env, s config.Router) error {
 	logger := commandline.NewLogger(env.Stderr, &s.Front, new(slog.LevelVar))
 	defer commandline.LimitHeap(s.HeapBytes)()
-	r, err := env.Start(router.Options{Settings: s, Version: version.Build(), Logger: logger})
+	r, err := env.Start(app.RouterOptions{Settings: s, Logger: logger})
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 )
 
 // buffer is a writer that may be read while others write.
@@ -43,7 +43,7 @@ type world struct {
 	Env
 	out, err buffer
 	signals  chan os.Signal
-	options  router.Options
+	options  app.RouterOptions
 	reload   error
 	reloads  int
 	close    func() error
@@ -56,7 +56,7 @@ func newWorld(args ...string) *world {
 		ReadFile: func(path string) ([]byte, error) {
 			return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 		},
-		Start: func(o router.Options) (Router, error) {
+		Start: func(o app.RouterOptions) (Router, error) {
 			w.options = o
 			return w, nil
 		},
@@ -171,7 +171,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		"exposed":          {[]string{"--cluster=a:1", "--addr=:8350"}, nil, "--allow-no-auth"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
 		"no start": {[]string{"--cluster=a:1"}, func(w *world) {
-			w.Start = func(router.Options) (Router, error) { return nil, fmt.Errorf("two\nlines") }
+			w.Start = func(app.RouterOptions) (Router, error) { return nil, fmt.Errorf("two\nlines") }
 		}, "two; lines"},
 		"no clean stop": {[]string{"--cluster=a:1"}, func(w *world) {
 			w.close = func() error { return errors.New("boom") }

@@ -1,8 +1,8 @@
 // Package nodeapi describes what a front end needs from the node of its own process, apart from the execution
 // of requests: its state, its log, statistics, snapshots, backups and the administration of the cluster.
 //
-// It has only interfaces, plain data and errors. So a program without a node, such as vega-router, does not
-// link Raft, the log or snapshots because of it. Package server/local implements the interfaces.
+// It has only interfaces, plain data and errors. So the front ends can be read and tested without Raft,
+// the log or snapshots. Package server/local implements the interfaces.
 //
 //	withNode := server.Options{Local: local.New(n)}
 //	router := server.Options{} // the zero Local: no node

@@ -134,8 +134,8 @@ func timestamp(t time.Time) float64 {
 	return float64(t.UnixMilli()) / 1000
 }
 
-// newCollector returns the metrics of a node.
-func newCollector(source Source) Collector {
+// NodeMetrics returns the metrics of a node.
+func NodeMetrics(source Source) Collector {
 	return Collector{Prefix: "vegadb_", Report: func(s Scrape) {
 		f := source.Facts()
 		s.Fields(f)

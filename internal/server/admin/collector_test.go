@@ -13,7 +13,7 @@ import (
 )
 
 func TestMetrics_FollowPrometheusConventions(t *testing.T) {
-	problems, err := testutil.CollectAndLint(newCollector(busyNode()))
+	problems, err := testutil.CollectAndLint(NodeMetrics(busyNode()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 
 func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(newCollector(busyNode()))
+	registry.MustRegister(NodeMetrics(busyNode()))
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)

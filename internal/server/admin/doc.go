@@ -1,14 +1,14 @@
 // Package admin serves HTTP or HTTPS for operators and monitoring.
 //
-//	/, /console/      a page for people: the console of a node (package console), a table for a router
+//	/, /console/      a page for people: the console of a node (package console), the statistics of a router
 //	/healthz          200 while the process runs
 //	/readyz           200 when the node serves data; 503 with the progress while it loads
 //	/metrics          metrics for Prometheus
 //	/api/v1/stats     Facts as JSON
 //	/debug/pprof/     profiles, if a setting enables them
 //
-// The package gets all its data from a Source. Its Facts are the JSON of /api/v1/stats, so fields
-// may be added, but never renamed. A router implements Program instead.
+// The package gets all its data through Options. Stats is the JSON of /api/v1/stats, so fields
+// may be added, but never renamed.
 //
 // Invariants:
 //

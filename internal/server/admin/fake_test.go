@@ -78,7 +78,9 @@ func get(t *testing.T, h http.Handler, path, name, password string, header ...st
 	return w
 }
 
-func options(s Source) Options { return Options{Source: s, Logger: slog.New(slog.DiscardHandler)} }
+func options(s Source) Options {
+	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s), Logger: slog.New(slog.DiscardHandler)}
+}
 
 // threeUsers are ann (admin), wes (write) and rea (read), each with its own
 // name as password.

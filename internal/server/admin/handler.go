@@ -32,22 +32,18 @@ func newHandler(o Options) *handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	if o.Program != nil {
-		registry.MustRegister(o.Program.Metrics)
-	} else {
-		registry.MustRegister(newCollector(o.Source))
-	}
+	registry.MustRegister(o.Metrics)
 	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 
 	h.mux.HandleFunc("GET /healthz", h.health)
 	h.mux.HandleFunc("GET /readyz", h.ready)
 	h.mux.Handle("GET /metrics", h.guarded(auth.Statistics, metrics.ServeHTTP))
 	h.mux.Handle("GET /api/v1/stats", h.guarded(auth.Statistics, h.stats))
-	if o.Program == nil && o.Console != nil {
+	if o.Console != nil {
 		h.mux.Handle("/{$}", h.guardedFor(auth.Statistics, o.Console.ServeUser))
 		h.mux.Handle("/console/", h.guardedFor(auth.Statistics, o.Console.ServeUser))
-	} else if o.Program != nil {
-		h.mux.Handle("GET /{$}", h.guarded(auth.Statistics, h.index))
+	} else {
+		h.mux.Handle("GET /{$}", h.guarded(auth.Statistics, h.stats))
 	}
 	if o.DebugEndpoints {
 		h.mux.Handle("GET /debug/pprof/", h.guarded(auth.Administer, pprof.Index))
@@ -150,16 +146,9 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
-func (h *handler) state() stats.State {
-	if h.opts.Program != nil {
-		return h.opts.Program.State()
-	}
-	return h.opts.Source.State()
-}
-
 // ready answers with text, or with JSON if the client accepts it.
 func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
-	state := h.state()
+	state := h.opts.State()
 	code := http.StatusServiceUnavailable
 	if state.Ready && !state.Stopping {
 		code = http.StatusOK
@@ -199,11 +188,7 @@ func Describe(s stats.State) string {
 }
 
 func (h *handler) stats(w http.ResponseWriter, _ *http.Request) {
-	if h.opts.Program != nil {
-		writeJSON(w, http.StatusOK, h.opts.Program.Stats())
-		return
-	}
-	writeJSON(w, http.StatusOK, h.opts.Source.Facts())
+	writeJSON(w, http.StatusOK, h.opts.Stats())
 }
 
 func writeJSON(w http.ResponseWriter, code int, v any) {

@@ -64,26 +64,6 @@ func TestStats_AreTheFacts(t *testing.T) {
 	wantContains(t, w.Body.String(), `"used_bytes"`, `"refused_no_space_total": 2`, `"durability": "always"`)
 }
 
-func TestIndex_NeedsNothingFromElsewhereAndEscapes(t *testing.T) {
-	o := options(nil)
-	o.Program = &Program{State: func() stats.State { return stats.State{Ready: true} }, Rows: func() [][2]string { return [][2]string{{"cluster", "<script>alert(1)</script>"}} },
-		Commands: func() []stats.Command { return busyNode().facts.Commands }}
-	w := get(t, newHandler(o), "/", "", "")
-	body := w.Body.String()
-	if w.Code != 200 {
-		t.Fatalf("%d %s", w.Code, body)
-	}
-	wantContains(t, body, "ready", "&lt;script&gt;", "/metrics", "1\u00a0234\u00a0567", "--paper")
-	for _, bad := range []string{"<script", "http://", "https://", "src=", "@import", "/debug/pprof"} {
-		if strings.Contains(body, bad) {
-			t.Errorf("the page holds %q", bad)
-		}
-	}
-	if csp := w.Header().Get("Content-Security-Policy"); !strings.Contains(csp, "default-src 'none'") {
-		t.Errorf("Content-Security-Policy %q", csp)
-	}
-}
-
 func TestAbout_DescribesANode(t *testing.T) {
 	text := func(f stats.Facts) (all string) {
 		for _, row := range About(f, time.Now()) {

@@ -26,9 +26,10 @@ const (
 
 // Options configure the admin server.
 type Options struct {
-	Source         Source        // the node
-	Program        *Program      // in place of Source: what is served is no node
-	Console        Console       // the page for people of a node
+	State          func() stats.State
+	Stats          func() any    // the body of /api/v1/stats
+	Metrics        Collector     // in addition to those of Go and the process
+	Console        Console       // the page for people; nil: they get Stats
 	Hosts          []string      // names that requests may use besides localhost and IP addresses
 	Users          *auth.Users   // nil: everybody may look
 	Limiter        *auth.Limiter // nil: failed logins are not limited
@@ -41,15 +42,6 @@ type Options struct {
 type Console interface {
 	// ServeUser answers a request of a user that has logged in, or of default if that needs no password.
 	ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User)
-}
-
-// Program provides the information about a program that is not a node: the router.
-type Program struct {
-	State    func() stats.State
-	Stats    func() any             // the body of /api/v1/stats
-	Rows     func() [][2]string     // rows of the index page: name and text
-	Commands func() []stats.Command // commands that were called
-	Metrics  Collector              // in addition to those of Go and the process
 }
 
 // HTTP is a running admin server.

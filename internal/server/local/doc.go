@@ -1,6 +1,5 @@
 // Package local connects the front end with the node of its own process. It implements the
 // interfaces of package nodeapi, and is the only package below server that imports package node.
-// vega-router does not link it.
 //
 //	s := server.New(server.Options{Local: local.New(n), ...})
 //

@@ -8,10 +8,11 @@ import (
 
 // Stats count what was sent to the cluster.
 type Stats struct {
-	Total    uint64            `json:"total"`
-	Cut      uint64            `json:"cut_total"`      // commands and batches divided by partition
-	Together uint64            `json:"together_total"` // reads answered by the reply to an equal one
-	Failed   map[string]uint64 `json:"failed_total"`   // by status
+	Total    uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
+	Cut      uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
+	Together uint64 `json:"together_total" metric:"reads_together_total" help:"Reads answered by an equal one."`
+
+	Failed map[string]uint64 `json:"failed_total" metric:"forward_failures_total status" help:"Failed requests."`
 }
 
 // statusCount is above every status of package wire.

@@ -16,7 +16,7 @@ var mayImport = map[string]string{
 	// Programs and public packages.
 	"cmd/...":        "",
 	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
-	"cmd/router/...": "cmd/router/... cmd/internal/... server/router",
+	"cmd/router/...": "cmd/router/... cmd/internal/... app",
 	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax history tools/... types",
 	"cmd/lab":        "verify/lab/...",
 
@@ -48,7 +48,6 @@ var mayImport = map[string]string{
 	"server/proxy":   "auth request retry script client storage/store cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
-	"server/router":  "auth request server/... client command/... types",
 
 	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
@@ -92,8 +91,8 @@ var mayImport = map[string]string{
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 
 	// Tests and helpers for the build.
-	"verify/inprocess": ". app client server/router vegadbtest verify/...",
-	"verify/...": ". verify/... client cluster/... command/... history/... node server/router " +
+	"verify/inprocess": ". app client vegadbtest verify/...",
+	"verify/...": ". verify/... client cluster/... command/... history/... node app " +
 		"storage/... tools/... types/...",
 	"test/...":      "",
 	"scripts/...":   "",

@@ -7,8 +7,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -29,7 +29,7 @@ func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (addres
 }
 
 // StartRouter starts a router in front of the nodes at these addresses, and waits until it has reached them.
-func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) *router.Router {
+func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) *app.Router {
 	t.Helper()
 	settings := config.DefaultRouter()
 	settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
@@ -37,7 +37,7 @@ func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) 
 	for _, option := range options {
 		option(&settings)
 	}
-	r, err := router.Start(router.Options{Settings: settings, Network: bubble.Network(t)})
+	r, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: bubble.Network(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
 
@@ -29,8 +29,8 @@ func (w *World) runRouter(ctx context.Context) {
 		settings.Front.AllowNoAuth = true
 		goroutines, network := seeded.NewMachine(), w.net.Start(routerHost)
 		goroutines.Go(func() {
-			o := router.Options{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
-			if _, err := router.Start(o); err != nil {
+			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
+			if _, err := app.StartRouter(o); err != nil {
 				w.fail("the router does not start: %v", err)
 			}
 		})

@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"bytes"
@@ -20,6 +20,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -97,7 +98,7 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	}
 	c.ask("FLUSHALL", "OK")
 	c.ask("CLIENT GETNAME", "me")
-	if n := r.server.Stats().AuthFailures; n != 1 {
+	if n := r.Server().Stats().AuthFailures; n != 1 {
 		t.Errorf("%d failures", n)
 	}
 }
@@ -186,8 +187,8 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 				t.Error("the router is ready")
 			}
 		}
-		wantLoading(launch(t, Options{}, node.Addr(), nil))
-		wantLoading(launch(t, Options{}, node.Addr(), []func(*config.Router){loggingInAs(t, "app", "secret")}))
+		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), nil))
+		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), []func(*config.Router){loggingInAs(t, "app", "secret")}))
 
 		c := r.dial()
 		c.ask("AUTH app secret", "OK")
@@ -327,7 +328,7 @@ func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 		s := config.DefaultRouter()
 		s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", "127.0.0.1:1"
 		tc.change(&s)
-		r, err := Start(Options{Settings: s})
+		r, err := app.StartRouter(app.RouterOptions{Settings: s})
 		if err == nil {
 			r.Close(t.Context())
 		}

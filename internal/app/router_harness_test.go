@@ -1,7 +1,8 @@
-package router
+package app_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -50,7 +52,7 @@ func (b *logBuffer) String() string {
 
 // testRouter is a router in front of a fake cluster.
 type testRouter struct {
-	*Router
+	*app.Router
 	t   testing.TB
 	log *logBuffer
 	// cutOff: the router was closed with requests under way, which nobody has counted out.
@@ -67,7 +69,7 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 		}
 		return b, nil
 	}
-	r := launch(t, Options{open: open, poll: 10 * time.Millisecond}, "fake:1", change)
+	r := launch(t, app.RouterTo(open, 10*time.Millisecond), "fake:1", change)
 	if b != nil {
 		r.eventually("the cluster is reached", func() bool { return r.State().Ready })
 	}
@@ -75,7 +77,7 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 }
 
 // launch starts a router on the test's network, and does not wait for its cluster.
-func launch(t testing.TB, o Options, cluster string, change []func(*config.Router)) *testRouter {
+func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*config.Router)) *testRouter {
 	t.Helper()
 	s := config.DefaultRouter()
 	s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", cluster
@@ -83,9 +85,9 @@ func launch(t testing.TB, o Options, cluster string, change []func(*config.Route
 		f(&s)
 	}
 	log := &logBuffer{}
-	o.Settings, o.Version, o.Network = s, "test", bubble.Network(t)
-	o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	r, err := Start(o)
+	o.Settings, o.Network = s, bubble.Network(t)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.NewTextHandler(log, nil)))
+	r, err := app.StartRouter(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,14 +101,14 @@ func launch(t testing.TB, o Options, cluster string, change []func(*config.Route
 		if tr.cutOff {
 			return
 		}
-		if n := r.server.Stats().InFlight; n != 0 {
+		if n := r.Server().Stats().InFlight; n != 0 {
 			t.Errorf("%d requests are counted as in flight behind the end", n)
 		}
-		if n := r.server.Stats().OutputBytes; n != 0 {
+		if n := r.Server().Stats().OutputBytes; n != 0 {
 			t.Errorf("%d bytes of replies are counted as held behind the end", n)
 		}
 		for p := range metrics.Protocols {
-			if n := r.server.Stats().Connections[p.String()]; n != 0 {
+			if n := r.Server().Stats().Connections[p.String()]; n != 0 {
 				t.Errorf("%d connections of protocol %s are counted behind the end", n, p)
 			}
 		}
@@ -122,7 +124,7 @@ func (r *testRouter) eventually(what string, holds func() bool) {
 
 // connections is how many connections are open.
 func (r *testRouter) connections() (n int64) {
-	for _, open := range r.server.Stats().Connections {
+	for _, open := range r.Server().Stats().Connections {
 		n += open
 	}
 	return n

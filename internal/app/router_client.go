@@ -1,4 +1,4 @@
-package router
+package app
 
 import (
 	"crypto/tls"

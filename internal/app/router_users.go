@@ -1,4 +1,4 @@
-package router
+package app
 
 import (
 	"cmp"
@@ -35,7 +35,7 @@ const (
 
 // fetchFirst tries once to get the users, so that the first clients of a healthy cluster get no error.
 func (f *usersFollower) fetchFirst() {
-	for f.cluster.Connecting() {
+	for began := time.Now(); f.cluster.Connecting() && time.Since(began) < usersTimeout; {
 		time.Sleep(time.Millisecond)
 	}
 	f.update(context.Background())

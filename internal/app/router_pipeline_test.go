@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"bytes"
@@ -240,7 +240,7 @@ func TestPipeline_EqualReadsThatWaitAreSentAsOne(t *testing.T) {
 	c := r.dial()
 	c.send("SET k 1", "GET k", "GET k", "STRLEN k", "GET k", "GET k", "INCR k", "GET k")
 	b.wait(t)
-	r.eventually("everything has been taken in", func() bool { return r.server.Stats().InFlight == 8 })
+	r.eventually("everything has been taken in", func() bool { return r.Server().Stats().InFlight == 8 })
 	close(b.release)
 	for _, want := range []string{"OK", "1", "1", "1", "1", "1", "2", "2"} {
 		if got := c.reply(); got != want {
@@ -250,7 +250,7 @@ func TestPipeline_EqualReadsThatWaitAreSentAsOne(t *testing.T) {
 	if got := strings.Join(f.history("k"), ", "); got != "SET k 1, GET k, STRLEN k, GET k, INCR k, GET k" {
 		t.Errorf("carried out: %s", got)
 	}
-	if n := r.cluster.Stats().Together; n != 2 {
+	if n := r.Proxy().Stats().Together; n != 2 {
 		t.Errorf("%d reads are counted as answered by others", n)
 	}
 }

@@ -1,72 +1,14 @@
 package admin
 
 import (
-	"bytes"
-	"cmp"
-	_ "embed"
 	"fmt"
-	"html/template"
-	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
-
-// index serves the page that a person sees in a browser if the program has no console: its state, and links to
-// more details. The page loads nothing from other servers.
-func (h *handler) index(w http.ResponseWriter, _ *http.Request) {
-	state := h.opts.Program.State()
-	data := indexData{
-		Theme: template.CSS(theme.CSS), Status: Describe(state), Good: state.Ready && !state.Stopping,
-		Rows: h.opts.Program.Rows(), Commands: busiest(h.opts.Program.Commands()), Debug: h.opts.DebugEndpoints,
-	}
-	var body bytes.Buffer
-	if err := indexPage.Execute(&body, data); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Write(body.Bytes())
-}
-
-//go:embed index.html.tmpl
-var indexText string
-
-var indexPage = template.Must(template.New("index").Funcs(template.FuncMap{
-	"thousands": thousands,
-	"quantile":  func(c stats.Command, q float64) string { return roughSeconds(c.Latency.Quantile(q)) },
-}).Parse(indexText))
-
-type indexData struct {
-	Theme    template.CSS
-	Status   string
-	Good     bool
-	Rows     [][2]string
-	Commands []stats.Command
-	Debug    bool
-}
-
-// shownCommands is the maximum number of commands on the page.
-const shownCommands = 20
-
-// busiest returns the commands with most calls.
-func busiest(all []stats.Command) []stats.Command {
-	slices.SortFunc(all, func(a, b stats.Command) int { return cmp.Compare(b.Latency.Count(), a.Latency.Count()) })
-	return all[:min(len(all), shownCommands)]
-}
-
-// roughSeconds returns a duration with three digits: "4.1 ms".
-func roughSeconds(s float64) string {
-	if s >= 1 {
-		return fmt.Sprintf("%.3g s", s)
-	}
-	return fmt.Sprintf("%.3g ms", s*1000)
-}
 
 // About describes a node in rows of a name and a text, for people.
 func About(f stats.Facts, now time.Time) (rows [][2]string) {

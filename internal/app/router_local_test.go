@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"fmt"
@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -33,7 +33,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.ask("COMMAND COUNT", fmt.Sprint(len(types.Table().All())))
 	c.ask("COMMAND GETKEYS mset a 1 b 2", "[a b]")
 	c.ask("CLUSTER KEYSLOT foo", "12182")
-	c.ask("CLUSTER MYID", r.server.ID()+"00000000")
+	c.ask("CLUSTER MYID", r.Server().ID()+"00000000")
 	c.ask("CONFIG GET maxclients", "[maxclients 10000]")
 	c.ask("CONFIG SET maxclients 5", "-ERR the settings of a router can only be changed at its start: see vega-router --help")
 	c.ask("SAVE", "-ERR a router does not support this command: connect to a node")
@@ -65,7 +65,7 @@ func TestRouter_IsALoneNodeThatHoldsEverySlot(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.dial()
 	host, port, _ := strings.Cut(r.Addr(), ":")
-	c.ask("CLUSTER SLOTS", fmt.Sprintf("[[0 16383 [%s %s %s []]]]", host, port, r.server.ID()+"00000000"))
+	c.ask("CLUSTER SLOTS", fmt.Sprintf("[[0 16383 [%s %s %s []]]]", host, port, r.Server().ID()+"00000000"))
 	c.send("CLUSTER SHARDS")
 	if got := c.reply(); !strings.Contains(got, "[0 16383]") || !strings.Contains(got, "endpoint "+host) || !strings.Contains(got, "port "+port) {
 		t.Errorf("%q", got)
@@ -180,9 +180,8 @@ func TestRouter_ListingThatIsTooLongIsRefused(t *testing.T) {
 func TestRouter_WithoutAClusterClientsAreToldSo(t *testing.T) {
 	r := startRouter(t, nil)
 	c := r.dial()
-	c.ask("PING", "PONG")
-	for _, line := range []string{"GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "CLUSTER COUNTKEYSINSLOT 1"} {
-		c.ask(line, "-CLUSTERDOWN "+proxy.ErrNotConnected.Text)
+	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "CLUSTER COUNTKEYSINSLOT 1"} {
+		c.ask(line, "-LOADING "+auth.ErrLoading.Text)
 	}
 	r.eventually("the failure is known", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
 	if s := r.State(); s.Ready {

@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -82,7 +83,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Router)) *testRouter {
 	t.Helper()
 	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = patience })
-	r := launch(t, Options{poll: 50 * time.Millisecond}, strings.Join(addresses, ","), change)
+	r := launch(t, app.RouterTo(nil, 50*time.Millisecond), strings.Join(addresses, ","), change)
 	r.eventually("the cluster is reached", func() bool { return r.State().Ready })
 	return r
 }

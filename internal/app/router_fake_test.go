@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -98,15 +99,15 @@ func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
-	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.server.ID() || h.Features != wire.FeatureSessions ||
-		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != "test" {
+	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Server().ID() || h.Features != wire.FeatureSessions ||
+		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("%+v", h)
 	}
 	if c := r.native(); c.ask(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
 		t.Error("the reply has another id")
 	}
 	without := startRouter(t, nil)
-	if h := without.native().hello; h.Status != wire.Unavailable || h.RetryAfterMs == 0 || h.Message == "" {
+	if h := without.native().hello; h.Status != wire.Loading || h.Message == "" {
 		t.Errorf("without a cluster: %+v", h)
 	}
 }

@@ -1,4 +1,4 @@
-package router
+package app_test
 
 import (
 	"bytes"
@@ -19,9 +19,9 @@ import (
 // wantClosedFor waits until the only connection is closed for a reason and nothing is left of what it asked for.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
-	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.server.Stats().Closed[reason.String()] == 1 })
+	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
 	r.eventually("its requests and replies are given up", func() bool {
-		st := r.server.Stats()
+		st := r.Server().Stats()
 		return st.InFlight == 0 && st.OutputBytes == 0
 	})
 }
@@ -74,7 +74,7 @@ func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
 		if got := c.reply(); len(got) != 1<<20 {
 			t.Fatalf("reply %d has %d bytes", i, len(got))
 		}
-		if held := r.server.Stats().OutputBytes; held > 16<<20 {
+		if held := r.Server().Stats().OutputBytes; held > 16<<20 {
 			t.Fatalf("%d bytes are held", held)
 		}
 	}
@@ -91,13 +91,13 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	go c.Write(sent)
 	b.wait(t)
 	r.eventually("the later replies of the first window wait", func() bool {
-		return r.server.Stats().OutputBytes >= 7<<20
+		return r.Server().Stats().OutputBytes >= 7<<20
 	})
 	other := r.dial()
 	for range 200 { // time in which the router could forward more
 		other.ask("GET small", "(nil)")
 	}
-	if held := r.server.Stats().OutputBytes; held > 8<<20 {
+	if held := r.Server().Stats().OutputBytes; held > 8<<20 {
 		t.Errorf("%d bytes are held", held)
 	}
 	close(b.release)
@@ -114,14 +114,14 @@ func TestLimits_LargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
 	go c.Write(sent)
-	r.eventually("the router waits for the peer", func() bool { return r.server.Stats().InFlight == 0 && r.server.Stats().OutputBytes > 1<<20 })
-	if held := r.server.Stats().OutputBytes; held > 16<<20 {
+	r.eventually("the router waits for the peer", func() bool { return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20 })
+	if held := r.Server().Stats().OutputBytes; held > 16<<20 {
 		t.Errorf("%d bytes are held", held)
 	}
 	r.dial().ask("PING", "PONG")
 	c.Close() // otherwise the router may start more of its requests while it stops
 	r.eventually("the connection's requests have ended", func() bool {
-		stats := r.server.Stats()
+		stats := r.Server().Stats()
 		return stats.InFlight == 0 && stats.OutputBytes == 0
 	})
 }
@@ -256,7 +256,7 @@ func TestLimits_PeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
 	b.wait(t)
 	c.Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
-	r.eventually("nothing is under way", func() bool { return r.server.Stats().InFlight == 0 && r.connections() == 0 })
+	r.eventually("nothing is under way", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
 }
 
 func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
@@ -311,6 +311,6 @@ func TestClose_DoesNotWaitForEver(t *testing.T) {
 	if err := r.Close(ctx); err == nil {
 		t.Error("closed without an error though a request was under way")
 	}
-	r.closeErr, r.cutOff = nil, true // seen: not for the cleanup to complain about
+	r.cutOff = true
 	c.wantClosed()
 }

@@ -1,0 +1,17 @@
+package app
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+)
+
+// RouterTo returns the options of a router whose cluster is what open returns.
+func RouterTo(open func(context.Context) (proxy.Client, error), poll time.Duration) RouterOptions {
+	return RouterOptions{open: open, poll: poll}
+}
+
+func (r *Router) Server() *server.Server { return r.server }
+func (r *Router) Proxy() *proxy.Cluster  { return r.proxy }

@@ -1,0 +1,96 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// RouterOptions configure a Router.
+type RouterOptions struct {
+	Settings config.Router
+	Logger   *slog.Logger    // nil: no log
+	Network  network.Network // for clients and for the cluster; nil: that of the operating system
+
+	// open connects to the cluster; nil: with the settings.
+	open func(ctx context.Context) (proxy.Client, error)
+	// poll is the interval of requests for the topology and the users; 0: their defaults.
+	poll time.Duration
+}
+
+// Router is vega-router: the ports of a node, without a node. It forwards all requests to a cluster.
+//
+// A router keeps no state that a client could miss: scan cursors are the cluster's, and sessions the
+// client's. So several routers can run side by side, and a client may change between them at any time.
+type Router struct {
+	ports
+	users *auth.Users
+}
+
+// StartRouter starts a router and returns when it listens. Until it has the users of the cluster, clients
+// get LOADING.
+func StartRouter(o RouterOptions) (*Router, error) {
+	s := &o.Settings
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	toCluster, err := clientOptions(s)
+	if err != nil {
+		return nil, err
+	}
+	if o.Network != nil {
+		toCluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return o.Network.Dial(ctx, address, net.KeepAliveConfig{})
+		}
+	}
+	if o.open == nil {
+		o.open = func(ctx context.Context) (proxy.Client, error) { return proxy.Dial(ctx, toCluster) }
+	}
+	r := &Router{users: auth.NewUsers(types.Table(), s.ClusterUser != "" && !s.Front.AllowNoAuth)}
+	r.settings = &s.Front
+	r.network = cmp.Or(o.Network, network.OS())
+	r.logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if err := r.bind(); err != nil {
+		return nil, err
+	}
+
+	r.proxy = proxy.New(proxy.Options{
+		Open: o.open, Poll: o.poll, RequestTimeout: s.RequestTimeout, MaxRequests: s.MaxRequests, Logger: r.logger,
+	})
+	r.proxy.Connect()
+	follower := &usersFollower{cluster: r.proxy, users: r.users, logger: r.logger}
+	follower.fetchFirst()
+
+	facts := func() any { return r.Facts() }
+	err = r.serveClients(server.Options{
+		Live:       config.NewLive(s.Front),
+		Users:      r.users,
+		Facts:      facts,
+		Parameters: func(match func(string) bool) []config.Pair { return config.RouterParameters(s, match) },
+	})
+	if err != nil {
+		r.unbind()
+		return nil, errors.Join(err, r.proxy.Close())
+	}
+	r.serveAdmin(admin.Options{
+		State: r.State, Stats: facts, Users: r.users,
+		Metrics: admin.Collector{Prefix: "vegadb_router_", Report: r.report},
+	})
+	ctx := r.watchCertificates()
+	r.watchers.Go(func() { follower.follow(ctx, o.poll) })
+	return r, nil
+}
+
+// Close answers all earlier requests and closes every connection, until ctx ends.
+func (r *Router) Close(ctx context.Context) error { return r.close(ctx) }

@@ -1,0 +1,78 @@
+package app
+
+import (
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+)
+
+// RouterFacts are the statistics of a router: the body of /api/v1/stats and of STATS in the native
+// protocol, and its metrics. Package stats explains the tags.
+type RouterFacts struct {
+	State  stats.State `json:"state"`
+	Router struct {
+		Version   string    `json:"version"`
+		ID        string    `json:"id"` // new at each start
+		Addr      string    `json:"addr"`
+		StartedAt time.Time `json:"started_at"`
+	} `json:"router"`
+	Cluster  *routerCluster  `json:"cluster,omitempty"` // nil before the first contact with the cluster
+	Server   stats.Server    `json:"server"`
+	Forwards proxy.Stats     `json:"forwards"`
+	Commands []stats.Command `json:"commands"` // only commands that were called
+}
+
+// routerCluster describes the cluster as a router knows it.
+type routerCluster struct {
+	ID            string `json:"id"`
+	Epoch         uint64 `json:"epoch" metric:"cluster_epoch" help:"Version of the topology."`
+	Nodes         int    `json:"nodes" metric:"cluster_nodes" help:"Nodes of the cluster."`
+	NodesDown     int    `json:"nodes_down" metric:"cluster_nodes_down" help:"Nodes that are marked as down."`
+	Partitions    int    `json:"partitions" metric:"cluster_partitions" help:"Partitions of the cluster."`
+	WithoutLeader int    `json:"partitions_without_leader" metric:"cluster_partitions_without_leader" help:"Partitions without a known leader."`
+}
+
+// State reports whether the router can execute requests.
+func (r *Router) State() stats.State {
+	s := stats.State{Stopping: r.server.Draining()}
+	if err := r.proxy.Err(); err != nil {
+		firstLine, _, _ := strings.Cut(err.Error(), "\n")
+		s.What = "waiting for the cluster: " + strings.TrimSpace(firstLine)
+	} else if !r.users.Known() {
+		s.What = "waiting for the users of the cluster; the log says why"
+	}
+	s.Ready = s.What == ""
+	return s
+}
+
+// Facts returns the router's statistics.
+func (r *Router) Facts() RouterFacts {
+	st := r.server.Stats()
+	f := RouterFacts{State: r.State(), Server: st.Server, Forwards: r.proxy.Stats(), Commands: st.Commands}
+	f.Router.Version, f.Router.ID = version.Build(), r.server.ID()
+	f.Router.Addr, f.Router.StartedAt = st.Addr, st.StartedAt
+	f.Server.CertificateExpiry = r.certificateExpiry()
+	if v := r.proxy.View(); v != nil {
+		f.Cluster = &routerCluster{
+			ID: v.ClusterID, Epoch: v.Epoch, Nodes: v.Nodes, NodesDown: v.NodesDown,
+			Partitions: v.Slots.Len(), WithoutLeader: v.Leaderless,
+		}
+	}
+	return f
+}
+
+// report turns Facts into Prometheus metrics.
+func (r *Router) report(s admin.Scrape) {
+	f := r.Facts()
+	s.Fields(f)
+	s.Gauge("build_info", "Always 1; the labels say which version runs.", 1,
+		"version", f.Router.Version, "go_version", runtime.Version())
+	if f.Cluster != nil {
+		s.Gauge("cluster_info", "Always 1; the label says which cluster it is.", 1, "cluster_id", f.Cluster.ID)
+	}
+}
