@@ -182,7 +182,7 @@ func (c *guardedCluster) ways(user string) map[string]way {
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
 		all[port+", VEGA AS"] = func(args []string) string { // asks for more rights than most users have
-			return send(args, append([]string{"VEGA", "AS", "rules", "2", "ops", "-"}, vegaExec("COMMIT", args)...))
+			return send(args, append([]string{"VEGA", "AS", "rules", "2", user, "127.0.0.1:1"}, vegaExec("COMMIT", args)...))
 		}
 		db := c.open(addr, user)
 		native := func(args []string) string {

@@ -73,7 +73,7 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	c := r.dial()
 	c.ask("AUTH ops secret", "OK")
 	c.ask("MSET app:1 x other y", "OK")
-	c.ask("ACL SAVE", "-ERR a router cannot change users: send this command to a node")
+	c.ask("ACL LOAD", "-ERR a router does not support this command: connect to a node")
 	c = r.dial()
 	c.ask("GET k", "-NOAUTH Authentication required.")
 	c.ask("AUTH wrong", "-WRONGPASS invalid username-password pair or user is disabled.")

@@ -157,7 +157,7 @@ func (m *Manager) Run(ctx context.Context) {
 	m.acceptLogins()
 	if password := m.started.RequirePass; password != "" {
 		if _, err := m.Authenticate(DefaultName, password); err != nil {
-			m.logger.Warn("requirepass is not a password of the cluster's user default: CONFIG SET requirepass sets one")
+			m.logger.Warn("requirepass is not a password of the user default: CONFIG SET requirepass sets one")
 		}
 	}
 	for {

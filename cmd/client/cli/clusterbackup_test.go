@@ -66,7 +66,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
 		to.run(t, "ttl", "key-1").want(t, exitOK, "-1\n", "")
 		// Once more: nothing changes.
-		to.run(t, "--json", "cluster", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, "")
+		to.run(t, "--json", "cluster", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, `~"open":true`)
 		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 	}
 }

@@ -8,16 +8,21 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"math/big"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
@@ -96,4 +101,35 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	write(t, certFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), 0o600)
 	write(t, keyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), 0o600)
 	return certFile, keyFile
+}
+
+func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
+	for password, want := range map[string]string{
+		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",
+		"p": "~Users are not copied. Those of this cluster apply: default\n",
+	} {
+		dir := filepath.Join(t.TempDir(), "backup")
+		w := serve(t, func(c *vegadb.Config) {
+			c.InMemory, c.DataDir, c.RequirePass, c.ACLPasswordHash = false, t.TempDir(), password, "sha256"
+		})
+		w.env["VEGA_PASSWORD"] = password
+		w.run(t, "cluster", "backup", dir).want(t, exitOK, "~backed up", "")
+		w.run(t, "cluster", "restore", dir).want(t, exitOK, "", want)
+
+		db := inprocess.Open(t, client.Options{Addresses: []string{w.env["VEGA_ADDR"]}, Password: password})
+		if _, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "promote", "--force").want(t, exitOK, "~takes writes now", want)
+
+		var log strings.Builder
+		vegadbtest.Stop(t, vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.Import, c.RequirePass, c.ACLPasswordHash = dir, password, "sha256"
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		}))
+		warned := strings.Contains(log.String(), "without a password")
+		if !strings.Contains(log.String(), "an import brings no users") || warned != (password == "") {
+			t.Errorf("--import logs: %s", &log)
+		}
+	}
 }

@@ -61,7 +61,7 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-flushall") {
 		t.Errorf("%q, %v", text, err)
 	}
-	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "exists") {
+	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "exists and was not changed: name a new file") {
 		t.Errorf("a second time: code %d, %s", code, w.err.String())
 	}
 }

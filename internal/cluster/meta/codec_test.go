@@ -61,7 +61,7 @@ func TestCodec_EncodingOfAStateIsPinned(t *testing.T) {
 		`"Replicas":3,"Members":[{"id":"9e3779b97f4a7c150000000000000000","addr":"127.0.0.1:10000",` +
 		`"peer_addr":"127.0.0.1:20000","admin_addr":"","zone":"zone 0","capacity":1,"version":"1.0.0","boot":1,` +
 		`"state":"active","state_ms":0,"joined_ms":0,"down_since_ms":0}],"Meta":` + placement + `,"Placements":[` + placement +
-		`],"Paused":false,"RebalanceMs":0,"Settings":null,"UsersDoc":"","Libraries":null,"Tombstones":null},"Recent":null}`
+		`],"Paused":false,"RebalanceMs":0,"Settings":null,"Libraries":null,"Tombstones":null,"UsersDoc":"","UsersRevision":0},"Recent":null}`
 	got := string(Bootstrap(testCluster, member(0), 1, 3).Encode())
 	if got != want {
 		t.Fatalf("got  %s\nwant %s", got, want)

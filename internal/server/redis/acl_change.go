@@ -91,8 +91,6 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	})
 }
 
-var errRouterUsers = &resp.Error{Code: "ERR", Text: "a router cannot change users: send this command to a node"}
-
 // usersChange changes the users for the client's user by, and writes the reply. An error replaces the reply.
 type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
 
@@ -100,10 +98,6 @@ type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, 
 // before its connection ends.
 func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	users, by := s.shared.Options.UserManager, s.conn.Login.User
-	if users == nil {
-		s.conn.Out.Error(errRouterUsers)
-		return
-	}
 	revoked := false
 	s.conn.Login.ChangesUsers.Store(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {

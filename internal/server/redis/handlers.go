@@ -152,7 +152,7 @@ func nodeCommands() map[string]*resp.Error {
 	askANode := &resp.Error{Code: "ERR", Text: "a router does not support this command: connect to a node"}
 	return map[string]*resp.Error{
 		"save": askANode, "bgsave": askANode, "bgrewriteaof": askANode, "lastsave": askANode,
-		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode,
+		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode, "acl|load": askANode,
 		"cluster|slot-stats": askANode, "sentinel|failover": askANode, "sync": askANode,
 		"shutdown": {Code: "ERR", Text: "clients cannot stop a router; send SIGTERM to its process"},
 	}

@@ -174,7 +174,7 @@ func (o *Options) setDefaults() {
 		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(live.Current(), match) }
 	}
 	if o.Users == nil && o.UserManager == nil {
-		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger) // it reads no file
+		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger) // no file
 	}
 	if o.Users == nil {
 		o.Users = o.UserManager.Users
