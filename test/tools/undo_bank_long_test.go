@@ -23,7 +23,7 @@ func TestRestore_TearsNoTransferAtManyPointsAcrossRestartsAndSplits(t *testing.T
 		}
 		for round := range 3 {
 			snapshots()
-			split(t, db, []int{1, 2, 0}[round], 3+round)
+			split(t, db, []int{1, 2, 0}[round])
 			must(0, cluster.Stop(t.Context(), round))
 			must(cluster.Restart(round))
 			must(0, cluster.WaitSettled(t.Context()))

@@ -89,6 +89,6 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no setting")
 		w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
 		w.run(t, "cluster", "resume").want(t, exitOK, "placement continues\n", "")
-		w.run(t, "cluster", "users").want(t, exitOK, "~none: ", "")
+		w.run(t, "cluster", "users").want(t, exitOK, "~default  nopass  ~* &* +@all", "")
 	})
 }

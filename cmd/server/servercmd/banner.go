@@ -63,7 +63,12 @@ func promise(fsync string) string {
 func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
 	users, open := node.Users()
-	fmt.Fprintf(w, "  users    %s\n", users)
+	if open && c.AllowNoAuth {
+		users += "; also for other machines (allow-no-auth)"
+	}
+	if !open || c.HasPasswords() || c.AllowNoAuth {
+		fmt.Fprintf(w, "  users    %s\n", users)
+	}
 	if f.State.Reason != "" {
 		fmt.Fprintf(w, "The data is loaded, but the node is not ready: %s\n", f.State.Reason)
 		return

@@ -141,4 +141,9 @@ func wantOneLine(t *testing.T, w *world, parts ...string) {
 	}
 }
 
-func (*fakeNode) Users() (string, bool) { return "default (no password)", true }
+func (n *fakeNode) Users() (summary string, open bool) {
+	if n.cfg.HasPasswords() {
+		return "ops", false
+	}
+	return "default (no password)", true
+}

@@ -177,7 +177,7 @@ func TestSighup_ReloadsAndNeverEndsTheServer(t *testing.T) {
 		fail = false
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		if !strings.Contains(w.err.String(), "reloaded") || len(w.node.reloads) != 2 {
+		if !strings.Contains(w.err.String(), "read again") || len(w.node.reloads) != 2 {
 			t.Errorf("%d reloads: %s", len(w.node.reloads), w.err.String())
 		}
 		select {
@@ -237,7 +237,7 @@ func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
 			"vega-client set greeting hello\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"users", "TLS"}},
 		"in memory":     {func(c *config.Server) { c.InMemory, c.AdminAddr = true, "" }, []string{"lost when the server ends"}, []string{"vega-data", "fsync", "http"}},
-		"guarded":       {func(c *config.Server) { c.UsersFile, c.TLSCert = "u.toml", "c" }, []string{"u.toml", "over TLS", "Ctrl-C"}, []string{"redis-cli"}},
+		"guarded":       {func(c *config.Server) { c.UsersFile, c.TLSCert = "u.acl", "c" }, []string{"users    ops", "over TLS", "Ctrl-C"}, []string{"redis-cli"}},
 		"alone":         {func(*config.Server) {}, []string{"peers    127.0.0.1:8344; other nodes join with --join 127.0.0.1:8344\n", "with 1 key in 64 partitions"}, []string{"cluster status"}},
 		"with a secret": {func(c *config.Server) { c.ClusterSecretFile = "the.secret" }, []string{"other nodes join with --join 127.0.0.1:8344 and a copy of the.secret\n"}, nil},
 		"member": {func(c *config.Server) { c.Join = "10.0.0.1:8344" }, []string{
