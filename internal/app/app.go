@@ -242,15 +242,17 @@ func (n *Node) awaitUsers(ctx context.Context) {
 	if !n.cfg.InMemory {
 		n.watchers.Go(func() { n.users.Run(ctx) })
 	}
+	waiting, cancel := context.WithTimeout(ctx, 10*majorityTimeout)
+	defer cancel()
 	for {
 		select {
 		case <-n.users.Accepting():
 			return
 		case <-time.After(majorityTimeout):
-			if n.node.Detached() != "" { // otherwise the node has a majority, and is only slow
+			if n.node.Detached() != "" { // otherwise the node probably has a majority, and is only slow
 				return
 			}
-		case <-ctx.Done():
+		case <-waiting.Done():
 			return
 		}
 	}

@@ -84,6 +84,7 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		cfg := vegadb.DefaultConfig()
 		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", twin, "127.0.0.1:0", secretFile
 		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 		copied, err := vegadb.Start(cfg)
 		if err == nil { // it serves nobody: the members do not talk to it
 			if copied.Facts().State.Ready && copied.Facts().Node.Keys > 0 {
