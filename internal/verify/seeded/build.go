@@ -10,11 +10,16 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // ErrUnsupported is returned by Build if this package does not know the runtime of the installed Go.
@@ -47,6 +52,9 @@ func BuildWasm(ctx context.Context, out, pkg string, tags ...string) error {
 }
 
 func build(ctx context.Context, env, tags []string, args ...string) error {
+	if lock := awaitOtherBuilds(ctx); lock != nil {
+		defer lock.Close()
+	}
 	dir, err := os.MkdirTemp("", "seeded")
 	if err != nil {
 		return err
@@ -71,6 +79,20 @@ func build(ctx context.Context, env, tags []string, args ...string) error {
 		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
 	return nil
+}
+
+// awaitOtherBuilds returns a lock that makes other builds wait; nil if there can be none. Go's cache shares only
+// finished packages, so the tests of several packages would each compile the standard library and the server.
+func awaitOtherBuilds(ctx context.Context) io.Closer {
+	for {
+		lock, err := vfs.OS().Lock(filepath.Join(os.TempDir(), "vegadb-seeded.lock"))
+		if err == nil {
+			return lock
+		}
+		if !errors.Is(err, vfs.ErrLocked) || !timeutil.Sleep(ctx, 100*time.Millisecond) {
+			return nil
+		}
+	}
 }
 
 // toolchain is the version of Go that is used if the installed one has an unknown runtime.
