@@ -483,7 +483,7 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 		from, to string
 		want     error
 	}{
-		"another format":      {"vegadb-backup", "tar", backup.ErrDamaged},
+		"another format":      {"vega-backup", "tar", backup.ErrDamaged},
 		"a newer version":     {`"version": 1`, `"version": 3`, backup.ErrNewer},
 		"no version":          {`"version": 1`, `"version": 0`, backup.ErrDamaged},
 		"no partitions":       {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},

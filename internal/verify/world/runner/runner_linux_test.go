@@ -58,7 +58,7 @@ func passUntil(t *testing.T, most int, flags string, events ...string) {
 }
 
 func TestSeeds_Pass(t *testing.T) {
-	if sum := pass(t, suite.Size(6, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("too little has happened:\n%v", &sum)
 	}
 }
