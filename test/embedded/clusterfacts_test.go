@@ -92,7 +92,7 @@ func figures(c *vegadb.DevCluster, each uint64) string {
 			return fmt.Sprintf("%d reads at level %s, want %d", n, level, each)
 		}
 	}
-	if len(reads) != 5 || hits > reads["lease"] || rounds == 0 || sessions < 1 || leaders != 16+1 {
+	if len(reads) != 5 || hits > reads["lease"] || rounds == 0 || sessions < 1 || leaders != c.Nodes()[0].Facts().Node.Partitions+1 {
 		return fmt.Sprintf("reads %v, %d lease hits, %d rounds, %d sessions, %d leaders", reads, hits, rounds, sessions, leaders)
 	}
 	return ""
