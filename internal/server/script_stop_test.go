@@ -13,7 +13,7 @@ import (
 const endless = `EVAL "while true do end" 0` + "\r\n"
 
 // tooSlow is in the error of a script that was ended for other requests.
-const tooSlow = "the script was ended without a write, because it ran for too long while other requests waited for it"
+const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
 
 func (h *harness) runningScripts() int { return h.engine().Runner().Running.Len() }
 

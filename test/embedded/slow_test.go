@@ -298,3 +298,19 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := startPort(t, "data port", "{a}")
+		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+		key := newSlowKey("{a}")
+		got := key.during(t, slow, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;INCR {a}n;EXEC", func() {
+			other.conn.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 {a}n`)
+			time.Sleep(6 * time.Second)
+		})
+		if n := wordsOf(other.conn.Receive()); !strings.Contains(got, "ran for too long") || n != "1" {
+			t.Errorf("EXEC: %q, and then the counter is %s", got, n)
+		}
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -333,8 +334,8 @@ func (b *batch) stepAside() {
 	b.taken = b.taken[:1:1]
 }
 
-// MayContinue implements command.Checkpoint. It is also called between commands, and for other work of a
-// job. steps may be still to come. After false, the attempt ends without a write.
+// MayContinue implements command.Checkpoint. It is also called for other work of a job. steps may be
+// still to come. After false, the attempt ends without a write.
 func (ws *workspace) MayContinue(steps int) bool {
 	if ws.direct != nil { // only its reads have a Checkpoint
 		return ws.call.Used().Work <= ws.call.Limits.Work
@@ -342,7 +343,11 @@ func (ws *workspace) MayContinue(steps int) bool {
 	if steps < slowSteps && !ws.runsLong() {
 		return true
 	}
-	return ws.endAttempt(ws.batch.noteSlow()) == nil
+	err := ws.batch.noteSlow()
+	if ws.runner.Ctx.Err() != nil {
+		err = dataset.ErrShuttingDown
+	}
+	return ws.endAttempt(err) == nil
 }
 
 // runsLong reports whether the present job has run for longer than slowAfter.

@@ -425,8 +425,8 @@ func runRequest(ws *workspace, j *job) error {
 	}
 	j.w.Array(len(r.Commands))
 	for _, cmd := range r.Commands {
-		if ws.direct == nil && !ws.MayContinue(0) {
-			return ws.broken
+		if err := ws.whyStopTransaction(); err != nil {
+			return err
 		}
 		start := len(j.w.Buf)
 		if err := ws.runInTransaction(j, cmd); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
@@ -26,7 +27,7 @@ const (
 
 var (
 	errAbandoned = errors.New("the client has left")
-	errTooSlow   = errors.New("the script was ended without a write, " +
+	errTooSlow   = errors.New("the script or transaction was ended without a write, " +
 		"because it ran for too long while other requests waited for it")
 )
 
@@ -64,6 +65,19 @@ func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 		s.strictUntil.Store(now.Add(2 * patience).UnixNano())
 	}
 	return errTooSlow
+}
+
+// whyStopTransaction is whyStop between the commands of a transaction. Each read has a work-limit of its own,
+// so nothing else bounds their time.
+func (ws *workspace) whyStopTransaction() error {
+	if ws.direct != nil || !ws.runsLong() {
+		return nil
+	}
+	err := ws.runner.Running.whyStop(ws, ws.began)
+	if err == nil || endsAttempt(err) {
+		return err
+	}
+	return resp.Errorf("ERR", "%s", err)
 }
 
 // othersWait reports whether the job of another client waits for a slow job, or for its workspace. A

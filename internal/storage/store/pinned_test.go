@@ -1,0 +1,33 @@
+package store
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
+	key := []byte("k")
+	for _, size := range []int{10, longString, longString + 1, 1 << 20} {
+		mem := NewMemory(0)
+		table := New(Options{Memory: mem})
+		h, value := table.Hash(key), bytes.Repeat([]byte("o"), size)
+		s := table.Stripe(h)
+		var e Entry
+		s.Lock()
+		s.Put(h, key, value, Meta{})
+		s.Find(h, key, &e)
+		pinned := table.Pin(&e)
+		s.WriteAt(h, key, 0, []byte("new"), Meta{})
+		s.Unlock()
+		table.Clear()
+		table.Sweep(0, 1000)
+		table.Close()
+		if !bytes.Equal(pinned.Value, value) || pinned.Copied > longString+len(key) {
+			t.Errorf("%d bytes: the value begins with %.5q, and %d were copied", size, pinned.Value, pinned.Copied)
+		}
+		pinned.Release()
+		if mem.Used() != 0 {
+			t.Errorf("%d bytes: %d remain in use", size, mem.Used())
+		}
+	}
+}
