@@ -198,11 +198,14 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 	if !forCoordinator {
 		err := c.locate(r)
 		switch {
-		case err == nil, !needsSeveral(err):
+		case err != request.ErrOnePartition:
 			return err
 		case r.AtLeader: // the data port asks each leader
 			return request.ErrNeedsCoordinator
-		case !isJob(r, e.specs.migrate):
+		case isJob(r, e.specs.migrate):
+		case r.Frame == nil:
+			return request.ErrCrossSlot
+		default:
 			return err
 		}
 	}
@@ -217,15 +220,6 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 	}
 	c.plan.Scope = optimistic.Coordinated
 	return e.Node.Leader(e.Partitions[0])
-}
-
-// needsSeveral reports whether an error of locate says that a request needs several partitions.
-func needsSeveral(err error) bool {
-	switch err {
-	case request.ErrOnePartition, request.ErrTwoPartitions, request.ErrListPartitions, dataset.ErrPatternSlot:
-		return true
-	}
-	return false
 }
 
 // isJob reports whether a workspace can execute a request.
@@ -244,7 +238,7 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 func (c *Conn) locate(r *request.Request) error {
 	for i := range r.Checks {
 		if !c.addSlot(ring.Slot(r.Checks[i].Key)) {
-			return errSeveralPartitions(r)
+			return request.ErrOnePartition
 		}
 	}
 	for i := range r.Commands {
@@ -260,7 +254,7 @@ func (c *Conn) locate(r *request.Request) error {
 		return nil
 	}
 	if n := c.engine.Node; isRead && n.Holds(c.plan.Home) && !n.Leads(c.plan.Home) && !r.AtLeader {
-		return dataset.ErrPatternSlot // it is a job, which a follower can run only in two steps
+		return request.ErrOnePartition // it is a job, which a follower can run only in two steps
 	}
 	if err := c.engine.Node.Leader(c.plan.Home); err != node.ErrTransferring {
 		return err
@@ -280,14 +274,10 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 		_, err := request.ListedSlot(slots, spec, cmd.Args)
 		return err
 	}
-	first := ring.Slot(keys.At(0))
-	for i := 1; i < keys.Len(); i++ {
-		if slots.Of(keys.At(i)) != slots.OfSlot(first) {
-			return errSeveralPartitions(r)
+	for i := range keys.Len() {
+		if !c.addSlot(ring.Slot(keys.At(i))) {
+			return request.ErrOnePartition
 		}
-	}
-	if !c.addSlot(first) {
-		return errSeveralPartitions(r)
 	}
 	return dataset.CheckPatterns(slots, cmd)
 }
@@ -300,13 +290,6 @@ func (c *Conn) addSlot(slot uint16) bool {
 		c.plan.Slot = slot
 	}
 	return p == c.plan.Home
-}
-
-func errSeveralPartitions(r *request.Request) error {
-	if r.Frame != nil {
-		return request.ErrOnePartition
-	}
-	return request.ErrTwoPartitions
 }
 
 // unknownPartition returns the error for a partition that this node does not know. In a cluster, a

@@ -40,10 +40,6 @@ var (
 		Code: "TRYAGAIN",
 		Text: "The partition's leader is changing, or its address is not known yet: try again in a moment",
 	}
-	ErrTwoPartitions = &resp.Error{
-		Code: "CROSSSLOT",
-		Text: ErrCrossSlot.Text + ": in a cluster, the keys of a transaction must be in one partition",
-	}
 	ErrBusyScript = &resp.Error{
 		Code: "BUSY",
 		Text: "a script has been running for too long, and this command has to wait for it. " +

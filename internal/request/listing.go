@@ -175,13 +175,6 @@ func AboutAllKeys(spec *command.Spec) bool {
 	return false
 }
 
-// ErrListPartitions is the error of ListedSlot. Never change it.
-var ErrListPartitions = &resp.Error{
-	Code: "CROSSSLOT",
-	Text: "a script or transaction reaches one partition of this cluster: " +
-		"it can only list keys with a pattern that begins with a {tag}",
-}
-
 // ListedSlot returns a slot of the one partition that has all keys which an AboutAllKeys command is
 // about. Example: KEYS {shop}:* is about the slot of "shop".
 func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, error) {
@@ -195,7 +188,7 @@ func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 	}
 	prefix := glob.LiteralPrefix(pattern)
 	if slots.Len() > 1 && !ring.HasTag(prefix) {
-		return 0, ErrListPartitions
+		return 0, ErrOnePartition
 	}
 	return SlotOfKey(prefix), nil
 }

@@ -314,3 +314,16 @@ func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 		}
 	})
 }
+
+// SORT with patterns is a job, so that it need not lock all stripes.
+func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3)
+		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr(), "MSET {a}w1 9 {a}w2 8")
+		c.expect("RPUSH {a}ids 1 2", "2")
+		for _, addr := range cluster.Addrs() {
+			dialRESP3(t, addr, "READONLY").expect("SORT_RO {a}ids BY {a}w*", "2 1")
+		}
+	})
+}

@@ -4,16 +4,8 @@ import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
-
-// ErrPatternSlot is the error of CheckPatterns. Never change it.
-var ErrPatternSlot = &resp.Error{
-	Code: "ERR",
-	Text: "the keys formed by the patterns of SORT may be in different partitions: " +
-		"put the key's hash tag before the *",
-}
 
 // CheckPatterns returns an error if a command could find keys by its patterns that are outside the
 // partition of its first key. A pattern for one partition has a hash tag before the first star:
@@ -26,7 +18,7 @@ func CheckPatterns(slots *ring.Table, cmd *request.Command) error {
 		keys := cmd.Spec.KeysOf(cmd.Args)
 		before, _, _ := bytes.Cut(pattern, []byte("*"))
 		if !ring.HasTag(before) || slots.Of(before) != slots.Of(keys.At(0)) {
-			return ErrPatternSlot
+			return request.ErrOnePartition
 		}
 	}
 	return nil
