@@ -12,11 +12,11 @@ import (
 
 // Errors with a constant text. They are shared and never changed.
 var (
-	ErrSyntax         = &resp.Error{Code: "ERR", Text: "syntax error"}
-	ErrNotInteger     = &resp.Error{Code: "ERR", Text: "value is not an integer or out of range"}
-	ErrOverflow       = &resp.Error{Code: "ERR", Text: "increment or decrement would overflow"}
+	ErrSyntax         = resp.Err("syntax error")
+	ErrNotInteger     = resp.Err("value is not an integer or out of range")
+	ErrOverflow       = resp.Err("increment or decrement would overflow")
 	ErrWrongType      = &resp.Error{Code: "WRONGTYPE", Text: "Operation against a key holding the wrong kind of value"}
-	ErrStringTooLarge = &resp.Error{Code: "ERR", Text: "string exceeds maximum allowed size (proto-max-bulk-len)"}
+	ErrStringTooLarge = resp.Err("string exceeds maximum allowed size (proto-max-bulk-len)")
 )
 
 func (s *Spec) errArity() *resp.Error {
@@ -109,4 +109,4 @@ func WriteFailure(w *resp.Writer, s wire.Status) {
 }
 
 // ErrNoKey is for a command that needs an existing key.
-var ErrNoKey = &resp.Error{Code: "ERR", Text: "no such key"}
+var ErrNoKey = resp.Err("no such key")

@@ -1,5 +1,7 @@
 package command
 
+import "cmp"
+
 // KeyList is the keys of a request.
 type KeyList struct {
 	args              [][]byte
@@ -99,10 +101,10 @@ func KeysCounted(place int, flags string) KeySpec {
 
 // deriveKeys sets the range of keys and KeySpecs in the usual cases.
 func (s *Spec) deriveKeys() {
-	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // one key, the first argument
-		s.FirstKey = 1
-		s.LastKey = 1
-		s.KeyStep = 1
+	if s.KeyFlags != "" && s.FindKeys == nil || s.LastKey != 0 {
+		s.FirstKey = cmp.Or(s.FirstKey, 1)
+		s.LastKey = cmp.Or(s.LastKey, 1)
+		s.KeyStep = cmp.Or(s.KeyStep, 1)
 	}
 	if s.Merge != MergeNone {
 		s.LastKey = -1

@@ -30,7 +30,7 @@ type Usage struct {
 // The errors of refused commands. They are shared, so never change them.
 var (
 	// ErrReplyLimit is for a reply above Limits.Reply.
-	ErrReplyLimit = &resp.Error{Code: "ERR", Text: "the values exceed output-limit: request fewer keys at once"}
+	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
 	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account has no room.
 	ErrBufferLimit = &resp.Error{
 		Code: "OOM", Text: "the command needs more memory than buffer-limit has left: use fewer elements at once",
@@ -40,9 +40,8 @@ var (
 		Code: "OOM", Text: "command not allowed: its result does not fit into the memory that is left (memory-limit)",
 	}
 	// ErrWorkLimit is for a command above Limits.Work, and for those that follow it in its entry.
-	ErrWorkLimit = &resp.Error{
-		Code: "ERR", Text: "the request visits more elements than work-limit allows: divide it into smaller ones",
-	}
+	ErrWorkLimit = resp.Err(
+		"the request visits more elements than work-limit allows: divide it into smaller ones")
 )
 
 // Conversions into the units of Limits. They decide about log entries, so a change of any of them

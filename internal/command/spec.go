@@ -71,7 +71,7 @@ type Spec struct {
 	Flags  Flags
 	Access Access // derived: see access.go
 
-	FirstKey, LastKey, KeyStep int // as in COMMAND; 0, 0, 0: no keys
+	FirstKey, LastKey, KeyStep int // as in COMMAND; 0, 0, 0: no keys. With keys, each is 1 by default
 	// KeyFlags say how the keys are used, as in COMMAND INFO. OtherKeyFlags are for the keys after
 	// the first, if they have another role. Keys that are at no fixed places need KeySpecs instead: the
 	// first one for the first key, the last one for the others.

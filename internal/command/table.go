@@ -155,6 +155,8 @@ func (t *Table) add(s *Spec) (err error) {
 func (t *Table) derive(s *Spec, group Group) {
 	s.table = t
 	switch {
+	case s.Do == nil && s.Encode != nil:
+		s.Kind = KindWrite
 	case s.Do == nil:
 	case s.Flags&FlagWrite == 0:
 		s.Kind = KindRead

@@ -14,12 +14,10 @@ import (
 
 // Errors of Validate. They are shared, so never change them.
 var (
-	errKeyTooLarge   = &resp.Error{Code: "ERR", Text: "the key is longer than 512 KiB"}
-	errValueTooLarge = &resp.Error{Code: "ERR", Text: "a value or element is longer than max-value-bytes"}
-	errExpands       = &resp.Error{
-		Code: "ERR",
-		Text: "the payload expands by more than max-value-bytes; add the elements in pieces",
-	}
+	errKeyTooLarge   = resp.Err("the key is longer than 512 KiB")
+	errValueTooLarge = resp.Err("a value or element is longer than max-value-bytes")
+	errExpands       = resp.Err(
+		"the payload expands by more than max-value-bytes; add the elements in pieces")
 )
 
 // Validate checks a request that has passed Resolve, with stored keys, before it is executed. maxValue is

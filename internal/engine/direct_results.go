@@ -207,10 +207,8 @@ func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 	return dst
 }
 
-var errRepliesTooLarge = &resp.Error{
-	Code: "ERR",
-	Text: "the replies of the transaction would exceed max-value-bytes, and nothing was executed",
-}
+var errRepliesTooLarge = resp.Err(
+	"the replies of the transaction would exceed max-value-bytes, and nothing was executed")
 
 // finish completes the reply when all results have arrived.
 func (w *write) finish() {

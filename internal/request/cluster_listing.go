@@ -15,7 +15,7 @@ import (
 func ParseSlot(arg []byte) (uint16, *resp.Error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok || n < 0 || n >= ring.Slots {
-		return 0, resp.Errorf("ERR", "Invalid or out of range slot")
+		return 0, resp.Err("Invalid or out of range slot")
 	}
 	return uint16(n), nil
 }
@@ -35,7 +35,7 @@ type ClusterScan struct {
 	tag     string // of Slot; "": not known yet
 }
 
-var errCursor = &resp.Error{Code: "ERR", Text: "Invalid cursor"}
+var errCursor = resp.Err("Invalid cursor")
 
 // ParseClusterScan parses the arguments of CLUSTERSCAN.
 func ParseClusterScan(args [][]byte, slots *ring.Table) (s ClusterScan, err *resp.Error) {
@@ -47,7 +47,7 @@ func ParseClusterScan(args [][]byte, slots *ring.Table) (s ClusterScan, err *res
 		case !resp.EqualFold(rest[0], "slot"):
 			err = s.parseOption(rest[0], rest[1])
 		case s.OneSlot:
-			err = resp.Errorf("ERR", "SLOT option can only be specified once")
+			err = resp.Err("SLOT option can only be specified once")
 		default:
 			s.Slot, err = ParseSlot(rest[1])
 			s.OneSlot = true
@@ -82,7 +82,7 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 	}
 	slot := SlotOfKey([]byte(tag))
 	if s.OneSlot && slot != s.Slot {
-		return resp.Errorf("ERR", "Cursor slot mismatch with SLOT argument")
+		return resp.Err("Cursor slot mismatch with SLOT argument")
 	}
 	s.Slot, s.tag = slot, tag
 	s.narrowToPattern()
@@ -144,7 +144,7 @@ func ParseSlotStats(args [][]byte) (s SlotStats, err *resp.Error) {
 		return s, resp.Errorf("ERR",
 			"unknown subcommand or wrong number of arguments for '%.128s'. Try CLUSTER HELP.", args[1])
 	case !resp.EqualFold(args[3], "key-count"):
-		return s, resp.Errorf("ERR", "Unrecognized sort metric for ORDERBY.")
+		return s, resp.Err("Unrecognized sort metric for ORDERBY.")
 	}
 	s = SlotStats{Last: ring.Slots - 1, Sorted: true, Limit: 16}
 	var limits, orders int
@@ -154,7 +154,7 @@ func ParseSlotStats(args [][]byte) (s SlotStats, err *resp.Error) {
 			rest = rest[1:]
 			n, ok := resp.ParseInt(rest[0])
 			if !ok || n < 1 || n > ring.Slots {
-				return s, resp.Errorf("ERR", "Limit has to lie in between 1 and 16384 (maximum number of slots).")
+				return s, resp.Err("Limit has to lie in between 1 and 16384 (maximum number of slots).")
 			}
 			s.Limit = int(n)
 			limits++
@@ -166,7 +166,7 @@ func ParseSlotStats(args [][]byte) (s SlotStats, err *resp.Error) {
 		}
 	}
 	if limits > 1 || orders > 1 {
-		return s, resp.Errorf("ERR", "Multiple filters of the same type are disallowed.")
+		return s, resp.Err("Multiple filters of the same type are disallowed.")
 	}
 	return s, nil
 }

@@ -68,7 +68,7 @@ func SlotOfKey(key []byte) uint16 {
 }
 
 var (
-	errNoDatabase = &resp.Error{Code: "ERR", Text: "DB index is out of range"}
+	errNoDatabase = resp.Err("DB index is out of range")
 )
 
 // ParseDatabase parses the number of a database.
@@ -89,9 +89,9 @@ func ParseSwap(args [][]byte) (a, b int, err *resp.Error) {
 	b, errB := ParseDatabase(args[2])
 	switch {
 	case errA == ErrNotInteger:
-		return 0, 0, &resp.Error{Code: "ERR", Text: "invalid first DB index"}
+		return 0, 0, resp.Err("invalid first DB index")
 	case errB == ErrNotInteger:
-		return 0, 0, &resp.Error{Code: "ERR", Text: "invalid second DB index"}
+		return 0, 0, resp.Err("invalid second DB index")
 	}
 	return a, b, cmp.Or(errA, errB)
 }
@@ -105,7 +105,7 @@ func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
 	case err != nil:
 		return Command{}, err
 	case db == own:
-		return Command{}, resp.Errorf("ERR", "source and destination objects are the same")
+		return Command{}, resp.Err("source and destination objects are the same")
 	}
 	rename := [][]byte{[]byte("vega"), []byte("move"), args[1], database.AppendKey(nil, db, key)}
 	return Command{Spec: table.Lookup(rename[0]).Sub(rename[1]), Args: rename}, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -26,10 +27,10 @@ var (
 // Errors with the texts of Redis.
 var (
 	ErrOutOfMemory = &resp.Error{Code: "OOM", Text: "command not allowed when used memory > 'maxmemory'."}
-	ErrSyntax      = &resp.Error{Code: "ERR", Text: "syntax error"}
-	ErrNotInteger  = &resp.Error{Code: "ERR", Text: "value is not an integer or out of range"}
+	ErrSyntax      = command.ErrSyntax
+	ErrNotInteger  = command.ErrNotInteger
 	ErrNoScript    = &resp.Error{Code: "NOSCRIPT", Text: "No matching script. Please use EVAL."}
-	ErrNotInMulti  = &resp.Error{Code: "ERR", Text: "Command not allowed inside a transaction"}
+	ErrNotInMulti  = resp.Err("Command not allowed inside a transaction")
 	ErrCrossSlot   = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot"}
 )
 

@@ -38,7 +38,7 @@ type Scan struct {
 func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	cursor, bad := strconv.ParseUint(string(args[1]), 10, 64)
 	if bad != nil || cursor > maxCursor {
-		return s, &resp.Error{Code: "ERR", Text: "invalid cursor"}
+		return s, resp.Err("invalid cursor")
 	}
 	s = Scan{Cursor: nativeCursor(cursor), Count: defaultScanCount}
 	for rest := args[2:]; len(rest) > 0 && err == nil; rest = rest[2:] {
@@ -77,14 +77,14 @@ func (s *Scan) parseOption(name, value []byte) (err *resp.Error) {
 func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
 	n, ok := resp.ParseInt(args[2])
 	if !ok || n < 0 || n >= ring.Slots {
-		return 0, 0, resp.Errorf("ERR", "Invalid slot")
+		return 0, 0, resp.Err("Invalid slot")
 	}
 	if len(args) == 3 {
 		return uint16(n), math.MaxInt, nil
 	}
 	count, ok := resp.ParseInt(args[3])
 	if !ok || count < 0 {
-		return 0, 0, resp.Errorf("ERR", "Invalid number of keys")
+		return 0, 0, resp.Err("Invalid number of keys")
 	}
 	return uint16(n), int(min(count, math.MaxInt)), nil
 }

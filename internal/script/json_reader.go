@@ -275,11 +275,6 @@ func (r *jsonReader) fourFigures(at int) (rune, bool) {
 	if at+4 > len(r.data) {
 		return 0, false
 	}
-	for _, c := range []byte(r.data[at : at+4]) {
-		if !isHex(c) {
-			return 0, false
-		}
-	}
 	v, err := strconv.ParseUint(r.data[at:at+4], 16, 32)
 	return rune(v), err == nil
 }

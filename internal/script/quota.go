@@ -36,6 +36,3 @@ func (q *Quota) Charge(steps int) bool {
 func (q *Quota) Cancel() { q.Steps = cancelled }
 
 const cancelled = math.MinInt / 2
-
-// Cancelled reports whether Cancel was called. Otherwise ErrQuota means that the script runs too long.
-func (q *Quota) Cancelled() bool { return q.Steps <= cancelled }

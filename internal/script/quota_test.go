@@ -51,7 +51,7 @@ func TestQuota_EndsAnyLongRun(t *testing.T) {
 	} {
 		quota := &Quota{Steps: 3000}
 		runWithQuota(t, e, prefix+source, Input{Quota: quota, Call: echo})
-		if quota.Cancelled() {
+		if quota.Steps <= cancelled {
 			t.Errorf("%s: cancelled", source)
 		}
 	}
@@ -78,8 +78,8 @@ func TestQuota_CommandEndsTheRunAtOnce(t *testing.T) {
 				}
 				return dst
 			}})
-			if calls != 1 || quota.Cancelled() != cancel {
-				t.Errorf("%s: %d calls, cancelled: %v", source, calls, quota.Cancelled())
+			if calls != 1 || (quota.Steps <= cancelled) != cancel {
+				t.Errorf("%s: %d calls, cancelled: %v", source, calls, (quota.Steps <= cancelled))
 			}
 		}
 	}

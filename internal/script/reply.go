@@ -168,14 +168,11 @@ func (vm *machine) errorTable(text string) *lua.LTable {
 	code, message := "ERR", text
 	if len(text) > 0 && text[0] == '-' {
 		message = text[1:]
-		for i := range len(message) {
-			if message[i] == ' ' {
-				code, message = message[:i], message[i+1:]
-				break
-			}
+		if first, rest, found := strings.Cut(message, " "); found {
+			code, message = first, rest
 		}
 	}
-	return vm.record(lua.LString("err"), lua.LString(code+" "+string(bytes.Trim([]byte(message), "\r\n"))))
+	return vm.record(lua.LString("err"), lua.LString(code+" "+strings.Trim(message, "\r\n")))
 }
 
 // A replyWriter converts the result of a script to a reply.
@@ -303,14 +300,5 @@ func (w *replyWriter) failure(text string) {
 
 // oneLine replaces what would end a line of the protocol.
 func oneLine(s string) string {
-	if !strings.ContainsAny(s, "\r\n") {
-		return s
-	}
-	b := []byte(s)
-	for i, c := range b {
-		if c == '\r' || c == '\n' {
-			b[i] = ' '
-		}
-	}
-	return string(b)
+	return strings.ReplaceAll(strings.ReplaceAll(s, "\r", " "), "\n", " ")
 }

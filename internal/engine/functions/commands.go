@@ -84,7 +84,7 @@ func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte
 	err := f.change(ctx, func(all []library) ([]library, error) {
 		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
 		if len(left) == len(all) {
-			return nil, &resp.Error{Code: "ERR", Text: "Library not found"}
+			return nil, resp.Err("Library not found")
 		}
 		return left, nil
 	})
@@ -99,7 +99,7 @@ func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte)
 	case len(args) > 3:
 		return functionArguments(args)
 	case len(args) == 3 && !resp.EqualFold(args[2], "async") && !resp.EqualFold(args[2], "sync"):
-		return &resp.Error{Code: "ERR", Text: "FUNCTION FLUSH only supports SYNC|ASYNC option"}
+		return resp.Err("FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	err := f.change(ctx, func([]library) ([]library, error) { return nil, nil })
 	if err == nil {
@@ -139,10 +139,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	case len(args) > 4:
 		return functionArguments(args)
 	case policy != "append" && policy != "flush" && policy != "replace":
-		return &resp.Error{
-			Code: "ERR",
-			Text: "Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
-		}
+		return resp.Err("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	}
 	sources, err := rdb.RestoreLibraries(args[2])
 	if err != nil {
@@ -195,7 +192,7 @@ func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 		case pattern == nil && resp.EqualFold(args[i], "libraryname"):
 			i++
 			if i == len(args) {
-				return &resp.Error{Code: "ERR", Text: "library name argument was not given"}
+				return resp.Err("library name argument was not given")
 			}
 			compiled, err := glob.Compile(bytes.ToLower(args[i]))
 			if err != nil {
@@ -221,41 +218,30 @@ func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 }
 
 func (l library) describe(w *resp.Writer, withCode bool) {
-	fields := 3
+	pairs := []any{"library_name", l.Name, "engine", "LUA", "functions", func() {
+		w.Array(len(l.Functions))
+		for _, f := range l.Functions {
+			describeFunction(w, f)
+		}
+	}}
 	if withCode {
-		fields++
+		pairs = append(pairs, "library_code", l.source.Code)
 	}
-	w.Map(fields)
-	for _, text := range []string{"library_name", l.Name, "engine", "LUA", "functions"} {
-		w.BulkString(text)
-	}
-	w.Array(len(l.Functions))
-	for _, f := range l.Functions {
-		describeFunction(w, f)
-	}
-	if withCode {
-		w.BulkString("library_code")
-		w.Bulk(l.source.Code)
-	}
+	w.Pairs(pairs...)
 }
 
 func describeFunction(w *resp.Writer, f *script.Function) {
-	w.Map(3)
-	w.BulkString("name")
-	w.BulkString(f.Name)
-	w.BulkString("description")
-	if f.Description == "" {
-		w.Null()
-	} else {
-		w.BulkString(f.Description)
+	var description any
+	if f.Description != "" {
+		description = f.Description
 	}
-	w.BulkString("flags")
 	flags := f.Flags()
-	names := flags.Names()
-	w.Set(len(names))
-	for _, name := range names {
-		w.Simple(name)
-	}
+	w.Pairs("name", f.Name, "description", description, "flags", func() {
+		w.Set(len(flags.Names()))
+		for _, name := range flags.Names() {
+			w.Simple(name)
+		}
+	})
 }
 
 func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
@@ -263,34 +249,19 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 	if err != nil {
 		return err
 	}
-	w.Map(2)
-	w.BulkString("running_script")
-	if run := f.o.Running(); run == nil {
-		w.Null()
-	} else {
-		w.Map(3)
-		w.BulkString("name")
-		w.BulkString(run.Name)
-		w.BulkString("command")
-		words := run.Command
+	var running any
+	if run := f.o.Running(); run != nil {
+		var words []string
+		for _, arg := range run.Command {
+			_, shown := database.Split(arg)
+			words = append(words, string(shown))
+		}
 		if !f.admin { // keys and arguments belong to another client
 			words = words[:min(len(words), 2)]
 		}
-		w.Array(len(words))
-		for _, arg := range words {
-			_, shown := database.Split(arg)
-			w.Bulk(shown)
-		}
-		w.BulkString("duration_ms")
-		w.Int(run.Duration.Milliseconds())
+		running = func() { w.Pairs("name", run.Name, "command", words, "duration_ms", run.Duration.Milliseconds()) }
 	}
-	w.BulkString("engines")
-	w.Map(1)
-	w.BulkString("LUA")
-	w.Map(2)
-	w.BulkString("libraries_count")
-	w.Int(int64(len(set.all)))
-	w.BulkString("functions_count")
-	w.Int(int64(len(set.byName)))
+	lua := func() { w.Pairs("libraries_count", len(set.all), "functions_count", len(set.byName)) }
+	w.Pairs("running_script", running, "engines", func() { w.Pairs("LUA", lua) })
 	return nil
 }

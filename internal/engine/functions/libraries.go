@@ -133,7 +133,7 @@ func (s *librarySet) add(l library) {
 	}
 }
 
-var errNoFunction = &resp.Error{Code: "ERR", Text: "Function not found"}
+var errNoFunction = resp.Err("Function not found")
 
 // Find returns a function by its name, in upper or lower case.
 func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, error) {

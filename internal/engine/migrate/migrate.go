@@ -100,10 +100,8 @@ func (m *Migration) parse(args [][]byte) error {
 			t.login, i = args[i+1:i+3], i+2
 		case resp.EqualFold(args[i], "keys"):
 			if len(args[3]) > 0 {
-				return &resp.Error{
-					Code: "ERR",
-					Text: "When using MIGRATE KEYS option, the key argument must be set to the empty string",
-				}
+				return resp.Err(
+					"When using MIGRATE KEYS option, the key argument must be set to the empty string")
 			}
 			i = len(args)
 		default:

@@ -20,10 +20,8 @@ import (
 //     key, a retry (wire.CommandRetry) is not executed. It gets the stored reply, or an error.
 
 // errMayHaveRun is not stored, so the client reports an unknown outcome. Never change it.
-var errMayHaveRun = &resp.Error{
-	Code: "ERR",
-	Text: "an earlier attempt may have run the script in another partition: declare one of its keys",
-}
+var errMayHaveRun = resp.Err(
+	"an earlier attempt may have run the script in another partition: declare one of its keys")
 
 // keylessState is the state of one attempt of a job for these rules.
 type keylessState struct {

@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	errManyScriptKeys   = &resp.Error{Code: "ERR", Text: "Number of keys can't be greater than number of args"}
-	errNegativeKeys     = &resp.Error{Code: "ERR", Text: "Number of keys can't be negative"}
-	errBadKeyNumber     = &resp.Error{Code: "ERR", Text: "Bad number of keys provided"}
-	errWritesInReadOnly = &resp.Error{Code: "ERR", Text: "Can not execute a script with write flag using *_ro command."}
-	errNoClusterFlag    = &resp.Error{Code: "ERR", Text: "Can not run script on cluster, 'no-cluster' flag is set."}
+	errManyScriptKeys   = resp.Err("Number of keys can't be greater than number of args")
+	errNegativeKeys     = resp.Err("Number of keys can't be negative")
+	errBadKeyNumber     = resp.Err("Bad number of keys provided")
+	errWritesInReadOnly = resp.Err("Can not execute a script with write flag using *_ro command.")
+	errNoClusterFlag    = resp.Err("Can not run script on cluster, 'no-cluster' flag is set.")
 )
 
 // compileSteps is the work of compiling one byte of a script.

@@ -18,10 +18,10 @@ import (
 
 // The errors of commands in scripts, as in Redis.
 var (
-	errScriptUnknown  = &resp.Error{Code: "ERR", Text: "Unknown Redis command called from script"}
-	errScriptArity    = &resp.Error{Code: "ERR", Text: "Wrong number of args calling Redis command from script"}
-	errScriptRefused  = &resp.Error{Code: "ERR", Text: "This Redis command is not allowed from script"}
-	errScriptReadOnly = &resp.Error{Code: "ERR", Text: "Write commands are not allowed from read-only scripts."}
+	errScriptUnknown  = resp.Err("Unknown Redis command called from script")
+	errScriptArity    = resp.Err("Wrong number of args calling Redis command from script")
+	errScriptRefused  = resp.Err("This Redis command is not allowed from script")
+	errScriptReadOnly = resp.Err("Write commands are not allowed from read-only scripts.")
 )
 
 // callFromScript is redis.call: it executes a command, and appends its reply to dst.

@@ -24,7 +24,7 @@ const (
 	messageBytes = 96
 )
 
-var errWorkspaceFull = &resp.Error{Code: "ERR", Text: "the values that the script uses and writes exceed 256 MiB"}
+var errWorkspaceFull = resp.Err("the values that the script uses and writes exceed 256 MiB")
 
 // jobMemory counts the memory of a workspace and of its running script, in bytes. It implements
 // script.Budget.

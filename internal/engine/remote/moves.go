@@ -16,11 +16,8 @@ import (
 const LargeMoveBytes = 1 << 20
 
 // ErrValueTooLarge refuses a request that would move a large value. It is shared, so never change it.
-var ErrValueTooLarge = &resp.Error{
-	Code: "ERR",
-	Text: "a value is too large to change its partition, and nothing was written; " +
-		"give the keys of the request a common hash tag, as in {a}from and {a}to",
-}
+var ErrValueTooLarge = resp.Err("a value is too large to change its partition, and nothing was written; " +
+	"give the keys of the request a common hash tag, as in {a}from and {a}to")
 
 // Move returns the entry that stores a value in another partition, or ErrValueTooLarge. It does not call
 // encode for a value above maxValueBytes, because that would take seconds.

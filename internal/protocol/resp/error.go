@@ -16,6 +16,9 @@ func Errorf(code, format string, args ...any) *Error {
 	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
+// Err returns an error with the general code ERR.
+func Err(text string) *Error { return &Error{Code: "ERR", Text: text} }
+
 // ErrHTTP means that the client speaks HTTP. Most likely it is a browser that an attacker has misled. Close
 // the connection without a reply.
 var ErrHTTP = errors.New("resp: the peer sent an HTTP request; HTTP is served on the admin address")

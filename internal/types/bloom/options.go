@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // The defaults and limits of Redis.
@@ -35,10 +36,6 @@ var (
 func redisError(text string) *resp.Error {
 	code, rest, _ := strings.Cut(text, " ")
 	return &resp.Error{Code: code, Text: rest}
-}
-
-func arityError(name string) *resp.Error {
-	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", name)
 }
 
 // settings are the properties of a new filter.
@@ -79,7 +76,7 @@ func validExpansion(n int64) bool { return n >= 0 && n <= maxExpansion }
 // ignores words that it does not know.
 func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	if len(args) > 7 {
-		return s, arityError("bf.reserve")
+		return s, parse.ErrArity("bf.reserve")
 	}
 	rate, isRate := resp.ParseDouble(args[2])
 	capacity, isCapacity := resp.ParseInt(args[3])
@@ -150,7 +147,7 @@ func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 			return in, err
 		}
 	}
-	return in, arityError("bf.insert")
+	return in, parse.ErrArity("bf.insert")
 }
 
 var errUnknownOption = redisError("Unknown argument received")

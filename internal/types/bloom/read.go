@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // open returns the filter of the command. If there is none, it replies with an error and returns nil.
@@ -77,7 +78,7 @@ func factsOf(f filter) []fact {
 
 func doInfo(c *command.Call) {
 	if len(c.Args) > 3 {
-		c.W.Error(arityError("bf.info"))
+		c.W.Error(parse.ErrArity("bf.info"))
 		return
 	}
 	f := open(c)

@@ -61,7 +61,7 @@ func fieldTime(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64,
 	case !ok:
 		return 0, command.ErrNotInteger
 	case v < 0:
-		return 0, resp.Errorf("ERR", "invalid expire time, must be >= 0")
+		return 0, resp.Err("invalid expire time, must be >= 0")
 	}
 	if at, ok = unit.Absolute(v, now); !ok || at >= command.MaxFieldExpiry {
 		return 0, parse.ErrExpireTime(name)

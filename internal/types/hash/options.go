@@ -15,14 +15,14 @@ import (
 // fieldsAfter reads the arguments FIELDS count field... of commands without options.
 func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	if !resp.EqualFold(args[0], "fields") {
-		return nil, resp.Errorf("ERR", "Mandatory argument FIELDS is missing or not at the right position")
+		return nil, resp.Err("Mandatory argument FIELDS is missing or not at the right position")
 	}
 	n, ok := resp.ParseInt(args[1])
 	switch {
 	case !ok || n < 1:
-		return nil, resp.Errorf("ERR", "Number of fields must be a positive integer")
+		return nil, resp.Err("Number of fields must be a positive integer")
 	case n != int64(len(args)-2):
-		return nil, resp.Errorf("ERR", "The `numfields` parameter must match the number of arguments")
+		return nil, resp.Err("The `numfields` parameter must match the number of arguments")
 	}
 	return args[2:], nil
 }
@@ -80,22 +80,22 @@ func parseFields(
 			continue
 		}
 		if fields != nil {
-			return nil, resp.Errorf("ERR", "FIELDS keyword specified multiple times")
+			return nil, resp.Err("FIELDS keyword specified multiple times")
 		}
 		if len(args) < 3 {
-			return nil, &resp.Error{Code: "ERR", Text: faults.short}
+			return nil, resp.Err(faults.short)
 		}
 		n, ok := resp.ParseInt(args[1])
 		switch args = args[2:]; {
 		case !ok || n < 1 || n > math.MaxInt32:
-			return nil, &resp.Error{Code: "ERR", Text: faults.count}
+			return nil, resp.Err(faults.count)
 		case n*width > int64(len(args)):
-			return nil, resp.Errorf("ERR", "wrong number of arguments")
+			return nil, resp.Err("wrong number of arguments")
 		}
 		fields, args = args[:n*width], args[n*width:]
 	}
 	if fields == nil {
-		return nil, resp.Errorf("ERR", "missing FIELDS argument")
+		return nil, resp.Err("missing FIELDS argument")
 	}
 	return fields, nil
 }
@@ -107,7 +107,7 @@ func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Er
 	case bad != nil:
 		return 0, nil
 	case *flags != 0 && *flags != flag:
-		return 0, resp.Errorf("ERR", "Multiple condition flags specified")
+		return 0, resp.Err("Multiple condition flags specified")
 	}
 	*flags = flag
 	return 1, nil
@@ -122,7 +122,7 @@ func existsOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error
 		return 0, nil
 	}
 	if *flags != 0 {
-		return 0, resp.Errorf("ERR", "Only one of FXX or FNX arguments can be specified")
+		return 0, resp.Err("Only one of FXX or FNX arguments can be specified")
 	}
 	*flags = flag
 	return 1, nil
@@ -164,7 +164,7 @@ func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, e
 		x.given, x.chosen = true, true
 		return 1, nil
 	case len(args) < 2:
-		return 0, resp.Errorf("ERR", "missing expire time")
+		return 0, resp.Err("missing expire time")
 	}
 	x.given = true
 	x.at, err = fieldTime(name, args[1], unit, now)

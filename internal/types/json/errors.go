@@ -1,36 +1,30 @@
 package json
 
-import (
-	"bytes"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-)
-
-func newError(text string) *resp.Error { return &resp.Error{Code: "ERR", Text: text} }
+import "github.com/prakashpandey/vegadb/internal/protocol/resp"
 
 // Errors with the texts of Redis.
 var (
-	errNoKey      = newError("could not perform this operation on a key that doesn't exist")
-	errNoPath     = newError("Path does not exist")
-	errNotAtRoot  = newError("new objects must be created at the root")
-	errNotStatic  = newError("wrong static path")
-	errIndexRange = newError("array index out of range")
-	errInsertAt   = newError("index out of bounds")
-	errTooDeep    = newError("recursion limit exceeded")
-	errOverflow   = newError("numeric overflow")
-	errNotANumber = newError("result is not a number")
-	errBadNumber  = newError("bad input number")
-	errFloatType  = newError("invalid FPHA type")
-	errFloatRange = newError("value out of range for the FPHA type")
+	errNoKey      = resp.Err("could not perform this operation on a key that doesn't exist")
+	errNoPath     = resp.Err("Path does not exist")
+	errNotAtRoot  = resp.Err("new objects must be created at the root")
+	errNotStatic  = resp.Err("wrong static path")
+	errIndexRange = resp.Err("array index out of range")
+	errInsertAt   = resp.Err("index out of bounds")
+	errTooDeep    = resp.Err("recursion limit exceeded")
+	errOverflow   = resp.Err("numeric overflow")
+	errNotANumber = resp.Err("result is not a number")
+	errBadNumber  = resp.Err("bad input number")
+	errFloatType  = resp.Err("invalid FPHA type")
+	errFloatRange = resp.Err("value out of range for the FPHA type")
 )
 
 // Errors for the limits of this server.
 var (
-	errTooLarge    = newError("the document would be larger than max-value-bytes")
-	errLongPath    = newError("the path is longer than 64 KiB")
-	errManyMatches = newError("the path selects the same values too often")
-	errLongPattern = newError("the regular expression is too large")
-	errFormat      = newError("only the formats STRING and JSON are supported")
+	errTooLarge    = resp.Err("the document would be larger than max-value-bytes")
+	errLongPath    = resp.Err("the path is longer than 64 KiB")
+	errManyMatches = resp.Err("the path selects the same values too often")
+	errLongPattern = resp.Err("the regular expression is too large")
+	errFormat      = resp.Err("only the formats STRING and JSON are supported")
 )
 
 // errNoSuch is for a legacy path that selects no value of a type.
@@ -39,13 +33,9 @@ func errNoSuch(t valueType) *resp.Error {
 		typeBoolean: "not a bool", typeNumber: "does not contains a number",
 		typeString: "not a string", typeArray: "not an array", typeObject: "not an object",
 	}
-	return newError(errNoPath.Text + " or " + what[t])
+	return resp.Err(errNoPath.Text + " or " + what[t])
 }
 
 func errExpected(t valueType) *resp.Error {
 	return resp.Errorf("WRONGTYPE", "wrong type of path value - expected %v", t)
-}
-
-func errArity(name []byte) *resp.Error {
-	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", bytes.ToLower(name))
 }

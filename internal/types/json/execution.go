@@ -93,7 +93,7 @@ func (x *execution) intArg(place int, absent int64) int64 {
 
 // atMost checks the number of arguments, with the command's name.
 func (x *execution) atMost(n int) bool {
-	return len(x.args) <= n || x.fail(errArity(x.args[0]))
+	return len(x.args) <= n || x.fail(parse.ErrArity(x.args[0]))
 }
 
 // open opens the document at key, which may be absent.

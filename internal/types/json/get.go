@@ -3,6 +3,7 @@ package json
 import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 func doGet(x *execution) {
@@ -52,7 +53,7 @@ func (x *execution) getOptions(paths [][]byte) [][]byte {
 			paths = append(paths, args[0])
 			continue
 		case len(args) == 1:
-			x.fail(errArity(x.args[0]))
+			x.fail(parse.ErrArity(x.args[0]))
 			return nil
 		}
 		args = args[1:]

@@ -3,6 +3,7 @@ package json
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // precondition is the option NX or XX.
@@ -37,7 +38,7 @@ func (x *execution) setOptions() (only precondition) {
 		case !isFormat && !resp.EqualFold(word, "fpha"):
 			x.fail(command.ErrSyntax)
 		case len(args) == 1:
-			x.fail(errArity(x.args[0]))
+			x.fail(parse.ErrArity(x.args[0]))
 		case isFormat:
 			args = args[1:]
 			x.checkFormat(args[0])
@@ -107,7 +108,7 @@ func (x *execution) setAt(steps []step, v value, only precondition) (changed boo
 func doMSet(x *execution) {
 	const partArgs = 3
 	if (len(x.args)-1)%partArgs != 0 {
-		x.fail(errArity(x.args[0]))
+		x.fail(parse.ErrArity(x.args[0]))
 		return
 	}
 	for at := 1; at < len(x.args); at += partArgs {

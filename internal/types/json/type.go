@@ -48,7 +48,7 @@ func writes() []*command.Spec {
 		},
 		{
 			Name: "json.mset", Arity: -4, Flags: adds, Complexity: perValue,
-			FirstKey: 1, LastKey: -1, KeyStep: 3, Syntax: "triplet:(key path value)...",
+			LastKey: -1, KeyStep: 3, Syntax: "triplet:(key path value)...",
 			Summary: "Sets JSON values in one or more keys, or none after an error.",
 			Do:      execute(doMSet), Unbounded: command.AlwaysUnbounded,
 		},
@@ -181,7 +181,7 @@ func reads() []*command.Spec {
 			Unbounded: func(args [][]byte) bool { return len(args) > 3 || unbounded(args) },
 		},
 		{
-			Name: "json.mget", Arity: -3, Complexity: perValue, FirstKey: 1, LastKey: -2, KeyStep: 1,
+			Name: "json.mget", Arity: -3, Complexity: perValue, LastKey: -2,
 			Syntax:  "key... path",
 			Summary: "Returns the values at a path in several keys as JSON text.",
 			Do:      execute(doMGet),
@@ -237,7 +237,7 @@ func debug() []*command.Spec {
 		Subs: []*command.Spec{
 			{
 				Name: "memory", Arity: -3, Flags: command.FlagReadOnly, Since: since,
-				KeyFlags: "RO", FirstKey: 2, LastKey: 2, KeyStep: 1,
+				KeyFlags: "RO", FirstKey: 2, LastKey: 2,
 				Complexity: perValue, Syntax: "key [path]",
 				Summary: "Estimates the memory of the values at a path, from the length of their text.",
 				Do:      execute(doDebugMemory),

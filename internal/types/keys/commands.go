@@ -26,7 +26,7 @@ func keyCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Removes keys and returns how many existed.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
-			Kind:    command.KindWrite, Merge: command.MergeSum, Encode: encodeDel,
+			Merge:   command.MergeSum, Encode: encodeDel,
 			MayBeLong: anyKey,
 			Ranges:    command.NoRanges,
 		},
@@ -105,7 +105,7 @@ func expiryCommands() []*command.Spec {
 			Name: "expire", Arity: -3, Flags: flags, KeyFlags: "RW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
-			Kind:    command.KindWrite, Encode: encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
+			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
 			Ranges: command.NoRanges,
 		},
 		{
@@ -130,7 +130,7 @@ func expiryCommands() []*command.Spec {
 			Name: "persist", Arity: 2, Flags: flags, KeyFlags: "RW update",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
-			Kind:    command.KindWrite, Encode: encodePersist, Reply: command.ReplyInt,
+			Encode:  encodePersist, Reply: command.ReplyInt,
 			Ranges: command.NoRanges,
 		},
 	}

@@ -52,8 +52,8 @@ func doDump(c *command.Call) {
 
 var (
 	errBusyKey    = &resp.Error{Code: "BUSYKEY", Text: "Target key name already exists."}
-	errBadPayload = &resp.Error{Code: "ERR", Text: "DUMP payload version or checksum are wrong"}
-	errBadData    = &resp.Error{Code: "ERR", Text: "Bad data format"}
+	errBadPayload = resp.Err("DUMP payload version or checksum are wrong")
+	errBadData    = resp.Err("Bad data format")
 )
 
 func doRestore(c *command.Call) {

@@ -15,7 +15,7 @@ func objectCommand() *command.Spec {
 			}
 		}
 		return &command.Spec{
-			Name: name, Arity: 3, Flags: command.FlagReadOnly, KeyFlags: "RO", FirstKey: 2, LastKey: 2, KeyStep: 1,
+			Name: name, Arity: 3, Flags: command.FlagReadOnly, KeyFlags: "RO", FirstKey: 2, LastKey: 2,
 			Since: "2.2.3", Complexity: "O(1)", Syntax: "key", Summary: summary, Do: do,
 			Tips: []string{"nondeterministic_output"},
 		}

@@ -14,7 +14,7 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Arity: 3, Flags: command.FlagWrite, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "rename", Arity: 3, Flags: command.FlagWrite, LastKey: 2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "OW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary:       "Gives a key another name, and replaces the key that has it.",
@@ -34,9 +34,7 @@ func renameCommands() []*command.Spec {
 			Name:     "copy",
 			Arity:    -3,
 			Flags:    command.FlagWrite | command.FlagDenyOOM,
-			FirstKey: 1,
 			LastKey:  2,
-			KeyStep:  1,
 			KeyFlags: "RO access", OtherKeyFlags: "OW update",
 			Since:          "6.2.0",
 			Complexity:     "O(1) for collections, O(N) for a string of N bytes",
@@ -109,7 +107,7 @@ func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 				return o, err
 			}
 			if o.db < 0 || o.db >= database.Count {
-				return o, resp.Errorf("ERR", "DB index is out of range")
+				return o, resp.Err("DB index is out of range")
 			}
 		default:
 			return o, command.ErrSyntax

@@ -49,7 +49,7 @@ func sortCommands() []*command.Spec {
 		},
 		{
 			Name: "sort_ro", Arity: -2, Flags: command.FlagReadOnly, FindPatterns: sortPatterns,
-			FirstKey: 1, LastKey: 1, KeyStep: 1,
+			LastKey:    1,
 			Categories: "-keyspace set sortedset list dangerous",
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RO access"),
@@ -72,7 +72,7 @@ type sortRequest struct {
 	start, count int64
 }
 
-var errSortNumber = &resp.Error{Code: "ERR", Text: "One or more scores can't be converted into double"}
+var errSortNumber = resp.Err("One or more scores can't be converted into double")
 
 // parseSort parses a SORT or SORT_RO. After an error, r has the options before it.
 func parseSort(args [][]byte, mayStore bool) (r sortRequest, err *resp.Error) {

@@ -131,7 +131,7 @@ func popCommands() []*command.Spec {
 		},
 		{
 			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM,
-			FirstKey: 1, LastKey: 2, KeyStep: 1,
+			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "6.2.0", Complexity: "O(1)",
 			Syntax: moveSyntax,
@@ -150,7 +150,7 @@ func popCommands() []*command.Spec {
 		},
 		{
 			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM,
-			FirstKey: 1, LastKey: 2, KeyStep: 1,
+			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
 			Summary: "Moves the last element of a list to the head of another list, " +

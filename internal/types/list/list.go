@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-var errIndexRange = &resp.Error{Code: "ERR", Text: "index out of range"}
+var errIndexRange = resp.Err("index out of range")
 
 func doLIndex(c *command.Call) {
 	list := c.Open(c.Args[1], store.KindList)

@@ -10,13 +10,10 @@ import (
 )
 
 var (
-	errRankZero = &resp.Error{
-		Code: "ERR",
-		Text: "RANK can't be zero: use 1 to start from the first match, " +
-			"2 from the second ... or use negative to start from the end of the list",
-	}
-	errPosCount = &resp.Error{Code: "ERR", Text: "COUNT can't be negative"}
-	errPosLen   = &resp.Error{Code: "ERR", Text: "MAXLEN can't be negative"}
+	errRankZero = resp.Err("RANK can't be zero: use 1 to start from the first match, " +
+		"2 from the second ... or use negative to start from the end of the list")
+	errPosCount = resp.Err("COUNT can't be negative")
+	errPosLen   = resp.Err("MAXLEN can't be negative")
 )
 
 // position is a request of LPOS.

@@ -17,7 +17,7 @@ func waitingListCommands() []*command.Spec {
 	multiPop := collection.WaitNumbered(store.KindList)
 	specs := []*command.Spec{
 		{
-			Name: "blpop", Arity: -3, Flags: flags, KeyFlags: "RW access delete", FirstKey: 1, LastKey: -2, KeyStep: 1,
+			Name: "blpop", Arity: -3, Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
 			Summary: "Removes the first element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",

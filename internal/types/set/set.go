@@ -31,8 +31,8 @@ func setWrites() []*command.Spec {
 		{
 			Name: "smove", Arity: 4, Flags: command.FlagWrite | command.FlagFast,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
-			FirstKey: 1, LastKey: 2, KeyStep: 1,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "source:key destination:key member",
+			LastKey: 2,
+			Since:   "1.0.0", Complexity: "O(1)", Syntax: "source:key destination:key member",
 			Summary: "Moves a member from one set to another.",
 			Do:      doSMove,
 			Events:  [2]string{"srem", "sadd"},

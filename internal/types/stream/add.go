@@ -9,10 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-var errStreamTop = &resp.Error{
-	Code: "ERR",
-	Text: "The ID specified in XADD is equal or smaller than the target stream top item",
-}
+var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than the target stream top item")
 
 // parseAddition parses an XADD. After an error, to which it has replied, fields is nil.
 func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
@@ -27,7 +24,7 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	switch {
 	case err != nil:
 	case t.once.given && !id.next && !t.once.force:
-		err = resp.Errorf("ERR", "syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+		err = resp.Err("syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 	default:
 		err = t.check(true)
 	}
@@ -129,7 +126,7 @@ func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 	following, ok := last.next()
 	switch {
 	case !ok:
-		return last, resp.Errorf("ERR", "The stream has exhausted the last possible ID, unable to add more items")
+		return last, resp.Err("The stream has exhausted the last possible ID, unable to add more items")
 	case n.next && uint64(now) > last.ms:
 		return streamID{ms: uint64(now)}, nil
 	case n.next:
@@ -151,11 +148,11 @@ func doXSetID(c *command.Call) {
 		switch word := c.Args[i]; {
 		case resp.EqualFold(word, "entriesadded") && more:
 			if added, err = parse.Integer(c.Args[i+1]); added < 0 {
-				err = resp.Errorf("ERR", "entries_added must be positive")
+				err = resp.Err("entries_added must be positive")
 			}
 		case resp.EqualFold(word, "maxdeletedid") && more:
 			if deleted, err = parseStreamID(c.Args[i+1], 0); err == nil && id.less(deleted) {
-				err = resp.Errorf("ERR", "The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+				err = resp.Err("The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
 			}
 		default:
 			err = command.ErrSyntax
@@ -172,11 +169,11 @@ func doXSetID(c *command.Call) {
 	case !s.exists:
 		err = command.ErrNoKey
 	case id.less(s.deleted):
-		err = resp.Errorf("ERR", "The ID specified in XSETID is smaller than current max_deleted_entry_id")
+		err = resp.Err("The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case id.less(s.lastPresent()):
-		err = resp.Errorf("ERR", "The ID specified in XSETID is smaller than the target stream top item")
+		err = resp.Err("The ID specified in XSETID is smaller than the target stream top item")
 	case added >= 0 && int64(s.Len()) > added:
-		err = resp.Errorf("ERR", "The entries_added specified in XSETID is smaller than the target stream length")
+		err = resp.Err("The entries_added specified in XSETID is smaller than the target stream length")
 	}
 	if err != nil {
 		c.W.Error(err)

@@ -51,9 +51,9 @@ func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error)
 			i += 2
 			switch {
 			case !ok || n < 1:
-				return r, nil, resp.Errorf("ERR", "Number of IDs must be a positive integer")
+				return r, nil, resp.Err("Number of IDs must be a positive integer")
 			case n > int64(len(args)-i):
-				return r, nil, resp.Errorf("ERR", "The `numids` parameter must match the number of arguments")
+				return r, nil, resp.Err("The `numids` parameter must match the number of arguments")
 			}
 			ids = args[i:][:n]
 			i += int(n) - 1

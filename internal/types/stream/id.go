@@ -16,7 +16,7 @@ type streamID struct {
 
 var maxStreamID = streamID{math.MaxUint64, math.MaxUint64}
 
-var errStreamID = &resp.Error{Code: "ERR", Text: "Invalid stream ID specified as stream command argument"}
+var errStreamID = resp.Err("Invalid stream ID specified as stream command argument")
 
 func (a streamID) less(b streamID) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq }
 
@@ -100,7 +100,7 @@ func parseStreamRange(first, last []byte) (from, to streamID, err *resp.Error) {
 	}
 	var ok bool
 	if to, ok = to.previous(); !ok {
-		return from, to, resp.Errorf("ERR", "invalid end ID for the interval")
+		return from, to, resp.Err("invalid end ID for the interval")
 	}
 	return from, to, nil
 }
@@ -112,7 +112,7 @@ func parseRangeStart(first []byte) (from streamID, err *resp.Error) {
 	}
 	var ok bool
 	if from, ok = from.next(); !ok {
-		return from, resp.Errorf("ERR", "invalid start ID for the interval")
+		return from, resp.Err("invalid start ID for the interval")
 	}
 	return from, nil
 }

@@ -221,11 +221,11 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	}
 	switch {
 	case x.given:
-		err = resp.Errorf("ERR", "syntax error, IDMP/IDMPAUTO specified multiple times")
+		err = resp.Err("syntax error, IDMP/IDMPAUTO specified multiple times")
 	case len(args[1]) == 0:
 		err = resp.Errorf("ERR", "syntax error, %s requires a non-empty producer ID", name)
 	case used == 3 && len(args[2]) == 0:
-		err = resp.Errorf("ERR", "syntax error, IDMP requires a non-empty idempotent ID")
+		err = resp.Err("syntax error, IDMP requires a non-empty idempotent ID")
 	case used == 3:
 		x.key = args[2]
 	}
@@ -239,9 +239,9 @@ func doXIdmpRecord(c *command.Call) {
 	switch {
 	case err != nil:
 	case len(r.producer) == 0:
-		err = resp.Errorf("ERR", "producer ID must be non-empty")
+		err = resp.Err("producer ID must be non-empty")
 	case len(r.key) == 0:
-		err = resp.Errorf("ERR", "idempotent ID must be non-empty")
+		err = resp.Err("idempotent ID must be non-empty")
 	}
 	if err != nil {
 		c.W.Error(err)
@@ -290,7 +290,7 @@ func doXCfgSet(c *command.Call) {
 // parseSettings reads the options of XCFGSET. A number is 0 if its option is absent.
 func parseSettings(args [][]byte) (seconds, most uint64, err *resp.Error) {
 	if len(args) == 0 {
-		return 0, 0, resp.Errorf("ERR", "At least one parameter must be specified")
+		return 0, 0, resp.Err("At least one parameter must be specified")
 	}
 	for ; len(args) > 0 && err == nil; args = args[min(2, len(args)):] {
 		switch more := len(args) > 1; {

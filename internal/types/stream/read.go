@@ -70,9 +70,9 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 			i++
 			r.block = args[i]
 			if ms, ok := resp.ParseInt(r.block); !ok {
-				return resp.Errorf("ERR", "timeout is not an integer or out of range")
+				return resp.Err("timeout is not an integer or out of range")
 			} else if ms < 0 {
-				return resp.Errorf("ERR", "timeout is negative")
+				return resp.Err("timeout is negative")
 			}
 		case resp.EqualFold(word, "count") && more > 0:
 			i++
@@ -101,9 +101,9 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 		case resp.EqualFold(word, "noack") && isGroup:
 			r.noAck = true
 		case resp.EqualFold(word, "group") && more >= 2:
-			return resp.Errorf("ERR", "The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
+			return resp.Err("The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
 		case resp.EqualFold(word, "noack"):
-			return resp.Errorf("ERR", "The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
+			return resp.Err("The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
 		case more > 0:
 			i++
 			if err := r.parseRecent(word, args[i], isGroup); err != nil {
@@ -117,9 +117,9 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 	case r.keys == nil:
 		return command.ErrSyntax
 	case r.count > r.quota.entries:
-		return resp.Errorf("ERR", "MAXCOUNT must be greater than or equal to COUNT")
+		return resp.Err("MAXCOUNT must be greater than or equal to COUNT")
 	case isGroup && r.group == nil:
-		return resp.Errorf("ERR", "Missing GROUP option for XREADGROUP")
+		return resp.Err("Missing GROUP option for XREADGROUP")
 	}
 	return nil
 }
@@ -129,11 +129,11 @@ func (r *streamRead) parseRecent(word, number []byte, isGroup bool) *resp.Error 
 	n, ok := resp.ParseInt(number)
 	switch isClaim := resp.EqualFold(word, "claim"); {
 	case isClaim && !isGroup:
-		return resp.Errorf("ERR", "The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
+		return resp.Err("The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
 	case isClaim && !ok:
-		return resp.Errorf("ERR", "min-idle-time is not an integer or out of range")
+		return resp.Err("min-idle-time is not an integer or out of range")
 	case isClaim && n < 0:
-		return resp.Errorf("ERR", "min-idle-time must be a positive integer")
+		return resp.Err("min-idle-time must be a positive integer")
 	case isClaim:
 		r.claims, r.idle = true, n
 	case !isQuota(word):

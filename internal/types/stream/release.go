@@ -135,17 +135,17 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 	r.times = -1
 	r.silent, r.fatal = resp.EqualFold(args[0], "silent"), resp.EqualFold(args[0], "fatal")
 	if !r.silent && !r.fatal && !resp.EqualFold(args[0], "fail") {
-		return resp.Errorf("ERR", "mode must be SILENT, FAIL, or FATAL")
+		return resp.Err("mode must be SILENT, FAIL, or FATAL")
 	}
 	for args = args[1:]; len(args) > 0; args = args[1:] {
 		switch word, more := args[0], len(args) > 1; {
 		case resp.EqualFold(word, "ids") && more:
 			n, ok := resp.ParseInt(args[1])
 			if !ok || n < 1 {
-				return resp.Errorf("ERR", "numids must be a positive integer")
+				return resp.Err("numids must be a positive integer")
 			}
 			if n > int64(len(args)-2) {
-				return resp.Errorf("ERR", "number of IDs doesn't match numids")
+				return resp.Err("number of IDs doesn't match numids")
 			}
 			r.ids, args = args[2:][:n], args[1+n:]
 		case resp.EqualFold(word, "force"):
@@ -154,7 +154,7 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 			args = args[1:]
 			r.times, err = parse.Integer(args[0])
 			if r.times < 0 {
-				err = resp.Errorf("ERR", "Invalid RETRYCOUNT value, must be >= 0")
+				err = resp.Err("Invalid RETRYCOUNT value, must be >= 0")
 			}
 			if err != nil {
 				return err
@@ -164,7 +164,7 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 		}
 	}
 	if r.ids == nil {
-		return resp.Errorf("ERR", "syntax error, expected IDS keyword")
+		return resp.Err("syntax error, expected IDS keyword")
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func parseTrimming(args [][]byte, add bool) (t trimming, i int, err *resp.Error)
 			}
 			t.limited = true
 			if t.limit < 0 {
-				return t, 0, resp.Errorf("ERR", "The LIMIT argument must be >= 0.")
+				return t, 0, resp.Err("The LIMIT argument must be >= 0.")
 			}
 		case isRefs && !refsGiven:
 			t.references, refsGiven = refs, true
@@ -96,7 +96,7 @@ func parseTrimming(args [][]byte, add bool) (t trimming, i int, err *resp.Error)
 // parseBound parses MAXLEN or MINID at args[i] and returns the place of its number.
 func (t *trimming) parseBound(args [][]byte, i int) (last int, err *resp.Error) {
 	if t.by != 0 {
-		return 0, resp.Errorf("ERR", "syntax error, MAXLEN and MINID options at the same time are not compatible")
+		return 0, resp.Err("syntax error, MAXLEN and MINID options at the same time are not compatible")
 	}
 	t.by = 'i'
 	if resp.EqualFold(args[i], "maxlen") {
@@ -113,7 +113,7 @@ func (t *trimming) parseBound(args [][]byte, i int) (last int, err *resp.Error) 
 	}
 	t.length, err = parse.Integer(args[i])
 	if t.length < 0 {
-		return 0, resp.Errorf("ERR", "The MAXLEN argument must be >= 0.")
+		return 0, resp.Err("The MAXLEN argument must be >= 0.")
 	}
 	return i, err
 }
@@ -121,11 +121,11 @@ func (t *trimming) parseBound(args [][]byte, i int) (last int, err *resp.Error) 
 func (t *trimming) check(add bool) *resp.Error {
 	switch {
 	case t.limit > 0 && t.by == 0:
-		return resp.Errorf("ERR", "syntax error, LIMIT cannot be used without specifying a trimming strategy")
+		return resp.Err("syntax error, LIMIT cannot be used without specifying a trimming strategy")
 	case !add && t.by == 0:
-		return resp.Errorf("ERR", "syntax error, XTRIM must be called with a trimming strategy")
+		return resp.Err("syntax error, XTRIM must be called with a trimming strategy")
 	case t.limited && !t.rough:
-		return resp.Errorf("ERR", "syntax error, LIMIT cannot be used without the special ~ option")
+		return resp.Err("syntax error, LIMIT cannot be used without the special ~ option")
 	case !t.limited && t.rough:
 		t.limit = roughLimit
 	}

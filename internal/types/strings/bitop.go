@@ -123,12 +123,10 @@ type bitFieldOp struct {
 }
 
 var (
-	errFieldType = &resp.Error{
-		Code: "ERR",
-		Text: "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
-	}
-	errOverflowType = &resp.Error{Code: "ERR", Text: "Invalid OVERFLOW type specified"}
-	errFieldRO      = &resp.Error{Code: "ERR", Text: "BITFIELD_RO only supports the GET subcommand"}
+	errFieldType = resp.Err(
+		"Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
+	errOverflowType = resp.Err("Invalid OVERFLOW type specified")
+	errFieldRO      = resp.Err("BITFIELD_RO only supports the GET subcommand")
 )
 
 // parseBitField parses the operations of BITFIELD. end is the number of bytes that the string must

@@ -42,7 +42,7 @@ func bitCommands() []*command.Spec {
 		},
 		{
 			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM,
-			FirstKey: 2, LastKey: -1, KeyStep: 1,
+			FirstKey: 2, LastKey: -1,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "2.6.0", Complexity: "O(N)",
 			Syntax:  "operation:(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key...",
@@ -84,7 +84,7 @@ func bitCommands() []*command.Spec {
 	return command.InGroup("bitmap", specs)
 }
 
-var errBitOffset = &resp.Error{Code: "ERR", Text: "bit offset is not an integer or out of range"}
+var errBitOffset = resp.Err("bit offset is not an integer or out of range")
 
 // bitOffset parses the place of a bit in a string of at most limit bytes.
 func bitOffset(arg []byte, limit int64) (int64, *resp.Error) {

@@ -21,7 +21,7 @@ func stringCommands() []*command.Spec {
 			Syntax: "key value condition:[NX | XX | " + testSyntax + "] [GET] expiration:[" +
 				parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the value of a key, optionally with a condition and an expiry.",
-			Kind:    command.KindWrite, Encode: encodeSet, Mode: modeSet, Reply: replySet,
+			Encode:  encodeSet, Mode: modeSet, Reply: replySet,
 			Variant: setCompared(), UseVariant: hasTest,
 		},
 		{
@@ -29,13 +29,13 @@ func stringCommands() []*command.Spec {
 			KeyFlags: "OW insert",
 			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key value",
 			Summary: "Sets the value of a key if the key does not exist.",
-			Kind:    command.KindWrite, Encode: encodeSetNX, Reply: replySetNX,
+			Encode:  encodeSetNX, Reply: replySetNX,
 		},
 		{
 			Name: "setex", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds value",
 			Summary: "Sets the value and the expiry of a key, in seconds from now.",
-			Kind:    command.KindWrite, Encode: encodeSetExpiring(parse.InSeconds), Reply: command.ReplyOK,
+			Encode:  encodeSetExpiring(parse.InSeconds), Reply: command.ReplyOK,
 		},
 		{
 			Name: "psetex", Like: "setex",
@@ -48,20 +48,20 @@ func stringCommands() []*command.Spec {
 			KeyFlags: "RW access update",
 			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key value",
 			Summary: "Sets the value of a key and returns the old value.",
-			Kind:    command.KindWrite, Encode: encodeGetSet, Reply: replyOld,
+			Encode:  encodeGetSet, Reply: replyOld,
 		},
 		{
 			Name: "getdel", Arity: 2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
 			Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes a key and returns its value.",
-			Kind:    command.KindWrite, Encode: encodeGetDel, Reply: replyOld,
+			Encode:  encodeGetDel, Reply: replyOld,
 		},
 		{
 			Name: "getex", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
 			Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "key expiration:[" + parse.ExpirySyntax + " | PERSIST]",
 			Summary: "Returns the value of a key and sets or removes its expiry.",
-			Kind:    command.KindWrite, Encode: encodeGetEX, Reply: replyOld,
+			Encode:  encodeGetEX, Reply: replyOld,
 		},
 		{
 			Name: "mget", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
@@ -72,18 +72,18 @@ func stringCommands() []*command.Spec {
 		},
 		{
 			Name: "mset", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
-			FirstKey: 1, LastKey: -1, KeyStep: 2,
+			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "data:(key value)...",
 			Summary: "Sets the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
-			Kind:    command.KindWrite, Merge: command.MergeOK, Encode: encodeMSet, Check: checkMSet,
+			Merge:   command.MergeOK, Encode: encodeMSet, Check: checkMSet,
 		},
 		{
 			Name: "append", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
 			KeyFlags: "RW insert",
 			Since:    "2.0.0", Complexity: "O(1), amortized", Syntax: "key value",
 			Summary: "Appends to the value of a key and returns its new length.",
-			Kind:    command.KindWrite, Encode: encodeAppend, Reply: command.ReplyInt,
+			Encode:  encodeAppend, Reply: command.ReplyInt,
 			Ranges: command.NoRanges,
 		},
 		{
@@ -112,7 +112,7 @@ func counterCommands() []*command.Spec {
 			Name: "incr", Arity: 2, Flags: flags, KeyFlags: "RW access update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Adds one to the integer at a key.",
-			Kind:    command.KindWrite, Encode: encodeIncr, Reply: command.ReplyInt,
+			Encode:  encodeIncr, Reply: command.ReplyInt,
 		},
 		{
 			Name: "decr", Like: "incr",
@@ -123,7 +123,7 @@ func counterCommands() []*command.Spec {
 			Name: "incrby", Arity: 3, Flags: flags, KeyFlags: "RW access update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key increment",
 			Summary: "Adds a number to the integer at a key.",
-			Kind:    command.KindWrite, Encode: encodeIncrBy, Reply: command.ReplyInt,
+			Encode:  encodeIncrBy, Reply: command.ReplyInt,
 		},
 		{
 			Name: "decrby", Like: "incrby",

@@ -84,7 +84,7 @@ type comparison struct {
 
 const digestBytes = 16
 
-var errDigest = &resp.Error{Code: "ERR", Text: "must be exactly 16 hexadecimal characters"}
+var errDigest = resp.Err("must be exactly 16 hexadecimal characters")
 
 // digestOf returns the 64 bits of XXH3 in hexadecimal, or nil if the command is refused.
 func digestOf(c *command.Call, value []byte) []byte {

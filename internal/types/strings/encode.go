@@ -74,7 +74,7 @@ func encodeMSet(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 
 func checkMSet(args [][]byte) error {
 	if len(args)%2 == 0 {
-		return &resp.Error{Code: "ERR", Text: "wrong number of arguments for 'mset' command"}
+		return resp.Err("wrong number of arguments for 'mset' command")
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func encodeDecrBy(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 	return command.AppendIncr(dst, args[1], -delta, command.IncrOp{}), nil
 }
 
-var errDecrOverflow = &resp.Error{Code: "ERR", Text: "decrement would overflow"}
+var errDecrOverflow = resp.Err("decrement would overflow")
 
 // setKeyFlags is Spec.KeyFlagsOf for SET, which returns the old value only with GET.
 func setKeyFlags(args [][]byte) string {

@@ -26,9 +26,9 @@ type boundedIncrement struct {
 }
 
 var (
-	errBounds       = &resp.Error{Code: "ERR", Text: "LBOUND can't be greater than UBOUND"}
-	errAppliedInt   = &resp.Error{Code: "ERR", Text: "applied increment would overflow"}
-	errAppliedFloat = &resp.Error{Code: "ERR", Text: "applied increment would be Infinity"}
+	errBounds       = resp.Err("LBOUND can't be greater than UBOUND")
+	errAppliedInt   = resp.Err("applied increment would overflow")
+	errAppliedFloat = resp.Err("applied increment would be Infinity")
 )
 
 // parse reads the options. Each may be given once.
@@ -63,16 +63,16 @@ func (x *boundedIncrement) parseValue(word, value []byte, timed bool) *resp.Erro
 	case resp.EqualFold(word, "byint") && x.by == nil:
 		x.by = value
 		if _, ok := resp.ParseInt(value); !ok {
-			return resp.Errorf("ERR", "Increment is not an integer or out of range")
+			return resp.Err("Increment is not an integer or out of range")
 		}
 	case resp.EqualFold(word, "byfloat") && x.by == nil:
 		x.by, x.float = value, true
 		by, ok := parse.LongFloat(value)
 		if !ok {
-			return resp.Errorf("ERR", "Increment is not a valid float")
+			return resp.Err("Increment is not a valid float")
 		}
 		if by.IsInf() {
-			return resp.Errorf("ERR", "BYFLOAT increment cannot be Infinity")
+			return resp.Err("BYFLOAT increment cannot be Infinity")
 		}
 	case resp.EqualFold(word, "lbound") && x.lower == nil:
 		x.lower = value
@@ -128,7 +128,7 @@ func (x *boundedIncrement) checkExpiry(c *command.Call) (err *resp.Error) {
 	case x.unit != parse.NoExpiry:
 		x.expireAt, err = expiryFromNow(c.Args[0], x.expiry, x.unit, c.Now)
 	case x.onlyFirst:
-		err = resp.Errorf("ERR", "ENX flag requires an expiration")
+		err = resp.Err("ENX flag requires an expiration")
 	}
 	return err
 }

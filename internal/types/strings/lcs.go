@@ -32,7 +32,7 @@ func (o *lcsOptions) parse(args [][]byte) *resp.Error {
 		}
 	}
 	if o.length && o.ranges {
-		return resp.Errorf("ERR", "If you want both the length and indexes, please just use IDX.")
+		return resp.Err("If you want both the length and indexes, please just use IDX.")
 	}
 	return nil
 }

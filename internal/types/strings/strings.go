@@ -31,7 +31,7 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "msetnx", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW insert",
-			FirstKey: 1, LastKey: -1, KeyStep: 2,
+			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
 			Summary: "Sets the values of several keys if none of them exists.",
 			Do:      doMSetNX,
@@ -50,7 +50,7 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "lcs", Arity: -3, Flags: command.FlagReadOnly,
-			KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeyFlags: "RO access", LastKey: 2,
 			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
 			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 			Summary: "Finds the longest common subsequence of two strings.",

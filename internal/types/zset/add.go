@@ -43,10 +43,10 @@ func sortedAdditions() []*command.Spec {
 }
 
 var (
-	errNaN           = &resp.Error{Code: "ERR", Text: "resulting score is not a number (NaN)"}
-	errAddNXXX       = &resp.Error{Code: "ERR", Text: "XX and NX options at the same time are not compatible"}
-	errAddComparison = &resp.Error{Code: "ERR", Text: "GT, LT, and/or NX options at the same time are not compatible"}
-	errAddIncr       = &resp.Error{Code: "ERR", Text: "INCR option supports a single increment-element pair"}
+	errNaN           = resp.Err("resulting score is not a number (NaN)")
+	errAddNXXX       = resp.Err("XX and NX options at the same time are not compatible")
+	errAddComparison = resp.Err("GT, LT, and/or NX options at the same time are not compatible")
+	errAddIncr       = resp.Err("INCR option supports a single increment-element pair")
 )
 
 // addition has the options of ZADD, of which GEOADD has some.

@@ -26,7 +26,7 @@ func sortedRanges() []*command.Spec {
 		},
 		{
 			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM,
-			FirstKey: 1, LastKey: 2, KeyStep: 1,
+			LastKey:  2,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "6.2.0", Complexity: rangeReads,
 			Syntax:  "dst:key src:key min max sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count]",

@@ -144,7 +144,7 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	return true
 }
 
-var errWeight = &resp.Error{Code: "ERR", Text: "weight value is not a float"}
+var errWeight = resp.Err("weight value is not a float")
 
 func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptions) *resp.Error {
 	weighted := m.op != onlyFirst && options != mergeCounts

@@ -45,7 +45,7 @@ func geoCommands() []*command.Spec {
 	return command.InGroup("geo", specs, geoSearches())
 }
 
-var errUnit = &resp.Error{Code: "ERR", Text: "unsupported unit provided. please use M, KM, FT, MI"}
+var errUnit = resp.Err("unsupported unit provided. please use M, KM, FT, MI")
 
 // parseUnit returns the length of a unit in metres.
 func parseUnit(word []byte) (metres float64, err *resp.Error) {

@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	errGeoMember = &resp.Error{Code: "ERR", Text: "could not decode requested zset member"}
-	errGeoCount  = &resp.Error{Code: "ERR", Text: "COUNT must be > 0"}
-	errGeoAny    = &resp.Error{Code: "ERR", Text: "the ANY argument requires COUNT argument"}
-	errGeoSize   = &resp.Error{Code: "ERR", Text: "height or width cannot be negative"}
-	errGeoRadius = &resp.Error{Code: "ERR", Text: "radius cannot be negative"}
+	errGeoMember = resp.Err("could not decode requested zset member")
+	errGeoCount  = resp.Err("COUNT must be > 0")
+	errGeoAny    = resp.Err("the ANY argument requires COUNT argument")
+	errGeoSize   = resp.Err("height or width cannot be negative")
+	errGeoRadius = resp.Err("radius cannot be negative")
 )
 
 // readCircle reads the circle of GEORADIUS and GEORADIUSBYMEMBER, which comes before the options.
@@ -59,7 +59,7 @@ func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
 	radius, ok := resp.ParseDouble(args[0])
 	switch {
 	case !ok:
-		return &resp.Error{Code: "ERR", Text: "need numeric radius"}
+		return resp.Err("need numeric radius")
 	case radius < 0:
 		return errGeoRadius
 	}
@@ -74,9 +74,9 @@ func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 	height, ok2 := resp.ParseDouble(args[1])
 	switch {
 	case !ok1:
-		return &resp.Error{Code: "ERR", Text: "need numeric width"}
+		return resp.Err("need numeric width")
 	case !ok2:
-		return &resp.Error{Code: "ERR", Text: "need numeric height"}
+		return resp.Err("need numeric height")
 	case width < 0 || height < 0:
 		return errGeoSize
 	}
@@ -93,9 +93,9 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	n, ok := resp.ParseInt(args[0])
 	switch {
 	case !ok:
-		return 0, resp.Errorf("ERR", "invalid number of vertices")
+		return 0, resp.Err("invalid number of vertices")
 	case n < 3 || n > int64(len(args)-1)/2:
-		return 0, resp.Errorf("ERR", "GEOSEARCH BYPOLYGON must have at least 3 vertices")
+		return 0, resp.Err("GEOSEARCH BYPOLYGON must have at least 3 vertices")
 	}
 	vertices := make([]geohash.Point, n)
 	for i := range vertices {

@@ -41,13 +41,11 @@ type border struct {
 }
 
 var (
-	errScoreRange  = &resp.Error{Code: "ERR", Text: "min or max is not a float"}
-	errMemberRange = &resp.Error{Code: "ERR", Text: "min or max not valid string range item"}
-	errRankLimit   = &resp.Error{
-		Code: "ERR",
-		Text: "syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
-	}
-	errLexScores = &resp.Error{Code: "ERR", Text: "syntax error, WITHSCORES not supported in combination with BYLEX"}
+	errScoreRange  = resp.Err("min or max is not a float")
+	errMemberRange = resp.Err("min or max not valid string range item")
+	errRankLimit   = resp.Err(
+		"syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
+	errLexScores = resp.Err("syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
 // options reads what follows the range. Only ZRANGE and ZRANGESTORE can choose the unit and the

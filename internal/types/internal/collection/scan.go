@@ -65,9 +65,9 @@ func (o *scanOptions) parse(c *command.Call, kind uint8) (err *resp.Error) {
 		noValues, noScores := resp.EqualFold(args[0], "novalues"), resp.EqualFold(args[0], "noscores")
 		switch {
 		case noValues && kind != store.KindHash:
-			return resp.Errorf("ERR", "NOVALUES option can only be used in HSCAN")
+			return resp.Err("NOVALUES option can only be used in HSCAN")
 		case noScores && kind != store.KindSorted:
-			return resp.Errorf("ERR", "NOSCORES option can only be used in ZSCAN")
+			return resp.Err("NOSCORES option can only be used in ZSCAN")
 		case noValues, noScores:
 			o.values, args = false, args[1:]
 			continue

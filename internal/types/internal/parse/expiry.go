@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-var errExpireNX = &resp.Error{Code: "ERR", Text: "NX and XX, GT or LT options at the same time are not compatible"}
+var errExpireNX = resp.Err("NX and XX, GT or LT options at the same time are not compatible")
 
-var errExpireGTLT = &resp.Error{Code: "ERR", Text: "GT and LT options at the same time are not compatible"}
+var errExpireGTLT = resp.Err("GT and LT options at the same time are not compatible")
 
 // ErrExpireTime returns the error for a time that is out of range for the named command.
 func ErrExpireTime(name []byte) *resp.Error {

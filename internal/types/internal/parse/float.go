@@ -19,8 +19,8 @@ const (
 )
 
 var (
-	ErrNotFloat  = &resp.Error{Code: "ERR", Text: "value is not a valid float"}
-	errNaNOrInf  = &resp.Error{Code: "ERR", Text: "increment would produce NaN or Infinity"}
+	ErrNotFloat  = resp.Err("value is not a valid float")
+	errNaNOrInf  = resp.Err("increment would produce NaN or Infinity")
 	floatLetters = []byte("0123456789+-.eE")
 )
 

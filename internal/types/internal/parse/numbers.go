@@ -13,20 +13,21 @@ import (
 // Numbers in arguments: integers, numbers of keys, and time-outs.
 
 var (
-	errNotPositive = &resp.Error{Code: "ERR", Text: "value is out of range, must be positive"}
-	ErrOutOfRange  = &resp.Error{Code: "ERR", Text: "value is out of range"}
-	ErrNumKeys     = &resp.Error{Code: "ERR", Text: "numkeys should be greater than 0"}
-	errCount       = &resp.Error{Code: "ERR", Text: "count should be greater than 0"}
-	errNotNegated  = &resp.Error{
-		Code: "ERR",
-		Text: "value is out of range, value must between -9223372036854775807 and 9223372036854775807",
-	}
+	errNotPositive = resp.Err("value is out of range, must be positive")
+	ErrOutOfRange  = resp.Err("value is out of range")
+	ErrNumKeys     = resp.Err("numkeys should be greater than 0")
+	errCount       = resp.Err("count should be greater than 0")
+	errNotNegated  = resp.Err(
+		"value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 )
 
-// RefuseArity replies that the number of arguments is wrong, for what Spec.Arity cannot express.
-func RefuseArity(c *command.Call) {
-	c.W.Errorf("ERR", "wrong number of arguments for '%s' command", bytes.ToLower(c.Args[0]))
+// ErrArity returns the error for a wrong number of arguments that Spec.Arity cannot express.
+func ErrArity[Name string | []byte](name Name) *resp.Error {
+	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", bytes.ToLower([]byte(name)))
 }
+
+// RefuseArity replies with ErrArity.
+func RefuseArity(c *command.Call) { c.W.Error(ErrArity(c.Args[0])) }
 
 // Integer reads an integer argument. If it is none, Integer returns 0 and command.ErrNotInteger.
 func Integer(arg []byte) (int64, *resp.Error) {
@@ -86,7 +87,7 @@ func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 }
 
 // ErrLimit is for a negative number after LIMIT.
-var ErrLimit = &resp.Error{Code: "ERR", Text: "LIMIT can't be negative"}
+var ErrLimit = resp.Err("LIMIT can't be negative")
 
 // NumberedKeys returns the keys that follow their number, which is args[at], and the arguments
 // after them. Example: LMPOP 2 a b LEFT. At least one argument must follow.
@@ -142,9 +143,9 @@ func PositiveCount(arg []byte) (int64, *resp.Error) {
 }
 
 var (
-	errTimeout         = &resp.Error{Code: "ERR", Text: "timeout is not a float or out of range"}
-	errTimeoutRange    = &resp.Error{Code: "ERR", Text: "timeout is out of range"}
-	errTimeoutNegative = &resp.Error{Code: "ERR", Text: "timeout is negative"}
+	errTimeout         = resp.Err("timeout is not a float or out of range")
+	errTimeoutRange    = resp.Err("timeout is out of range")
+	errTimeoutNegative = resp.Err("timeout is negative")
 )
 
 // timeout reads a time-out in seconds, with fractions. 0 means none.
