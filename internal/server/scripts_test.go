@@ -20,7 +20,7 @@ import (
 func scriptClient(t *testing.T, o harnessOptions) (*harness, *redis.Client) {
 	h := newHarness(t, o)
 	h.listen("loops")
-	c := redis.NewClient(&redis.Options{Addr: h.srv.Addr().String(), MaxRetries: -1})
+	c := redis.NewClient(&redis.Options{Addr: h.srv.Addr().String(), MaxRetries: -1, ReadTimeout: time.Minute})
 	t.Cleanup(func() { c.Close() })
 	return h, c
 }
