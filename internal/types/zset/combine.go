@@ -234,7 +234,8 @@ func (m *sortedMerge) result(c *command.Call) (found []scored) {
 	case onlyFirst:
 		m.difference(c, add)
 	}
-	if c.Refused() {
+	const sortSteps = 2 // for each member
+	if !c.MayWork(sortSteps * len(found)) {
 		return nil
 	}
 	slices.SortFunc(found, func(a, b scored) int {
