@@ -2,12 +2,12 @@ package app
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
@@ -48,14 +48,11 @@ func clientOptions(s *config.Router) (client.Options, error) {
 func clientTLS(s *config.Router) (*tls.Config, error) {
 	t := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.ClusterTLSName}
 	if s.ClusterTLSCA != "" {
-		pem, err := os.ReadFile(s.ClusterTLSCA)
+		pool, err := certs.ReadPool(s.ClusterTLSCA)
 		if err != nil {
 			return nil, fmt.Errorf("cluster-tls-ca: %w", err)
 		}
-		t.RootCAs = x509.NewCertPool()
-		if !t.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("cluster-tls-ca: %s contains no PEM certificate", s.ClusterTLSCA)
-		}
+		t.RootCAs = pool
 	}
 	if s.ClusterTLSCert != "" {
 		// Read for each connection, so that a renewed one is shown without a restart.

@@ -1,7 +1,6 @@
 package tools
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -191,15 +190,12 @@ func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 func TestMetrics_DescribeABackup(t *testing.T) {
 	begun := time.Unix(1_900_000_000, 0)
 	m := backup.Manifest{ClusterID: "2ece69755a3c4f0d8d6a7f0b1c2d3e4f", Begun: begun, Completed: begun.Add(90 * time.Second), Entries: 300_000, Bytes: 36_384_512}
-	var got bytes.Buffer
-	if err := m.WriteMetrics(&got); err != nil {
-		t.Fatal(err)
-	}
+	got := string(m.Metrics())
 	want, err := os.ReadFile("testdata/metrics.prom")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.String() != string(want) {
-		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
+	if got != string(want) {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -127,7 +127,8 @@ func (s *session) run(ctx context.Context, args []string) int {
 		usage.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
 	}
 	var silent *silentError
-	_, explained := errors.AsType[*explanation](err)
+	e, explained := errors.AsType[*explanation](err)
+	explained = explained && (e.isReply || e.endsScript) // the outcome of a Redis command
 	if ctx.Err() != nil && statusCode(err) != exitUnknown && !explained && !errors.As(err, &silent) {
 		err = context.Canceled // other errors are only consequences
 	}

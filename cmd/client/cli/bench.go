@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"strings"
 	"time"
 
@@ -24,9 +24,7 @@ type benchFlags struct {
 	connections        int
 	load, noLoad, keep bool
 	plot               string
-	duration           time.Duration
 	config             workload.Config
-	seed               uint64
 	durationWasDefault bool
 }
 
@@ -71,7 +69,7 @@ code is 9. The load continues while the server restarts.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b.durationWasDefault = !cmd.Flags().Changed("duration")
 			if !cmd.Flags().Changed("seed") {
-				b.seed = a.env.Seed() >> 12 // small enough to be exact in JSON and easy to type
+				b.config.Seed = a.env.Seed() >> 12 // small enough to be exact in JSON and easy to type
 			}
 			if err := b.complete(); err != nil {
 				return err
@@ -94,7 +92,7 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&b.valueSize, "value-size", "100", "size of a value in bytes, or a range such as 64-1024")
 	f.IntVarP(&c.Callers, "callers", "c", 64,
 		"number of goroutines; each sends one request (batch, pipeline) at a time")
-	f.DurationVarP(&b.duration, "duration", "d", 10*time.Second, "duration of the measurement")
+	f.DurationVarP(&c.Duration, "duration", "d", 10*time.Second, "duration of the measurement")
 	f.Int64Var(&c.Count, "count", 0, "stop after this number of requests")
 	f.DurationVar(&c.Warmup, "warmup", 0, "run the mix for this time before measuring")
 	f.Float64Var(&c.Rate, "rate", 0, "requests per second at fixed times; 0: as fast as replies arrive")
@@ -108,7 +106,7 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.BoolVar(&b.noLoad, "no-load", false, "the records are already loaded")
 	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
 	f.BoolVar(&c.Verify, "verify", false, "check all reads, and all records at the end (exit code 9)")
-	f.Uint64Var(&b.seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
+	f.Uint64Var(&c.Seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
 	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg")
 	exclusive(cmd, "batch", "pipeline")
 	exclusive(cmd, "load", "no-load")
@@ -139,15 +137,13 @@ func (b *benchFlags) complete() error {
 		return usagef("--pipeline needs --protocol resp: the native client pipelines automatically; use more --callers")
 	case b.plot != "" && !strings.HasSuffix(strings.ToLower(b.plot), ".svg"):
 		return usagef("--plot %s: the name must end in .svg", b.plot)
-	case b.connections < 0 || c.Count < 0 || b.duration < 0 || c.Warmup < 0:
+	case b.connections < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0:
 		return usagef("--connections, --count, --duration and --warmup must not be negative")
 	case c.Batch < 1 || c.Pipeline < 1:
 		return usagef("--batch and --pipeline must be above zero")
 	}
 	c.Load = b.load && !b.noLoad
 	c.Clean = c.Load && !b.keep
-	c.Duration = b.duration
-	c.Seed = b.seed
 	c.Classify = classify
 	if b.durationWasDefault && c.Count > 0 {
 		c.Duration = 0 // only the count ends the run
@@ -181,7 +177,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
 	if !a.json {
 		fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d",
-			b.config.Mix.Name, a.session.conn.address, b.protocol, b.seed)))
+			b.config.Mix.Name, a.session.conn.address, b.protocol, b.config.Seed)))
 	}
 	report, err := workload.Run(ctx, target, b.config)
 	line.wipe()
@@ -194,7 +190,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	s.Connections = b.connections
 	if a.json {
 		writeJSON(a.env.Out, report)
-	} else if writeErr := writeReport(a.env.Out, report, a.outStyle()); writeErr != nil {
+	} else if writeErr := a.print(reportText(report, a.outStyle())); writeErr != nil {
 		return writeErr
 	}
 	if plotErr := a.writePlot(b.plot, report); plotErr != nil {
@@ -204,9 +200,10 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	case err != nil:
 		return err
 	case report.Violations.Count > 0:
-		return &checkError{
-			text: fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count)),
-		}
+		return checkFailed(
+			fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count)),
+			"acknowledged data was lost or changed: "+
+				"keep the server's data directory and its log, and report this as a bug")
 	case report.Interrupted:
 		return &silentError{exitInterrupted} // the report already says it
 	}
@@ -254,15 +251,11 @@ func (a *app) writePlot(name string, report *workload.Report) error {
 	if name == "" || report.Run == nil || report.Run.All.Count == 0 {
 		return nil
 	}
-	file, err := os.Create(name)
-	if err != nil {
-		return fmt.Errorf("--plot: %w", err)
-	}
-	if err := errors.Join(workload.WritePlot(file, report), file.Close()); err != nil {
+	if err := createFile(name, func(w io.Writer) error { return workload.WritePlot(w, report) }); err != nil {
 		return fmt.Errorf("--plot %s: %w", name, err)
 	}
 	if !a.json {
-		fmt.Fprintf(a.env.Err, "latency chart written to %s\n", name)
+		a.notef("latency chart written to %s", name)
 	}
 	return nil
 }

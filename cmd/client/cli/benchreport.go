@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"math"
 	"strings"
 
@@ -10,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// writeReport prints the results of a bench as text.
-func writeReport(w io.Writer, r *workload.Report, s style) error {
+// reportText formats the results of a bench as text.
+func reportText(r *workload.Report, s style) string {
 	var out strings.Builder
 	out.WriteString(describeSettings(&r.Settings))
 	if r.Load != nil {
@@ -47,8 +46,7 @@ func writeReport(w io.Writer, r *workload.Report, s style) error {
 	case r.Verify != nil && !r.Interrupted:
 		fmt.Fprintf(&out, "\n%s every acknowledged write is there\n", s.green("verified:"))
 	}
-	_, err := io.WriteString(w, out.String())
-	return err
+	return out.String()
 }
 
 func describeSettings(c *workload.Settings) string {
@@ -91,7 +89,7 @@ func errorsOf(p *workload.PhaseReport, s style) string {
 }
 
 func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
-	columns := []column{{head: "latency", left: true}}
+	columns := []column{leftAligned("latency")}
 	for head := range strings.FieldsSeq("requests mean p50 p90 p99 p99.9 p99.99 max") {
 		columns = append(columns, column{head: head})
 	}
@@ -107,7 +105,7 @@ func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 		}
 		rows = append(rows, plainCells(row...))
 	}
-	drawTable(out, s, math.MaxInt, columns, rows)
+	out.WriteString(layout{s, math.MaxInt}.table(columns, rows))
 }
 
 // milliseconds formats microseconds as milliseconds with three significant digits.

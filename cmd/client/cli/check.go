@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -208,17 +207,13 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 
 // judged returns an error with the exit code that --judge asks for.
 func (f *checkFlags) judged(r *checker.Result) error {
-	switch f.verdict(r) {
-	case history.Legal:
-		if r.Unread > 0 {
-			return &silentError{exitUndecided}
-		}
-		return nil
-	case history.Illegal:
+	switch verdict := f.verdict(r); {
+	case verdict == history.Illegal:
 		return &silentError{exitCheck}
-	default:
+	case verdict != history.Legal || r.Unread > 0:
 		return &silentError{exitUndecided}
 	}
+	return nil
 }
 
 // verdict returns the worse one of the verdicts on single keys and on transactions.
@@ -261,11 +256,7 @@ func (f *checkFlags) writeFiles(r *checker.Result) error {
 	if f.htmlFile == "" || len(problems) == 0 {
 		return nil
 	}
-	file, err := os.Create(f.htmlFile)
-	if err != nil {
-		return fmt.Errorf("--html: %w", err)
-	}
-	if err := errors.Join(problems[0].WriteHTML(file), file.Close()); err != nil {
+	if err := createFile(f.htmlFile, problems[0].WriteHTML); err != nil {
 		return fmt.Errorf("--html: %w", err)
 	}
 	return nil

@@ -15,10 +15,10 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
 	fmt.Fprintf(&out,
 		"%s operations on %s keys in %s by %d callers, %s reads: %s ok, %s failed, %s with unknown outcome\n",
-		status.Thousands(int64(r.Promised.Ops)), status.Thousands(int64(r.Promised.Keys)),
+		status.Thousands(r.Promised.Ops), status.Thousands(r.Promised.Keys),
 		inSeconds(r.Took.Seconds()), f.callers, f.consistency,
-		status.Thousands(int64(r.Promised.OK)), status.Thousands(int64(r.Promised.Failed)),
-		status.Thousands(int64(r.Promised.Unknown)))
+		status.Thousands(r.Promised.OK), status.Thousands(r.Promised.Failed),
+		status.Thousands(r.Promised.Unknown))
 	fmt.Fprintf(&out, "longest time without an answer: %s\n", r.Silence.Round(time.Millisecond))
 	if r.Full {
 		out.WriteString(
@@ -26,7 +26,7 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 	}
 	if r.Unread > 0 {
 		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n",
-			status.Thousands(int64(r.Unread)))))
+			status.Thousands(r.Unread))))
 	}
 	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
 	writeProblems(&out, &r.Promised)
@@ -101,7 +101,7 @@ func writeProblems(out *strings.Builder, r *history.Report) {
 		out.WriteString(p.String())
 	}
 	if r.MoreProblems > 0 {
-		fmt.Fprintf(out, "and %s more\n", status.Thousands(int64(r.MoreProblems)))
+		fmt.Fprintf(out, "and %s more\n", status.Thousands(r.MoreProblems))
 	}
 	if len(r.Undecided) > 0 {
 		fmt.Fprintf(out, "given up for %s\n", strings.Join(r.Undecided, ", "))
@@ -116,7 +116,7 @@ func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 			why = ": " + plainMessage(r.Clean)
 		}
 		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n",
-			status.Thousands(int64(r.Left)), f.prefix, why)
+			status.Thousands(r.Left), f.prefix, why)
 	}
 	fmt.Fprintf(out, "seed %d\n", f.seed)
 }

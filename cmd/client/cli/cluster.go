@@ -83,11 +83,6 @@ func (a *app) clusterStatus(ctx context.Context) (*wire.ClusterStatus, error) {
 	return &st, err
 }
 
-// nodeError is the error for a NODE argument that matches no node or several.
-type nodeError struct{ text string }
-
-func (e *nodeError) Error() string { return e.text }
-
 // resolve finds the node for a NODE argument. An address can match two nodes: one that is down, and its
 // replacement at the same address.
 func resolve(v *view, name string) (*wire.NodeStatus, error) {
@@ -111,7 +106,7 @@ func resolve(v *view, name string) (*wire.NodeStatus, error) {
 		for i := range v.Status.Nodes {
 			names = append(names, v.Name(v.Status.Nodes[i].ID))
 		}
-		return nil, &nodeError{fmt.Sprintf("there is no node %q; the nodes are %s", name, strings.Join(names, ", "))}
+		return nil, notFoundf("there is no node %q; the nodes are %s", name, strings.Join(names, ", "))
 	}
 	names := make([]string, len(found))
 	for i, n := range found {
@@ -124,7 +119,7 @@ func resolve(v *view, name string) (*wire.NodeStatus, error) {
 	if strings.Contains(name, ":") {
 		advice = "give the id"
 	}
-	return nil, &nodeError{fmt.Sprintf("%q may be %s: %s", name, strings.Join(names, " or "), advice)}
+	return nil, notFoundf("%q may be %s: %s", name, strings.Join(names, " or "), advice)
 }
 
 // findNode requests the status and finds the node in it.
@@ -147,8 +142,7 @@ func (a *app) change(ctx context.Context, request wire.AdminRequest, done, alrea
 		return err
 	}
 	if a.json {
-		_, err := fmt.Fprintf(a.env.Out, "%s\n", text)
-		return err
+		return a.printf("%s\n", text)
 	}
 	words, more := strings.CutSuffix(done, ":")
 	switch {
@@ -157,5 +151,5 @@ func (a *app) change(ctx context.Context, request wire.AdminRequest, done, alrea
 	case more && reply.Message != "":
 		words += ": " + reply.Message
 	}
-	return a.printDone(words, words, nil)
+	return a.printResult(words, nil)
 }

@@ -432,11 +432,13 @@ func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	}
 	st.Moves = []wire.MoveStatus{{Partition: 1234, From: nodeA, To: nodeB, Step: wire.MoveCatchingUp, Percent: 100, BytesDone: 1023 << 30, BytesTotal: 1023 << 30, BytesPerSecond: 1023 << 20, SecondsLeft: 86399}}
 	v := newView(&st)
-	var out strings.Builder
-	v.nodesTable(&out, style{}, 100, world{}.build(nil, nil, nil).Now())
-	v.partitionsTable(&out, style{}, 100, func(*wire.PartitionStatus) bool { return true })
-	v.movesTable(&out, style{}, 100)
-	for line := range strings.Lines(out.String()) {
+	var partitions []*wire.PartitionStatus
+	for i := range st.Partitions {
+		partitions = append(partitions, &st.Partitions[i])
+	}
+	l := layout{width: 100}
+	out := v.nodesTable(l, world{}.build(nil, nil, nil).Now()) + v.partitionsTable(l, partitions) + v.movesTable(l)
+	for line := range strings.Lines(out) {
 		if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 {
 			t.Errorf("%d columns: %s", n, line)
 		}

@@ -65,15 +65,15 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "cluster history --archive lists the gaps; cluster undo --archive restores a moment outside of them"
 		}
-		return nil, &refusedError{"that moment cannot be restored: " + gap.Error(), hint}
+		return nil, refused("that moment cannot be restored: "+gap.Error(), hint)
 	}
 	if err != nil {
 		return nil, err
 	}
 	leftOut, err := plan.LeftOut(ctx)
 	if !leftOut.IsZero() {
-		fmt.Fprintf(a.env.Err, "writes from %s on may be left out: the archive lacks a partition, or a part of a "+
-			"transaction\n", eventTime(leftOut))
+		a.notef("writes from %s on may be left out: the archive lacks a partition, or a part of a "+
+			"transaction", eventTime(leftOut))
 	}
 	return plan, err
 }
@@ -120,15 +120,11 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 		return err
 	}
 	objects, bytes := r.Size()
-	if a.json {
-		writeJSON(a.env.Out, map[string]any{
-			"dir": place, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
-			"history": reachOf(past), "moment": plan.Time.UTC(), "whole": true,
-		})
-		return nil
-	}
 	words := fmt.Sprintf("%s of cluster %s has no gap and no damage: %s, %s, %s; it ends with %s",
 		place, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
-		byteSize(float64(bytes)), stateWords(plan))
-	return a.printDone(words, words, nil)
+		byteSize(bytes), stateWords(plan))
+	return a.printResult(words, map[string]any{
+		"dir": place, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
+		"history": reachOf(past), "moment": plan.Time.UTC(), "whole": true,
+	})
 }

@@ -152,21 +152,17 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	took := a.env.Now().Sub(begin)
-	if a.json {
-		writeJSON(a.env.Out, map[string]any{
-			"dir":        dir.String(),
-			"cluster_id": m.ClusterID,
-			"partitions": m.Partitions,
-			"entries":    m.Entries,
-			"bytes":      m.Bytes,
-			"seconds":    took.Truncate(time.Millisecond).Seconds(),
-		})
-		return nil
-	}
 	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s",
-		countOf(m.Partitions, "partition"), countOf(int(m.Entries), "entry"),
-		byteSize(float64(m.Bytes)), dir, span(took))
-	return a.printDone(words, words, nil)
+		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
+		byteSize(m.Bytes), dir, span(took))
+	return a.printResult(words, map[string]any{
+		"dir":        dir.String(),
+		"cluster_id": m.ClusterID,
+		"partitions": m.Partitions,
+		"entries":    m.Entries,
+		"bytes":      m.Bytes,
+		"seconds":    took.Truncate(time.Millisecond).Seconds(),
+	})
 }
 
 // writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not
@@ -176,22 +172,13 @@ func writeMetrics(path string, m *backup.Manifest) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	err = errors.Join(m.WriteMetrics(f), f.Chmod(0o644), f.Close())
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return os.Rename(f.Name(), path)
+	return vfs.ReplaceOSFile(path, m.Metrics(), 0o644)
 }
 
 // resumeHint prints how to continue an interrupted backup, if that is possible.
 func (a *app) resumeHint(dir backup.Folder) {
 	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) && !a.json {
-		fmt.Fprintf(a.env.Err, "%v; --resume continues the backup\n", err)
+		a.notef("%v; --resume continues the backup", err)
 	}
 }
 
@@ -202,7 +189,7 @@ func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func
 	stop = a.statusLine().update(func(elapsed time.Duration) string {
 		p := last.Load()
 		text := fmt.Sprintf("%d of %s %s, %s, %s/s", p.Partitions, countOf(p.Of, "partition"), verb,
-			byteSize(float64(p.Bytes)), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
+			byteSize(p.Bytes), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
 		return withProgress(text, float64(p.Partitions)/float64(max(p.Of, 1)), elapsed)
 	})
 	return func(p backup.Progress) { last.Store(&p) }, stop
@@ -230,24 +217,20 @@ an archive (cluster settings archive). Its gaps are listed, too.
 			if err := a.verifyBackup(cmd.Context(), b, args[0]); err != nil {
 				return err
 			}
-			if a.json {
-				writeJSON(a.env.Out, map[string]any{
-					"dir":        args[0],
-					"cluster_id": b.ClusterID,
-					"partitions": b.Partitions,
-					"entries":    b.Entries,
-					"bytes":      b.Bytes,
-					"begun":      b.Begun,
-					"completed":  b.Completed,
-					"whole":      true,
-				})
-				return nil
-			}
 			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
 				args[0], b.ClusterID[:status.ShortID],
 				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"),
-				countOf(int(b.Entries), "entry"), byteSize(float64(b.Bytes)))
-			return a.printDone(words, words, nil)
+				countOf(b.Entries, "entry"), byteSize(b.Bytes))
+			return a.printResult(words, map[string]any{
+				"dir":        args[0],
+				"cluster_id": b.ClusterID,
+				"partitions": b.Partitions,
+				"entries":    b.Entries,
+				"bytes":      b.Bytes,
+				"begun":      b.Begun,
+				"completed":  b.Completed,
+				"whole":      true,
+			})
 		},
 	}
 }
@@ -261,9 +244,9 @@ func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, err
 	b, err := backup.Open(dir)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
-		return nil, &checkError{text: err.Error(), hint: "vega-client cluster backup DIR --resume continues it"}
+		return nil, checkFailed(err.Error(), "vega-client cluster backup DIR --resume continues it")
 	case errors.Is(err, backup.ErrDamaged):
-		return nil, &checkError{text: err.Error(), hint: backupHint}
+		return nil, checkFailed(err.Error(), backupHint)
 	}
 	return b, err
 }
@@ -279,7 +262,7 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 		return err
 	}
 	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
-		dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
+		dir, countOf(len(problems), "file"), status.Thousands(len(b.Files)))
 	return a.reportProblems(problems, text, backupHint)
 }
 
@@ -288,7 +271,7 @@ func (a *app) reportProblems(problems []error, text, hint string) error {
 	const most = 20
 	for i, problem := range problems {
 		if i == most {
-			fmt.Fprintf(a.env.Err, "… and %s more\n", status.Thousands(int64(len(problems)-most)))
+			a.notef("… and %s more", status.Thousands(len(problems)-most))
 			break
 		}
 		if !a.json {
@@ -298,5 +281,5 @@ func (a *app) reportProblems(problems []error, text, hint string) error {
 	if a.json {
 		text += ": " + problems[0].Error()
 	}
-	return &checkError{text: text, hint: hint}
+	return checkFailed(text, hint)
 }

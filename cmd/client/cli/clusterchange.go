@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,14 +52,14 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 		return
 	}
 	for _, text := range v.Warnings(request) {
-		fmt.Fprintf(a.env.Err, "%s %s\n", a.errStyle().yellow("warning:"), text)
+		a.notef("%s %s", a.errStyle().yellow("warning:"), text)
 	}
 }
 
 // sayHowToWait prints how to watch the progress, and the command that waits for the end.
 func (a *app) sayHowToWait(until, command string) {
 	if !a.json {
-		fmt.Fprintf(a.env.Err, "to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s\n",
+		a.notef("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
 			until, command)
 	}
 }
@@ -68,8 +67,7 @@ func (a *app) sayHowToWait(until, command string) {
 // changeAndWait requests a drain or a removal. It shows the progress until the node is empty, or until it
 // is no longer a member and other nodes have all replicas.
 func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name string, within time.Duration) error {
-	var reply wire.AdminReply
-	if _, err := a.admin(ctx, request, &reply); err != nil {
+	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 		return err
 	}
 	node, remove := request.Node, request.Op == wire.AdminRemove
@@ -95,7 +93,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	})
 	switch {
 	case undone:
-		return &notYetError{name + " is no longer being emptied: somebody has cancelled this"}
+		return notYet(name + " is no longer being emptied: somebody has cancelled this")
 	case err != nil:
 		if ctx.Err() != nil && !a.json {
 			a.sayItGoesOn(&request)
@@ -103,14 +101,15 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		return err
 	}
 	took := a.env.Now().Sub(begin)
-	words := fmt.Sprintf("%s is empty: %s moved in %s", name, countOf(total, "replica"), span(took))
+	format := "%s is empty: %s moved in %s"
 	switch {
 	case request.Force:
-		words = fmt.Sprintf("%s is no longer a member: %s created in %s", name, countOf(total, "replica"), span(took))
+		format = "%s is no longer a member: %s created in %s"
 	case remove:
-		words = fmt.Sprintf("%s is no longer a member: %s moved in %s", name, countOf(total, "replica"), span(took))
+		format = "%s is no longer a member: %s moved in %s"
 	}
-	return a.printDone(words, words, map[string]any{
+	words := fmt.Sprintf(format, name, countOf(total, "replica"), span(took))
+	return a.printResult(words, map[string]any{
 		"node":           node,
 		"replicas_moved": total,
 		"seconds":        took.Truncate(time.Millisecond).Seconds(),
@@ -123,7 +122,7 @@ func (a *app) sayItGoesOn(request *wire.AdminRequest) {
 	if !request.Force {
 		back = "; vega-client cluster undrain " + request.Node[:min(status.ShortID, len(request.Node))] + " cancels it"
 	}
-	fmt.Fprintf(a.env.Err, "it continues without this command%s\n", back)
+	a.notef("it continues without this command%s", back)
 }
 
 // drainText returns the progress line of a drain.
@@ -136,9 +135,9 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 		}
 	}
 	share := min(done/float64(max(total, 1)), 1)
-	text := fmt.Sprintf("%s of %s left", status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
+	text := fmt.Sprintf("%s of %s left", status.Thousands(n.Replicas), countOf(total, "replica"))
 	if rate > 0 {
-		text += ", " + byteSize(float64(rate)) + "/s"
+		text += ", " + byteSize(rate) + "/s"
 	}
 	text = withProgress(text, share, elapsed)
 	if v.Status.Paused {
@@ -294,7 +293,7 @@ by itself: see "vega-client cluster settings auto-split".`,
 				return err
 			}
 			words = fmt.Sprintf("partition %d was split in %s", p, span(a.env.Now().Sub(begin)))
-			return a.printDone(words, words, map[string]any{"partition": p})
+			return a.printResult(words, map[string]any{"partition": p})
 		},
 	}
 	wait.bind(cmd, "wait until the new partition has a leader")
@@ -329,8 +328,7 @@ starts it now.`,
 				}
 				return err
 			}
-			var reply wire.AdminReply
-			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
+			if _, err := a.admin(cmd.Context(), request, new(wire.AdminReply)); err != nil {
 				return err
 			}
 			return a.waitForBalance(cmd.Context(), wait.within, st)
@@ -375,7 +373,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	if moved == 0 {
 		words = "the cluster is balanced: no moves were necessary"
 	}
-	return a.printDone(words, words, map[string]any{"replicas_moved": moved})
+	return a.printResult(words, map[string]any{"replicas_moved": moved})
 }
 
 // movedReplicas counts the replicas on nodes that had no replica of the same partition before. The cluster
@@ -454,28 +452,23 @@ func (a *app) printSettings(reply *wire.AdminSettingsReply, args []string) error
 		}
 		switch {
 		case a.json:
-			writeJSON(a.env.Out, s)
-			return nil
+			return a.printJSON(s)
 		case len(args) == 1:
-			_, err := fmt.Fprintln(a.env.Out, s.Value)
-			return err
+			return a.printf("%s\n", s.Value)
 		case !reply.Changed:
 			return a.printDone(s.Key+" was "+s.Value+" already", s.Value, nil)
 		}
 		return a.printDone(s.Key+" is "+s.Value+" on every node", s.Value, nil)
 	}
-	return &nodeError{fmt.Sprintf("there is no setting %q; vega-client cluster settings lists them", args[0])}
+	return notFoundf("there is no setting %q; vega-client cluster settings lists them", args[0])
 }
 
 func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {
 	if a.json {
-		for i := range reply.Settings {
-			writeJSON(a.env.Out, &reply.Settings[i])
-		}
-		return nil
+		return printEach(a, reply.Settings)
 	}
-	columns := []column{{head: "setting", left: true}, {head: "value", left: true, flexible: true, least: 10},
-		{head: "default", left: true, flexible: true, least: 8}, {head: "is", left: true, flexible: true, least: 20}}
+	columns := []column{leftAligned("setting"), flexible("value", 10),
+		flexible("default", 8), flexible("is", 20)}
 	var rows [][]cell
 	for i := range reply.Settings {
 		s := &reply.Settings[i]
@@ -486,8 +479,5 @@ func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {
 		}
 		rows = append(rows, row)
 	}
-	var out strings.Builder
-	drawTable(&out, a.outStyle(), a.tableWidth(), columns, rows)
-	_, err := fmt.Fprint(a.env.Out, out.String())
-	return err
+	return a.print(a.layout().table(columns, rows))
 }

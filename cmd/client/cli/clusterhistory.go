@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,24 +63,19 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 		fields["gaps"] = lines[1:]
 	}
 	if a.json {
-		writeJSON(a.env.Out, fields)
-		return nil
+		return a.printJSON(fields)
 	}
-	var out strings.Builder
-	out.WriteString(strings.Join(lines, "\n") + "\n\n")
+	head := strings.Join(lines, "\n") + "\n\n"
 	var rows [][]cell
 	for _, e := range events {
 		user, from := resp.OneLine([]byte(cmp.Or(e.User, "–"))), resp.OneLine([]byte(cmp.Or(e.Client, "–")))
 		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {
-		out.WriteString("  no flushes or swaps\n")
-	} else {
-		drawTable(&out, a.outStyle(), a.tableWidth(), []column{
-			{head: "id"}, {head: "time", left: true}, {head: "command", left: true}, {head: "user", left: true},
-			{head: "client", left: true, flexible: true, least: 15},
-		}, rows)
+		return a.print(head + "  no flushes or swaps\n")
 	}
-	_, err = io.WriteString(a.env.Out, out.String())
-	return err
+	return a.print(head + a.layout().table([]column{
+		{head: "id"}, leftAligned("time"), leftAligned("command"), leftAligned("user"),
+		flexible("client", 15),
+	}, rows))
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,7 +53,7 @@ waits until it is.`,
 				h := status.Judge(last)
 				return h.Verdict == status.Whole, h.Line()
 			})
-			if last != nil && (err == nil || isNotYet(err)) {
+			if last != nil && (err == nil || explain(err, "").Exit == exitNotYet) {
 				err = errors.Join(err, a.printStatus(last))
 			}
 			return err
@@ -68,34 +66,32 @@ waits until it is.`,
 
 func (a *app) printStatus(st *wire.ClusterStatus) error {
 	if a.json {
-		writeJSON(a.env.Out, st)
-		return nil
+		return a.printJSON(st)
 	}
-	_, err := io.WriteString(a.env.Out, statusText(newView(st), a.outStyle(), a.tableWidth(), a.env.Now()))
-	return err
+	return a.print(statusText(newView(st), a.layout(), a.env.Now()))
 }
 
 // statusText returns the whole status as text.
-func statusText(v *view, s style, width int, now time.Time) string {
-	var out strings.Builder
-	out.WriteString(v.summaryText(s, status.Judge(v.Status)))
-	out.WriteByte('\n')
-	v.nodesTable(&out, s, width, now)
+func statusText(v *view, l layout, now time.Time) string {
+	text := v.summaryText(l.style, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
 	if len(v.Status.Moves) > 0 {
-		out.WriteByte('\n')
-		v.movesTable(&out, s, width)
+		text += "\n" + v.movesTable(l)
 	}
-	v.transactionsText(&out, s, width)
-	return out.String()
+	return text + v.transactionsText(l)
 }
 
-// tableWidth returns the width of the terminal. A file or a pipe has none: a program that reads it
-// needs whole addresses.
-func (a *app) tableWidth() int {
+// layout has what a table needs to know of the output.
+type layout struct {
+	style
+	width int
+}
+
+// layout returns that of standard output. In a pipe, nothing is shortened.
+func (a *app) layout() layout {
 	if a.env.OutTerminal {
-		return a.env.Width()
+		return layout{a.outStyle(), a.env.Width()}
 	}
-	return math.MaxInt
+	return layout{width: math.MaxInt}
 }
 
 func (a *app) clusterNodesCommand() *cobra.Command {
@@ -114,15 +110,9 @@ object with more fields, such as its peer address and admin address.`,
 				return err
 			}
 			if a.json {
-				for i := range st.Nodes {
-					writeJSON(a.env.Out, &st.Nodes[i])
-				}
-				return nil
+				return printEach(a, st.Nodes)
 			}
-			var out strings.Builder
-			newView(st).nodesTable(&out, a.outStyle(), a.tableWidth(), a.env.Now())
-			_, err = io.WriteString(a.env.Out, out.String())
-			return err
+			return a.print(newView(st).nodesTable(a.layout(), a.env.Now()))
 		},
 	}
 }
@@ -154,33 +144,25 @@ has no vote yet. ! marks a replica on a node that is down.`,
 				}
 				on = n.ID
 			}
-			return a.printPartitions(v, func(p *wire.PartitionStatus) bool {
-				_, state := v.PartitionState(p)
-				return (on == "" || status.HasReplica(p, on)) && (!problems || state != status.Whole || p.Moving)
-			})
+			var chosen []*wire.PartitionStatus
+			for _, p := range st.Partitions {
+				_, state := v.PartitionState(&p)
+				if (on == "" || status.HasReplica(&p, on)) && (!problems || state != status.Whole || p.Moving) {
+					chosen = append(chosen, &p)
+				}
+			}
+			switch {
+			case a.json:
+				return printEach(a, chosen)
+			case len(chosen) == 0:
+				return a.print("none\n")
+			}
+			return a.print(v.partitionsTable(a.layout(), chosen))
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only partitions with a replica on `NODE`")
 	cmd.Flags().BoolVar(&problems, "problems", false, "only partitions with a problem")
 	return cmd
-}
-
-func (a *app) printPartitions(v *view, keep func(*wire.PartitionStatus) bool) error {
-	if a.json {
-		for i := range v.Status.Partitions {
-			if p := &v.Status.Partitions[i]; keep(p) {
-				writeJSON(a.env.Out, p)
-			}
-		}
-		return nil
-	}
-	var out strings.Builder
-	if v.partitionsTable(&out, a.outStyle(), a.tableWidth(), keep) == 0 {
-		_, err := fmt.Fprintln(a.env.Out, "none")
-		return err
-	}
-	_, err := io.WriteString(a.env.Out, out.String())
-	return err
 }
 
 // waitFlags are the flags of a command that can wait for the cluster.
@@ -199,16 +181,6 @@ func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 		}
 		return nil
 	}
-}
-
-// notYetError is the error of a wait that has reached its time limit.
-type notYetError struct{ text string }
-
-func (e *notYetError) Error() string { return e.text }
-
-func isNotYet(err error) bool {
-	_, ok := errors.AsType[*notYetError](err)
-	return ok
 }
 
 const (
@@ -244,7 +216,7 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 			line.show("no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err))
 		}
 		if within > 0 && now.Sub(begin) >= within {
-			return &notYetError{fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last))}
+			return notYet(fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last)))
 		}
 		if !timeutil.Sleep(ctx, pollEvery) {
 			return ctx.Err()

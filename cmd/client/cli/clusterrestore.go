@@ -59,11 +59,6 @@ written to the directory for temporary files (TMPDIR).
 	return cmd
 }
 
-// refusedError is the error of a restore that did not start.
-type refusedError struct{ text, hint string }
-
-func (e *refusedError) Error() string { return e.text }
-
 func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	b, archived, err := a.openBackupOrArchive(ctx, dir)
 	if err != nil {
@@ -91,15 +86,15 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return err
 	}
 	if err := b.Readable(); err != nil {
-		return &refusedError{err.Error(), "nothing was written"}
+		return refused(err.Error(), "nothing was written")
 	}
 	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
-		return &refusedError{err.Error(), "with --overwrite, the backup replaces libraries with the same name"}
+		return refused(err.Error(), "with --overwrite, the backup replaces libraries with the same name")
 	} else if err != nil {
 		return err
 	}
 	a.tellUsers(ctx) // before the first entry, so that an interrupted restore has said it, too
-	in, stop := newBackupReader(ctx, b)
+	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	var p loader.Progress
 	line, begin := a.statusLine(), a.env.Now()
@@ -107,7 +102,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
-	err = loader.Load(ctx, in, loader.LoadOptions{
+	err = loader.Load(ctx, backupReader(next), loader.LoadOptions{
 		Store: storeEntries(db), Retry: loader.Retry, Concurrency: r.concurrency, Name: dir, Now: a.env.Now,
 	}, &p)
 	end()
@@ -117,8 +112,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 			err = bad.Err // a backup has no lines to name
 		}
 		if n := p.Loaded.Load(); n > 0 && !a.json {
-			fmt.Fprintf(a.env.Err, "%s of %s entries were restored; repeat the command with --overwrite\n",
-				status.Thousands(n), status.Thousands(int64(b.Entries)))
+			a.notef("%s of %s entries were restored; repeat the command with --overwrite",
+				status.Thousands(n), status.Thousands(b.Entries))
 		}
 		return err
 	}
@@ -142,7 +137,7 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 		return err
 	}
 	if err := b.Fits(topology.ClusterID); err != nil && !r.otherCluster {
-		return &refusedError{err.Error(), "to restore anyway, use --into-other-cluster"}
+		return refused(err.Error(), "to restore anyway, use --into-other-cluster")
 	}
 	if r.overwrite {
 		return nil
@@ -155,8 +150,8 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 		if err != nil {
 			return err
 		}
-		return &refusedError{fmt.Sprintf("the cluster is not empty: it holds %s", countOf(int(max(n, 1)), "entry")),
-			"with --overwrite, the backup replaces entries with the same key"}
+		return refused(fmt.Sprintf("the cluster is not empty: it holds %s", countOf(max(n, 1), "entry")),
+			"with --overwrite, the backup replaces entries with the same key")
 	}
 	return nil
 }
@@ -167,7 +162,7 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 		"bytes": p.Bytes.Load()}
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: restored %s (%s)%s",
-			dir, countOf(int(n), "entry"), byteSize(float64(p.Bytes.Load())), rate)
+			dir, countOf(n, "entry"), byteSize(p.Bytes.Load()), rate)
 		if libraries > 0 {
 			text += "; " + countOf(libraries, "function library")
 		}
@@ -179,23 +174,16 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 }
 
 // backupReader returns the entries of a backup as records.
-type backupReader struct {
-	next func() (backup.Entry, error, bool)
-}
+type backupReader func() (backup.Entry, error, bool)
 
-func newBackupReader(ctx context.Context, b *backup.Backup) (*backupReader, func()) {
-	next, stop := iter.Pull2(b.All(ctx))
-	return &backupReader{next: next}, stop
-}
-
-func (r *backupReader) Read(rec *loader.Record) error {
-	e, err, ok := r.next()
+func (next backupReader) Read(rec *loader.Record) error {
+	e, err, ok := next()
 	switch {
 	case !ok:
 		return io.EOF
 	case errors.Is(err, backup.ErrDamaged):
 		// The file was correct when it was verified, so it has changed since.
-		return &checkError{text: err.Error(), hint: backupHint}
+		return checkFailed(err.Error(), backupHint)
 	case err != nil:
 		return err
 	}

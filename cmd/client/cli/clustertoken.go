@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -28,11 +26,9 @@ file like an administrator's password.`,
 				return err
 			}
 			if a.json {
-				_, err = fmt.Fprintf(a.env.Out, "%s\n", text)
-				return err
+				return a.printf("%s\n", text)
 			}
-			_, err = fmt.Fprintln(a.env.Out, reply.Token)
-			return err
+			return a.printf("%s\n", reply.Token)
 		},
 	}
 }

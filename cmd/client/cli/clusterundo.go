@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -119,12 +118,12 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 		switch {
 		case j.before == "last" && e.GapFollows:
 			hint := "a later one may be in the gap: give an id from cluster history"
-			return undo.Target{}, &refusedError{"the history has a gap after the last known flush or swap", hint}
+			return undo.Target{}, refused("the history has a gap after the last known flush or swap", hint)
 		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
 			return e.Before(), nil
 		}
 	}
-	return undo.Target{}, &refusedError{"the history has no event " + j.before, "see cluster history"}
+	return undo.Target{}, refused("the history has no event "+j.before, "see cluster history")
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {
@@ -153,7 +152,7 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 			return err
 		}
 		if topology.ClusterID != archived.ClusterID {
-			return &refusedError{"the archive is from another cluster", "use --into, and then cluster restore"}
+			return refused("the archive is from another cluster", "use --into, and then cluster restore")
 		}
 	}
 	return a.undoInPlace(ctx, db, plan, job)
@@ -169,7 +168,7 @@ func (a *app) writePlan(
 		return nil, err
 	}
 	for _, err := range plan.Unreadable {
-		fmt.Fprintf(a.env.Err, "%s another base was used: %v\n", a.errStyle().yellow("warning:"), err)
+		a.notef("%s another base was used: %v", a.errStyle().yellow("warning:"), err)
 	}
 	return backup.Open(dir)
 }
@@ -191,13 +190,11 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	if a.json {
-		writeJSON(a.env.Out, map[string]any{"dir": job.into, "moment": b.Moment, "entries": b.Entries, "bytes": b.Bytes})
-		return nil
-	}
-	words := fmt.Sprintf("%s is in %s: %s", stateWords(plan), job.into, countOf(int(b.Entries), "entry"))
+	words := fmt.Sprintf("%s is in %s: %s", stateWords(plan), job.into, countOf(b.Entries, "entry"))
 	words += "\n" + functionsNote(b)
-	return a.printDone(words, words, nil)
+	return a.printResult(words, map[string]any{
+		"dir": job.into, "moment": b.Moment, "entries": b.Entries, "bytes": b.Bytes,
+	})
 }
 
 // functionsNote says which function libraries a backup of an earlier state has.
@@ -223,14 +220,12 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 	})
 	end()
 	if err != nil {
-		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(int(p.Loaded.Load()), "key"), err)
+		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}
 	if a.json {
-		writeJSON(a.env.Out, map[string]any{"moment": b.Moment, "keys": counts, "dry_run": job.dryRun})
-		return nil
+		return a.printJSON(map[string]any{"moment": b.Moment, "keys": counts, "dry_run": job.dryRun})
 	}
-	_, err = io.WriteString(a.env.Out, stateWords(plan)+"\n"+job.summary(counts))
-	return err
+	return a.print(stateWords(plan) + "\n" + job.summary(counts))
 }
 
 // summary returns one line for each kind of key, with its count and the action taken.

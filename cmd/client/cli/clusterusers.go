@@ -46,7 +46,7 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 				if !reply.Changed {
 					words = "nothing changed: the cluster already has these users"
 				}
-				return a.printDone(words, words, nil)
+				return a.printResult(words, nil)
 			}
 			return a.printUsers(&reply)
 		},
@@ -85,15 +85,12 @@ func (a *app) readDocument(name string) ([]byte, error) {
 
 func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 	if a.json {
-		for i := range reply.Users {
-			writeJSON(a.env.Out, &reply.Users[i])
-		}
-		return nil
+		return printEach(a, reply.Users)
 	}
 	columns := []column{
-		{head: "user", left: true},
-		{head: "login", left: true},
-		{head: "rules", left: true, flexible: true, least: 10},
+		leftAligned("user"),
+		leftAligned("login"),
+		flexible("rules", 10),
 	}
 	var rows [][]cell
 	for i := range reply.Users {
@@ -102,10 +99,7 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 		row[0].paint = style.bold
 		rows = append(rows, row)
 	}
-	var out strings.Builder
-	drawTable(&out, a.outStyle(), a.tableWidth(), columns, rows)
-	_, err := io.WriteString(a.env.Out, out.String())
-	return err
+	return a.print(a.layout().table(columns, rows))
 }
 
 // tellUsers says who can use the data that a restore or a standby has brought. Users do not travel with
@@ -121,7 +115,7 @@ func (a *app) tellUsers(ctx context.Context) {
 		writeJSON(a.env.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
 		return
 	}
-	fmt.Fprintf(a.env.Err, "Users are not copied. Those of this cluster apply: %s\n", resp.OneLine([]byte(reply.Summary)))
+	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine([]byte(reply.Summary)))
 	if reply.Open {
 		fmt.Fprintln(a.env.Err, "warning: clients can use this data without a password; "+
 			"vega-client cluster users --set FILE changes that")

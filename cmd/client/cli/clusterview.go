@@ -48,11 +48,8 @@ func (v *view) summaryText(s style, h status.Health) string {
 	}
 	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
 		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"),
-		countOf(int(keys), "key"), byteSize(float64(bytes)))
-	leader := "nobody"
-	if st.Meta.Leader != "" {
-		leader = v.ID(st.Meta.Leader)
-	}
+		countOf(keys, "key"), byteSize(bytes))
+	leader := v.idOr(st.Meta.Leader, "nobody")
 	voters := make([]string, len(st.Meta.Voters))
 	for i, id := range st.Meta.Voters {
 		voters[i] = v.ID(id)
@@ -81,12 +78,12 @@ func (v *view) summaryText(s style, h status.Health) string {
 }
 
 // nodesTable lists all nodes. It omits columns without information.
-func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Time) {
+func (v *view) nodesTable(l layout, now time.Time) string {
 	columns := []column{
-		{head: "node", left: true}, {head: "address", left: true, flexible: true, least: 15},
-		{head: "zone", left: true, flexible: true, least: 4}, {head: "state", left: true, flexible: true, least: 8},
+		leftAligned("node"), flexible("address", 15),
+		flexible("zone", 4), flexible("state", 8),
 		{head: "leads"}, {head: "replicas"}, {head: "keys"}, {head: "memory"}, {head: "lag"}, {head: "joined"},
-		{head: "version", left: true, flexible: true, least: 7},
+		flexible("version", 7),
 	}
 	var rows [][]cell
 	zones, joined := false, false
@@ -94,8 +91,8 @@ func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Tim
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
 		row := plainCells(v.ID(n.ID), cmp.Or(n.Addr, "–"), n.Zone, n.State,
-			status.Thousands(int64(n.Leads)), status.Thousands(int64(n.Replicas)),
-			compact(n.Keys), byteSize(float64(n.Bytes)), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
+			status.Thousands(n.Leads), status.Thousands(n.Replicas),
+			compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
 		row[0].paint = style.bold
 		row[3] = v.nodeState(n, now)
 		rows = append(rows, row)
@@ -112,7 +109,7 @@ func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Tim
 	if !zones {
 		omit(2)
 	}
-	drawTable(out, s, width, columns, rows)
+	return l.table(columns, rows)
 }
 
 // joined returns how long ago a node became a member.
@@ -120,14 +117,14 @@ func (v *view) joined(n *wire.NodeStatus, now time.Time) string {
 	if n.Joined == 0 {
 		return "–"
 	}
-	return span(max(v.Now(now).Sub(time.UnixMilli(n.Joined)).Truncate(time.Second), time.Second)) + " ago"
+	return v.since(n.Joined, now) + " ago"
 }
 
 func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	c := cell{text: n.State}
 	since := ""
 	if n.Since > 0 {
-		since = " " + span(max(v.Now(now).Sub(time.UnixMilli(n.Since)).Truncate(time.Second), time.Second))
+		since = " " + v.since(n.Since, now)
 	}
 	switch n.State {
 	case wire.NodeActive:
@@ -156,38 +153,27 @@ func emptying(n *wire.NodeStatus) string {
 }
 
 // partitionsTable lists the partitions for which keep returns true.
-func (v *view) partitionsTable(
-	out *strings.Builder, s style, width int, keep func(*wire.PartitionStatus) bool,
-) (shown int) {
+func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) string {
 	columns := []column{
 		{head: "partition"},
 		{head: "slots"},
-		{head: "leader", left: true},
+		leftAligned("leader"),
 		{head: "term"},
 		{head: "keys"},
 		{head: "memory"},
-		{head: "followers", left: true, flexible: true, least: 9},
-		{head: "state", left: true},
+		flexible("followers", 9),
+		leftAligned("state"),
 	}
 	var rows [][]cell
-	for i := range v.Status.Partitions {
-		p := &v.Status.Partitions[i]
-		if !keep(p) {
-			continue
-		}
-		leader := "–"
-		if p.Leader != "" {
-			leader = v.ID(p.Leader)
-		}
+	for _, p := range partitions {
 		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
-			leader, strconv.FormatUint(p.Term, 10),
-			compact(p.Keys), byteSize(float64(p.Bytes)), v.followers(p), "")
+			v.idOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
+			compact(p.Keys), byteSize(p.Bytes), v.followers(p), "")
 		text, state := v.PartitionState(p)
 		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
 		rows = append(rows, row)
 	}
-	drawTable(out, s, width, columns, rows)
-	return len(rows)
+	return l.table(columns, rows)
 }
 
 // followers lists all replicas except the leader. + marks a learner, and ! a replica that is damaged or on
@@ -212,15 +198,15 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 }
 
 // movesTable lists the first moves.
-func (v *view) movesTable(out *strings.Builder, s style, width int) {
+func (v *view) movesTable(l layout) string {
 	const most = 20
 	moves := v.Status.Moves
 	columns := []column{
 		{head: "partition"},
-		{head: "from", left: true},
-		{head: "to", left: true},
-		{head: "step", left: true, flexible: true, least: 8},
-		{head: "", left: true},
+		leftAligned("from"),
+		leftAligned("to"),
+		flexible("step", 8),
+		leftAligned(""),
 		{head: "done"},
 		{head: "moved"},
 		{head: "rate"},
@@ -229,13 +215,6 @@ func (v *view) movesTable(out *strings.Builder, s style, width int) {
 	var rows [][]cell
 	for i := range moves[:min(len(moves), most)] {
 		m := &moves[i]
-		from, to := "–", "–"
-		if m.From != "" {
-			from = v.ID(m.From)
-		}
-		if m.To != "" {
-			to = v.ID(m.To)
-		}
 		left, moved := "–", "–"
 		switch {
 		case m.SecondsLeft > 0 && m.Percent < 100:
@@ -244,27 +223,28 @@ func (v *view) movesTable(out *strings.Builder, s style, width int) {
 			left = "< 1s"
 		}
 		if m.BytesTotal > 0 {
-			moved = byteSize(float64(m.BytesDone)) + " of " + byteSize(float64(m.BytesTotal))
+			moved = byteSize(m.BytesDone) + " of " + byteSize(m.BytesTotal)
 		}
-		row := plainCells(strconv.Itoa(m.Partition), from, to, m.Step,
+		row := plainCells(strconv.Itoa(m.Partition), v.idOr(m.From, "–"), v.idOr(m.To, "–"), m.Step,
 			shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
-			moved, byteSize(float64(m.BytesPerSecond))+"/s", left)
+			moved, byteSize(m.BytesPerSecond)+"/s", left)
 		row[4].paint = style.cyan
 		rows = append(rows, row)
 	}
-	drawTable(out, s, width, columns, rows)
+	text := l.table(columns, rows)
 	if more := len(moves) - most; more > 0 {
-		fmt.Fprintf(out, "  … and %s more\n", status.Thousands(int64(more)))
+		text += fmt.Sprintf("  … and %s more\n", status.Thousands(more))
 	}
+	return text
 }
 
 // transactionsText describes the transactions across partitions, if there are any.
-func (v *view) transactionsText(out *strings.Builder, s style, width int) {
+func (v *view) transactionsText(l layout) string {
 	lines := v.Transactions()
 	if len(lines) == 0 {
-		return
+		return ""
 	}
-	fmt.Fprintf(out, "\ntransactions across partitions\n  %s\n", strings.Join(lines, "\n  "))
+	text := fmt.Sprintf("\ntransactions across partitions\n  %s\n", strings.Join(lines, "\n  "))
 	t := v.Status.Transactions
 	var rows [][]cell
 	for _, c := range t.Crossings {
@@ -274,14 +254,14 @@ func (v *view) transactionsText(out *strings.Builder, s style, width int) {
 		rows = append(rows, row)
 	}
 	if len(rows) > 0 {
-		out.WriteByte('\n')
-		drawTable(out, s, width, []column{
-			{head: "crosses most", left: true, flexible: true, least: 15},
+		text += "\n" + l.table([]column{
+			flexible("crosses most", 15),
 			{head: "share"},
-			{head: "keys", left: true, flexible: true, least: 12},
-			{head: "with a hash tag", left: true, flexible: true, least: 15},
+			flexible("keys", 12),
+			flexible("with a hash tag", 15),
 		}, rows)
 	}
+	return text
 }
 
 // compact formats a number with few characters.
@@ -300,4 +280,17 @@ func shortBar(share float64) string {
 	const width = 8
 	full := int(min(max(share, 0), 1) * width)
 	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
+}
+
+// idOr returns the short id of a node, or none if id is empty.
+func (v *view) idOr(id, none string) string {
+	if id == "" {
+		return none
+	}
+	return v.ID(id)
+}
+
+// since formats the time since a moment in unix ms, in whole seconds.
+func (v *view) since(ms int64, now time.Time) string {
+	return span(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
 }

@@ -2,10 +2,11 @@ package cli
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/certs"
 )
 
 // password returns the password from the command line, a file, the environment or the terminal.
@@ -51,13 +52,10 @@ func (c *connection) tls() (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.serverName}
 	if c.caFile != "" {
-		text, err := os.ReadFile(c.caFile)
+		var err error
+		config.RootCAs, err = certs.ReadPool(c.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-ca: %w", err)
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--tls-ca: there is no PEM certificate in %s", c.caFile)
 		}
 	}
 	if (c.certFile == "") != (c.keyFile == "") {

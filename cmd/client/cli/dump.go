@@ -113,12 +113,12 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		return fmt.Errorf("finish %s: %w", name, err)
 	}
 	if version := out.OldestRedis(); version != "" {
-		fmt.Fprintf(a.env.Err, "hashes or streams use newer features, so only Redis %s and later load this file; "+
-			"Valkey 9 needs --format valkey\n", version)
+		a.notef("hashes or streams use newer features, so only Redis %s and later load this file; "+
+			"Valkey 9 needs --format valkey", version)
 	}
 	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.Now().Sub(begin),
 		func(rate string) string {
-			return fmt.Sprintf("dumped %s to %s%s", countOf(int(n), "entry"), name, rate)
+			return fmt.Sprintf("dumped %s to %s%s", countOf(n, "entry"), name, rate)
 		})
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -74,13 +73,25 @@ func (e *usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error { return &usageError{err: fmt.Errorf(format, args...)} }
 
-// checkError is the error of a verification that has found a problem.
-type checkError struct {
-	text string
-	hint string // advice; "" if the server has lost data
+// checkFailed means that a verification has found wrong or lost data.
+func checkFailed(text, hint string) error {
+	return &explanation{Exit: exitCheck, Status: "CHECK_FAILED", Message: text, Hint: hint}
 }
 
-func (e *checkError) Error() string { return e.text }
+// refused means that a command has changed nothing, to prevent a mistake.
+func refused(text, hint string) error {
+	return &explanation{Exit: exitCondition, Status: "REFUSED", Message: text, Hint: hint}
+}
+
+// notFoundf means that a name fits no node or setting, or several.
+func notFoundf(format string, args ...any) error {
+	return &explanation{Exit: exitNotFound, Status: "NOT_FOUND", Message: fmt.Sprintf(format, args...)}
+}
+
+// notYet means that the cluster has not reached the state that a command has waited for.
+func notYet(text string) error {
+	return &explanation{Exit: exitNotYet, Status: "NOT_YET", Message: text}
+}
 
 // silentError sets the exit code without a message, because the command has already printed one.
 type silentError struct{ code int }
@@ -147,29 +158,10 @@ func explain(err error, address string) explanation {
 	if e, ok := errors.AsType[*explanation](err); ok {
 		return *e
 	}
-	var usage *usageError
-	var check *checkError
-	switch {
-	case errors.As(err, &usage):
+	if usage, ok := errors.AsType[*usageError](err); ok {
 		e := explanation{Exit: exitUsage, Status: "USAGE", Message: usage.Error()}
 		e.Hint = "see: " + strings.TrimSpace("vega-client "+usage.command) + " --help"
 		return e
-	case errors.As(err, &check):
-		return explanation{Exit: exitCheck, Status: "CHECK_FAILED", Message: check.text,
-			Hint: cmp.Or(check.hint,
-				"acknowledged data was lost or changed: "+
-					"keep the server's data directory and its log, and report this as a bug")}
-	}
-	var node *nodeError
-	var notYet *notYetError
-	var refused *refusedError
-	switch {
-	case errors.As(err, &node):
-		return explanation{Exit: exitNotFound, Status: "NOT_FOUND", Message: node.text}
-	case errors.As(err, &refused):
-		return explanation{Exit: exitCondition, Status: "REFUSED", Message: refused.text, Hint: refused.hint}
-	case errors.As(err, &notYet):
-		return explanation{Exit: exitNotYet, Status: "NOT_YET", Message: notYet.text}
 	}
 	e := explanation{Exit: statusCode(err), Status: "ERROR", Message: plainMessage(err)}
 	var failed *client.Error
@@ -243,15 +235,12 @@ func deepest(err error) string {
 
 // hint returns advice for the user, or "" if the message is enough.
 func hint(err error, code int) string {
-	var unknownCA x509.UnknownAuthorityError
-	var hostname x509.HostnameError
-	var record tls.RecordHeaderError
 	switch {
-	case errors.As(err, &unknownCA):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "use --tls-ca FILE with the CA that signed the server's certificate"
-	case errors.As(err, &hostname):
+	case errors.As(err, new(x509.HostnameError)):
 		return "the certificate has another name: use that name in --addr or --tls-server-name"
-	case errors.As(err, &record):
+	case errors.As(err, new(tls.RecordHeaderError)):
 		return "this port does not use TLS: remove --tls"
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
@@ -305,7 +294,7 @@ func (a *app) report(err error) int {
 	e := explain(err, a.session.conn.address)
 	a.session.broken = e.endsScript || e.Exit == exitUnreachable && a.session.client == nil
 	if a.json {
-		a.reportJSON(e)
+		writeJSON(a.env.Err, map[string]explanation{"error": e})
 		return e.Exit
 	}
 	if e.Exit == exitInterrupted {
@@ -326,20 +315,16 @@ func (a *app) report(err error) int {
 	if e.isReply && !a.session.replies.raw {
 		name, e.Message = "", "(error) "+e.Message
 	}
-	fmt.Fprintf(a.env.Err, "%s%s\n", name, a.errStyle().red(e.Message))
+	a.notef("%s%s", name, a.errStyle().red(e.Message))
 	if e.Hint != "" {
-		fmt.Fprintf(a.env.Err, "%s%s\n", strings.Repeat(" ", len(name)), a.errStyle().dim(e.Hint))
+		a.notef("%s%s", strings.Repeat(" ", len(name)), a.errStyle().dim(e.Hint))
 	}
 	return e.Exit
 }
 
-func (a *app) reportJSON(e explanation) {
-	writeJSON(a.env.Err, map[string]explanation{"error": e})
-}
-
-// writeJSON writes v in one line. It ignores errors, because it could not report them either.
-func writeJSON(w io.Writer, v any) {
+// writeJSON writes v in one line. Callers that report something ignore its error.
+func writeJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v)
+	return enc.Encode(v)
 }

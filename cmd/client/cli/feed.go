@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,7 +27,7 @@ func (a *app) printFeed(ctx context.Context, db *client.Client, options []client
 		}
 		n++
 		if a.json {
-			err = json.NewEncoder(a.env.Out).Encode(transactionJSON(&t, feed.Position()))
+			err = a.printJSON(transactionJSON(&t, feed.Position()))
 		} else {
 			err = a.printTransaction(&t, n)
 		}

@@ -170,13 +170,13 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 	m := follow.Migration{Options: follow.Options{
 		Source: source, Target: target, Client: db, Replace: replace,
 		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, Concurrency: 8},
-		Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) },
+		Tell: line.notef,
 	}}
 	stop := line.update(func(time.Duration) string { return followText(m.Followers()) })
 	err = m.Run(ctx, shards)
 	stop()
 	if err == nil {
-		line.println("the switch-over has ended following")
+		line.notef("the switch-over has ended following")
 	}
 	return err
 }
@@ -194,17 +194,17 @@ func followText(all []*follow.Follower) string {
 		sum.Commands += s.Commands
 		sum.Behind += s.Behind
 		sum.Lag = max(sum.Lag, s.Lag)
-		sum.Size, sum.Read = sum.Size+s.Size, sum.Read+s.Read
+		sum.Read += s.Read
 		records += f.Progress.Loaded.Load()
 	}
 	switch sum.Phase {
 	case follow.Connecting:
 		return "waiting for the old server"
 	case follow.Copying:
-		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), byteSize(float64(sum.Read)))
+		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), byteSize(sum.Read))
 	}
 	return fmt.Sprintf("following: %s commands, %s behind (%v)",
-		status.Thousands(sum.Commands), byteSize(float64(sum.Behind)), sum.Lag.Round(100*time.Millisecond))
+		status.Thousands(sum.Commands), byteSize(sum.Behind), sum.Lag.Round(100*time.Millisecond))
 }
 
 // switchOver ends the following of another vega-client.
@@ -214,10 +214,10 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	a.printMissing(r.Missing)
 	switch {
 	case errors.Is(err, follow.ErrMissing):
-		return &refusedError{err.Error() + ", so nothing was changed",
-			"delete such keys, or raise VegaDB's limits and restart follow; --force switches without the data"}
+		return refused(err.Error()+", so nothing was changed",
+			"delete such keys, or raise VegaDB's limits and restart follow; --force switches without the data")
 	case errors.Is(err, follow.ErrNoFence):
-		return &refusedError{err.Error(), "stop the programs that write, and use --force"}
+		return refused(err.Error(), "stop the programs that write, and use --force")
 	case err != nil:
 		return err
 	}
@@ -280,18 +280,18 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 	}
 	if r.Busy > 0 {
 		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n",
-			countOf(int(r.Busy), "key"))
+			countOf(r.Busy, "key"))
 	}
 	if len(r.Missing) > 0 {
-		return &checkError{text: "follow has left data out",
-			hint: "delete such keys, or raise VegaDB's limits and restart follow"}
+		return checkFailed("follow has left data out",
+			"delete such keys, or raise VegaDB's limits and restart follow")
 	}
 	if n := len(r.Differences); n > 0 {
-		return &checkError{
-			text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)),
-			hint: "follow the old server until its writes are here, or load it again",
-		}
+		return checkFailed(
+			fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)),
+			"follow the old server until its writes are here, or load it again",
+		)
 	}
-	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(int(r.Keys), "key"))
+	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(r.Keys, "key"))
 	return nil
 }

@@ -40,7 +40,7 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 			return fmt.Errorf("all records are loaded, but not all functions: %w", err)
 		}
 	}
-	fmt.Fprintf(a.env.Err, "loaded %s\n", countOf(loaded, "function library"))
+	a.notef("loaded %s", countOf(loaded, "function library"))
 	return nil
 }
 
@@ -53,12 +53,12 @@ func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 	}
 	all, err := node.DumpFunctions(ctx)
 	if err != nil {
-		fmt.Fprintf(a.env.Err, "functions are left out: %v\n", err)
+		a.notef("functions are left out: %v", err)
 		return nil
 	}
 	leftOut, err := out.AddFunctions(all)
 	if leftOut > 0 {
-		fmt.Fprintf(a.env.Err, "left out: %s; the format rdb and cluster backup include them\n", countOf(leftOut,
+		a.notef("left out: %s; the format rdb and cluster backup include them", countOf(leftOut,
 			"function library"))
 	}
 	return err

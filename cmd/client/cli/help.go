@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -38,14 +37,13 @@ func (a *app) helpCommand() *cobra.Command {
 
 func (a *app) shellHelp(root *cobra.Command) error {
 	width := a.env.Width()
-	_, err := fmt.Fprintf(a.env.Out, `Type a Redis command, such as SET greeting hello. Tab completes it.
+	return a.printf(`Type a Redis command, such as SET greeting hello. Tab completes it.
 Ctrl-R searches the history, Ctrl-C stops a command, and quit or Ctrl-D leaves.
 
 help COMMAND describes a command, and help @GROUP lists these Redis commands:
 %s
 Commands of vega-client itself:
 %s`, inColumns(groupNames(), width), inColumns(commandNames(root), width))
-	return err
 }
 
 func (a *app) groupHelp(group string) error {
@@ -58,8 +56,7 @@ func (a *app) groupHelp(group string) error {
 	if out.Len() == 0 {
 		return usagef("there is no group @%s; there are: %s", group, strings.Join(groupNames(), " "))
 	}
-	_, err := io.WriteString(a.env.Out, out.String())
-	return err
+	return a.print(out.String())
 }
 
 func groupNames() (names []string) {
@@ -102,8 +99,7 @@ func (a *app) commandHelp(root *cobra.Command, words []string) error {
 		fmt.Fprintf(&out, "    %s\n", a.outStyle().dim(fmt.Sprintf("Time: %s. See also: help @%s",
 			strings.TrimSuffix(spec.Complexity, "."), spec.Group)))
 	}
-	_, err = io.WriteString(a.env.Out, out.String())
-	return err
+	return a.print(out.String())
 }
 
 // usageOf returns a command with its arguments: "HGET key field".

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"net"
 
 	"github.com/spf13/cobra"
@@ -44,13 +43,12 @@ machines reach needs one.`,
 			if err != nil {
 				return err
 			}
-			tell := func(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
-			tell("waiting for replicas on %s", l.Addr())
+			a.notef("waiting for replicas on %s", l.Addr())
 			return lead.Serve(ctx, l, lead.Options{
 				Client:    db,
 				Functions: node.DumpFunctions,
 				Password:  password,
-				Tell:      tell,
+				Tell:      a.notef,
 			})
 		},
 	}

@@ -206,7 +206,7 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 	}
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: loaded %s (%s)%s",
-			name, countOf(int(n), "record"), byteSize(float64(p.Bytes.Load())), rate)
+			name, countOf(n, "record"), byteSize(p.Bytes.Load()), rate)
 		if bad > 0 {
 			text += fmt.Sprintf("; %s bad", status.Thousands(bad))
 		}
@@ -228,9 +228,9 @@ func (a *app) badLines(line *statusLine, name string) func(error) {
 		n++
 		switch {
 		case n <= most:
-			line.println(a.errStyle().yellow("skipped ") + plainMessage(err))
+			line.notef("%s", a.errStyle().yellow("skipped ")+plainMessage(err))
 		case n == most+1:
-			line.println(a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed",
+			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed",
 				name)))
 		}
 	}

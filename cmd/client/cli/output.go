@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"os"
 	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -20,15 +23,13 @@ func toRecord(e *client.Entry) *loader.Record {
 // v=$(vega-client cas …) stores the version in v.
 func (a *app) printDone(words, bare string, fields map[string]any) error {
 	if a.json {
-		writeJSON(a.env.Out, fields)
-		return nil
+		return a.printJSON(fields)
 	}
 	text := bare
 	if a.env.OutTerminal {
 		text = a.outStyle().green("OK") + " " + words
 	}
-	_, err := fmt.Fprintln(a.env.Out, text)
-	return err
+	return a.printf("%s\n", text)
 }
 
 // keyFields returns JSON fields with the key, in base64 if necessary.
@@ -60,4 +61,40 @@ func appendEscaped(dst, b []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// printResult is printDone with the same text for a terminal and a pipe.
+func (a *app) printResult(words string, fields map[string]any) error {
+	return a.printDone(words, words, fields)
+}
+
+func (a *app) print(text string) error { return a.printf("%s", text) }
+
+func (a *app) printf(format string, args ...any) error {
+	_, err := fmt.Fprintf(a.env.Out, format, args...)
+	return err
+}
+
+// notef writes a line to standard error.
+func (a *app) notef(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
+
+func (a *app) printJSON(v any) error { return writeJSON(a.env.Out, v) }
+
+// printEach prints a line of JSON for each item.
+func printEach[T any](a *app, items []T) error {
+	for i := range items {
+		if err := a.printJSON(&items[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createFile creates a file with the content that write produces.
+func createFile(name string, write func(io.Writer) error) error {
+	file, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
 }

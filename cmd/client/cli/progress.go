@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
@@ -32,22 +32,22 @@ func (l *statusLine) show(text string) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w := l.width(); w > 1 && utf8.RuneCountInString(text) > w-1 {
-		text = string([]rune(text)[:w-1])
+	if w := l.width(); w > 1 {
+		text = fmt.Sprintf("%.*s", w-1, text)
 	}
 	fmt.Fprintf(l.w, "\r\x1b[K%s", text)
 	l.shown = true
 }
 
-// println prints a permanent line above the status line.
-func (l *statusLine) println(text string) {
+// notef prints a permanent line above the status line.
+func (l *statusLine) notef(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.shown {
 		fmt.Fprint(l.w, "\r\x1b[K")
 		l.shown = false
 	}
-	fmt.Fprintln(l.w, text)
+	fmt.Fprintf(l.w, format+"\n", args...)
 }
 
 func (l *statusLine) wipe() {
@@ -99,31 +99,9 @@ func withProgress(text string, share float64, elapsed time.Duration) string {
 // update shows a new text five times a second, until stop is called. stop wipes the line.
 func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func()) {
 	begin := l.now()
-	end := every(200*time.Millisecond, func() { l.show(text(l.now().Sub(begin))) })
+	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.now().Sub(begin))) })
 	return func() {
 		end()
 		l.wipe()
-	}
-}
-
-// every calls show at short intervals until stop is called.
-func every(interval time.Duration, show func()) (stop func()) {
-	quit, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-				show()
-			case <-quit:
-				return
-			}
-		}
-	}()
-	return func() {
-		close(quit)
-		<-done
 	}
 }

@@ -69,14 +69,14 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 					err = w.write(&e)
 				}
 				if err != nil {
-					return errors.Join(err, w.flush())
+					return errors.Join(err, w.out.Flush())
 				}
 				n++
 				if n == limit {
 					break
 				}
 			}
-			return w.flush()
+			return w.out.Flush()
 		},
 	}
 	f := cmd.Flags()
@@ -162,8 +162,6 @@ func (w *entryWriter) writeOne(e *client.Entry) error {
 	_, err := w.out.Write(w.escaped)
 	return err
 }
-
-func (w *entryWriter) flush() error { return w.out.Flush() }
 
 // shorten cuts s to most characters, so that an entry fits into one line.
 func shorten(s string, most int) string {

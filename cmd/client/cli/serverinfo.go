@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"io"
 	"runtime"
 
 	"github.com/spf13/cobra"
@@ -19,16 +17,14 @@ func (a *app) versionCommand() *cobra.Command {
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {
 			if a.json {
-				writeJSON(a.env.Out, map[string]string{
+				return a.printJSON(map[string]string{
 					"version":  version.Build(),
 					"go":       runtime.Version(),
 					"platform": runtime.GOOS + "/" + runtime.GOARCH,
 				})
-				return nil
 			}
-			_, err := fmt.Fprintf(a.env.Out, "vega-client %s (%s %s/%s)\n",
+			return a.printf("vega-client %s (%s %s/%s)\n",
 				version.Build(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return err
 		},
 	}
 }
@@ -40,8 +36,7 @@ func (a *app) licensesCommand() *cobra.Command {
 		Example: `  vega-client licenses`,
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {
-			_, err := io.WriteString(a.env.Out, licenses.Text())
-			return err
+			return a.print(licenses.Text())
 		},
 	}
 }

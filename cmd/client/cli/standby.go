@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
@@ -68,18 +68,18 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	a.tellUsers(ctx)
 	line := a.statusLine()
 	f := &standby.Follower{Source: source, Target: target, Replace: replace}
-	f.Tell = func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) }
-	stop := every(time.Second, func() { a.showStandby(line, f.Status()) })
+	f.Tell = line.notef
+	stop := timeutil.Every(time.Second, func() { a.showStandby(line, f.Status()) })
 	err := f.Run(ctx)
 	stop()
 	line.wipe()
 	switch {
 	case errors.Is(err, standby.ErrNotEmpty):
-		return &refusedError{err.Error(), "--replace deletes it"}
+		return refused(err.Error(), "--replace deletes it")
 	case errors.Is(err, standby.ErrNeedsCopy):
-		return &refusedError{err.Error(), "it keeps its data; --replace deletes that, and copies anew"}
+		return refused(err.Error(), "it keeps its data; --replace deletes that, and copies anew")
 	case err == nil:
-		line.println("the standby was promoted")
+		line.notef("the standby was promoted")
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func (a *app) showStandby(line *statusLine, s standby.Status) {
 		if !s.Complete.IsZero() {
 			out.LagSeconds = new(lag.Round(time.Millisecond).Seconds())
 		}
-		_ = json.NewEncoder(a.env.Out).Encode(out) // the standby matters more than its status
+		_ = a.printJSON(out) // the standby matters more than its status
 	case s.Copying:
 		line.show(fmt.Sprintf("copying: %s keys", status.Thousands(s.Keys)))
 	case s.Complete.IsZero():
@@ -110,12 +110,11 @@ func (a *app) switchClusters(ctx context.Context, source, target *client.Client,
 	}
 	defer a.tellUsers(ctx)
 	if a.json {
-		return json.NewEncoder(a.env.Out).Encode(map[string]float64{"paused_seconds": paused.Seconds()})
+		return a.printJSON(map[string]float64{"paused_seconds": paused.Seconds()})
 	}
-	_, err = fmt.Fprintf(a.env.Out, `The standby has every write of its source, and takes writes now. Neither took any for %v.
+	return a.printf(`The standby has every write of its source, and takes writes now. Neither took any for %v.
 Now change the address in your applications: the source answers their writes with READONLY.
 `, paused.Round(time.Millisecond))
-	return err
 }
 
 func (a *app) promoteCommand() *cobra.Command {
@@ -142,13 +141,13 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	p, err := standby.Promote(ctx, db, force)
 	switch {
 	case errors.Is(err, standby.ErrIncomplete):
-		return &refusedError{err.Error(), "--force promotes the keys that have arrived"}
+		return refused(err.Error(), "--force promotes the keys that have arrived")
 	case err != nil:
 		return err
 	}
 	defer a.tellUsers(ctx)
 	if a.json {
-		return json.NewEncoder(a.env.Out).Encode(struct {
+		return a.printJSON(struct {
 			Complete string   `json:"complete,omitempty"`
 			Position string   `json:"position,omitempty"`
 			Silent   []string `json:"silent,omitempty"`
@@ -165,6 +164,5 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	for _, node := range p.Silent {
 		text += fmt.Sprintf("A node has not answered: %s\n", node)
 	}
-	_, err = fmt.Fprint(a.env.Out, text)
-	return err
+	return a.print(text)
 }

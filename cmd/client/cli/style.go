@@ -25,4 +25,4 @@ func (s style) dim(text string) string    { return s.paint("2", text) }
 func (s style) bold(text string) string   { return s.paint("1", text) }
 
 // countOf returns a number with its noun: "3 nodes".
-func countOf(n int, noun string) string { return status.CountOf(n, noun) }
+func countOf[N status.Integer](n N, noun string) string { return status.CountOf(n, noun) }

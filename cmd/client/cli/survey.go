@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -60,7 +59,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		}
 		all.Missing = append(all.Missing, r.Missing...)
 		if a.json {
-			if err := json.NewEncoder(a.env.Out).Encode(r); err != nil {
+			if err := a.printJSON(r); err != nil {
 				return err
 			}
 			continue
@@ -72,15 +71,15 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		if len(shards) > 1 {
 			fmt.Fprintln(a.env.Out)
 		}
-		all.Keys = all.Keys + r.Keys
-		all.Needed = all.Needed + r.Needed
-		all.Copying = all.Copying + r.Copying
+		all.Keys += r.Keys
+		all.Needed += r.Needed
+		all.Copying += r.Copying
 	}
 	if len(shards) > 1 && !a.json {
 		fmt.Fprintf(a.env.Out,
 			"The whole cluster has %s. VegaDB needs about %s for them, "+
 				"on each node that has all of them, and the first copy takes %s.\n",
-			countOf(int(all.Keys), "key"), byteSize(float64(all.Needed)), roughly(all.Copying))
+			countOf(all.Keys, "key"), byteSize(all.Needed), roughly(all.Copying))
 	}
 	if len(all.Missing) > 0 {
 		return &silentError{exitCondition}
@@ -90,15 +89,15 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 
 func (a *app) printSurvey(r *survey.Report) {
 	out, s := a.env.Out, a.outStyle()
-	fmt.Fprintf(out, "%s with %s, %s of data\n", r.Program, countOf(int(r.Keys), "key"), byteSize(float64(r.Memory)))
+	fmt.Fprintf(out, "%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
 	if r.Sampled > 0 {
 		fmt.Fprintf(out,
 			"VegaDB needs about %s for the same data on each node that has all of it. "+
 				"The first copy takes %s.\n(from %s)\n\n",
-			byteSize(float64(r.Needed)), roughly(r.Copying), countOf(r.Sampled, "random key"))
+			byteSize(r.Needed), roughly(r.Copying), countOf(r.Sampled, "random key"))
 		for _, t := range r.Types {
 			fmt.Fprintf(out, "  %5.1f %%  %s (%s), the largest has %s as a DUMP: %.60q\n",
-				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(float64(t.Largest)), t.LargestKey)
+				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
 		}
 	}
 	for _, part := range []struct {

@@ -32,8 +32,8 @@ func plainCells(texts ...string) []cell {
 // tableGap is the space before each column.
 const tableGap = 2
 
-// drawTable prints the header and rows. No line is longer than width, if the flexible columns allow it.
-func drawTable(out *strings.Builder, s style, width int, columns []column, rows [][]cell) {
+// table prints the header and rows. No line is longer than width, if the flexible columns allow it.
+func (l layout) table(columns []column, rows [][]cell) string {
 	widths := make([]int, len(columns))
 	for i := range columns {
 		widths[i] = utf8.RuneCountInString(columns[i].head)
@@ -41,14 +41,16 @@ func drawTable(out *strings.Builder, s style, width int, columns []column, rows 
 			widths[i] = max(widths[i], utf8.RuneCountInString(row[i].text))
 		}
 	}
-	fit(columns, widths, width)
+	fit(columns, widths, l.width)
+	var out strings.Builder
 	heads := make([]cell, len(columns))
 	for i := range columns {
 		heads[i] = cell{columns[i].head, style.dim}
 	}
 	for _, row := range append([][]cell{heads}, rows...) {
-		writeRow(out, s, columns, widths, row)
+		writeRow(&out, l.style, columns, widths, row)
 	}
+	return out.String()
 }
 
 func writeRow(out *strings.Builder, s style, columns []column, widths []int, row []cell) {
@@ -94,4 +96,11 @@ func fit(columns []column, widths []int, width int) {
 		}
 		widths[widest]--
 	}
+}
+
+func leftAligned(head string) column { return column{head: head, left: true} }
+
+// flexible returns a column of text that a narrow terminal shortens, down to least characters.
+func flexible(head string, least int) column {
+	return column{head: head, left: true, flexible: true, least: least}
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
 // ttlFlag is a time to live: 90s, 15m, 24h, 7d, or a number of seconds.
@@ -99,7 +101,8 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 }
 
 // byteSize formats a number of bytes.
-func byteSize(n float64) string {
+func byteSize[N status.Integer | float64](bytes N) string {
+	n := float64(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	i := 0
 	for n >= 1024 && i < len(units)-1 {

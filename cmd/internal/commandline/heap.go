@@ -3,8 +3,9 @@ package commandline
 import (
 	"runtime/debug"
 	"runtime/metrics"
-	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // LimitHeap gives Go's garbage collector a soft limit until stop is called. Without one, garbage may
@@ -22,23 +23,9 @@ func LimitHeap(bytes func() int64) (stop func()) {
 		debug.SetMemoryLimit(min(before, max(bytes(), live+live/4)))
 	}
 	update()
-	done := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				update()
-			case <-done:
-				return
-			}
-		}
-	})
+	end := timeutil.Every(time.Second, update)
 	return func() {
-		close(done)
-		running.Wait()
+		end()
 		debug.SetMemoryLimit(before)
 	}
 }

@@ -62,6 +62,7 @@ func promise(fsync string) string {
 // writeReady prints that the data is loaded, and a command to try.
 func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
+	inCluster := f.Cluster != nil && len(f.Cluster.Members) > 1
 	users, open := node.Users()
 	if open && c.AllowNoAuth {
 		users += "; also for other machines (allow-no-auth)"
@@ -73,7 +74,7 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 		fmt.Fprintf(w, "The data is loaded, but the node is not ready: %s\n", f.State.Reason)
 		return
 	}
-	if f.Cluster != nil && len(f.Cluster.Members) > 1 {
+	if inCluster {
 		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 		fmt.Fprintf(w,
 			"Ready after %s: one of %d nodes of the cluster %.8s. "+
@@ -81,16 +82,21 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 			took.Round(time.Millisecond), len(f.Cluster.Members), f.Node.ClusterID, replicas/2+1, replicas)
 	} else {
 		fmt.Fprintf(w, "Ready after %s with %s in %s.", took.Round(time.Millisecond),
-			status.CountOf(int(f.Node.Keys), "key"), status.CountOf(f.Node.Partitions, "partition"))
+			status.CountOf(f.Node.Keys, "key"), status.CountOf(f.Node.Partitions, "partition"))
 	}
-	host, port, err := net.SplitHostPort(node.Addr())
-	if err != nil || !open || c.TLSCert != "" {
+	if !open || c.TLSCert != "" {
 		fmt.Fprint(w, " Ctrl-C stops it.\n")
 		return
 	}
+	writeExamples(w, node, inCluster)
+}
+
+// writeExamples prints commands to try, and returns the command line of vega-client for the node.
+func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
+	host, port, _ := net.SplitHostPort(node.Addr()) // the node listens there
 	fmt.Fprint(w, " Try, and stop it with Ctrl-C:\n")
 	client, redis := "vega-client", "redis-cli -p "+port
-	if f.Cluster != nil && len(f.Cluster.Members) > 1 {
+	if inCluster {
 		redis = "redis-cli -c -p " + port
 		if _, proxy, err := net.SplitHostPort(node.ProxyAddr()); err == nil {
 			redis = "redis-cli -p " + proxy
@@ -102,8 +108,9 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() && !ip.IsUnspecified() {
 		redis += " -h " + host
 	}
-	if f.Cluster != nil && len(f.Cluster.Members) > 1 {
+	if inCluster {
 		fmt.Fprintf(w, "  %s cluster status\n", client)
 	}
 	fmt.Fprintf(w, "  %s set greeting hello\n  %s get greeting\n", client, redis)
+	return client
 }

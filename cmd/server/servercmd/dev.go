@@ -38,11 +38,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if c.LogLevel == config.Default().LogLevel {
 		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
 	}
-	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: func(err error) {
-		fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
-			commandline.OneLine(err.Error()))
-		env.Exit(1)
-	}}}
+	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
 	cfg.Node.ObjectStore = s3.Open
 	if keep {
 		cfg.Dir = c.DataDir
@@ -56,16 +52,12 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	}
 	writeDevBanner(env, c, cluster, keep, time.Since(started))
 	for sig := range env.Signals {
-		if sig == syscall.SIGHUP {
-			for _, node := range cluster.Nodes() {
-				if err := node.Reload(); err != nil {
-					logger.Error("reload failed; settings that could not be read stay unchanged",
-						"error", commandline.OneLine(err.Error()))
-				}
-			}
-			continue
+		if sig != syscall.SIGHUP {
+			break
 		}
-		break
+		for _, node := range cluster.Nodes() {
+			commandline.Reload(logger, node.Reload)
+		}
 	}
 	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancelStop()
@@ -116,20 +108,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	}
 	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n",
 		replicas/2+1, replicas, c.Fsync)
-	first := cluster.Nodes()[0].Addr()
-	client := "vega-client"
-	if first != config.Default().Addr {
-		client += " --addr " + first
-	}
-	_, port, _ := net.SplitHostPort(first)
-	redis := "redis-cli -c -p " + port
-	if _, proxy, err := net.SplitHostPort(cluster.Nodes()[0].ProxyAddr()); err == nil {
-		redis = "redis-cli -p " + proxy
-	}
-	fmt.Fprintf(w,
-		"Ready after %s. Try, and stop it with Ctrl-C:\n"+
-			"  %s cluster status\n  %s set greeting hello\n  %s get greeting\n",
-		took.Round(time.Millisecond), client, client, redis)
+	fmt.Fprintf(w, "Ready after %s.", took.Round(time.Millisecond))
+	client := writeExamples(w, cluster.Nodes()[0], true)
 	if partitions > 1 {
 		fmt.Fprintf(w, "To see which nodes get which keys:\n"+
 			"  %s bench --records 10000 --duration 1s --keep\n  %s cluster partitions\n", client, client)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"strings"
 	"time"
 )
 
@@ -55,13 +57,8 @@ func (p *progressLine) show(what string, done, total int64) {
 	line := "loading " + what
 	if percent >= 0 {
 		const cells = 30
-		bar := make([]byte, cells)
-		for i := range bar {
-			bar[i] = '.'
-			if float64(i) < percent/100*cells {
-				bar[i] = '#'
-			}
-		}
+		full := int(math.Ceil(percent / 100 * cells))
+		bar := strings.Repeat("#", full) + strings.Repeat(".", cells-full)
 		line = fmt.Sprintf("loading %s [%s] %3.0f %%", what, bar, percent)
 	}
 	fmt.Fprintf(p.w, "\r%-*s", p.width, line)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -50,13 +51,13 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 	fmt.Fprintf(w, "%s: node %s of cluster %s\n", from, c.Node, c.Cluster)
 	fmt.Fprintf(w, "  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
 	if len(c.Missing) > 0 {
-		fmt.Fprintf(w, "  LOST: partitions %s have no copy here\n", numbers(c.Missing))
+		fmt.Fprintf(w, "  LOST: partitions %s have no copy here\n", strings.Join(status.AllRanges(c.Missing), ", "))
 	}
 	if len(c.Behind) > 0 {
 		fmt.Fprintf(w,
 			"  MAY BE LOST: the latest writes of partitions %s, "+
 				"which the other nodes could acknowledge without this one\n",
-			numbers(c.Behind))
+			strings.Join(status.AllRanges(c.Behind), ", "))
 	}
 	if c.DroppedBatches > 0 {
 		fmt.Fprintf(w, "  MAY BE LOST: batches of transactions across partitions with a part missing here: %d\n",
@@ -85,22 +86,4 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 		"OK %s: node %s, alone in the new cluster %s. Start it with --data-dir %s; "+
 			"other nodes join it with empty data directories\n",
 		to, c.NewNode, c.NewCluster, to)
-}
-
-// numbers lists ascending numbers, with ranges.
-func numbers(of []int) string {
-	var parts []string
-	for i := 0; i < len(of); {
-		end := i
-		for end+1 < len(of) && of[end+1] == of[end]+1 {
-			end++
-		}
-		part := fmt.Sprint(of[i])
-		if end > i {
-			part += fmt.Sprintf("–%d", of[end])
-		}
-		parts = append(parts, part)
-		i = end + 1
-	}
-	return strings.Join(parts, ", ")
 }

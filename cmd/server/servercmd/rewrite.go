@@ -1,7 +1,6 @@
 package servercmd
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 
@@ -44,26 +43,10 @@ func rewriter(file string, start config.Server, fitted int64) func(*config.Serve
 		if err != nil || string(text) == string(old) {
 			return err
 		}
-		return replaceFile(path, text)
+		info, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+		return vfs.ReplaceOSFile(path, text, info.Mode().Perm())
 	}
-}
-
-// replaceFile replaces the content of a file: after a crash it has either the old or the new one.
-func replaceFile(path string, content []byte) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Chmod(info.Mode().Perm()), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return vfs.OS().SyncDir(filepath.Dir(path))
 }

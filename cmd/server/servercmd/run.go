@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
@@ -51,17 +52,8 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 		ObjectStore: s3.Open,
 		OnRewrite:   rewriter(file, start, c.MemoryLimit),
 		Logger:      r.logger,
-		OnFatal: func(err error) {
-			fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
-				commandline.OneLine(err.Error()))
-			env.Exit(1)
-		},
-		OnShutdown: func() {
-			select {
-			case r.asked <- struct{}{}:
-			default: // the signal is already stored
-			}
-		},
+		OnFatal:     env.fatal,
+		OnShutdown:  func() { timeutil.Signal(r.asked) },
 		OnSettings: func(_, now *config.Server) error {
 			level.Set(config.SlogLevel(now.LogLevel))
 			heap.Store(now.HeapBytes())
@@ -169,4 +161,11 @@ func (r *running) stop(why string) error {
 		GivenUp: "; writes acknowledged under fsync always are on disk",
 	}
 	return s.Run(why, r.node.Close)
+}
+
+// fatal ends the process after an error from which a node cannot recover.
+func (env *Env) fatal(err error) {
+	fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
+		commandline.OneLine(err.Error()))
+	env.Exit(1)
 }

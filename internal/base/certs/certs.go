@@ -116,3 +116,16 @@ func (c *Certificates) ConfigForAnyClient() *tls.Config {
 		},
 	}
 }
+
+// ReadPool reads the certificates of CAs from a PEM file.
+func ReadPool(file string) (*x509.CertPool, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s contains no PEM certificate", file)
+	}
+	return pool, nil
+}

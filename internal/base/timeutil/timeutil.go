@@ -4,6 +4,7 @@ package timeutil
 import (
 	"context"
 	"iter"
+	"sync"
 	"time"
 )
 
@@ -42,4 +43,42 @@ func Signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// Every calls do once in each period, on a goroutine of its own. stop waits for its end.
+func Every(period time.Duration, do func()) (stop func()) {
+	quit := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		for range Ticks(quit, period) {
+			do()
+		}
+	})
+	return func() {
+		close(quit)
+		running.Wait()
+	}
+}
+
+// Parallel calls do for 0 to count-1, with at most limit calls at a time, and waits for them.
+// The first error ends the context of the others and is returned; no call begins after it.
+func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var all sync.WaitGroup
+	turns := make(chan struct{}, limit)
+	for i := range count {
+		turns <- struct{}{}
+		if ctx.Err() != nil {
+			break
+		}
+		all.Go(func() {
+			if err := do(ctx, i); err != nil {
+				cancel(err)
+			}
+			<-turns
+		})
+	}
+	all.Wait()
+	return context.Cause(ctx)
 }

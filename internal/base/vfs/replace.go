@@ -36,3 +36,21 @@ func ReplaceFile(fs FS, path, text string) error {
 	}
 	return nil
 }
+
+// ReplaceOSFile is ReplaceFile for a file outside of a data directory: it sets the permissions, and
+// several processes may call it at the same time.
+func ReplaceOSFile(path string, content []byte, mode os.FileMode) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return syncDir(filepath.Dir(path))
+}

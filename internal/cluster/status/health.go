@@ -134,7 +134,7 @@ func (h *Health) judgeNodes(v *View) {
 		}
 		if n.ClockJumps > 0 {
 			h.note("the clock of node %s has jumped %s since the node started; its log says when",
-				v.Name(n.ID), CountOf(int(n.ClockJumps), "time"))
+				v.Name(n.ID), CountOf(n.ClockJumps, "time"))
 		}
 		if n.Admission == wire.AdmitAnyone {
 			h.note("node %s accepts any other node without a proof: give the cluster a secret", v.Name(n.ID))
@@ -175,7 +175,7 @@ func (h *Health) notePlacement(v *View) {
 	}
 	switch moving := CountOf(len(st.Moves), "replica"); {
 	case st.MovesWaiting > 0 && !st.Paused:
-		h.note("%s on the way, %s to come", moving, Thousands(int64(st.MovesWaiting)))
+		h.note("%s on the way, %s to come", moving, Thousands(st.MovesWaiting))
 	case len(st.Moves) > 0:
 		h.note("%s on the way", moving)
 	}

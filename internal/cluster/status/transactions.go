@@ -54,15 +54,15 @@ func (v *View) Transactions() (lines []string) {
 	c := &t.Recent
 	if c.Across > 0 {
 		add("%s of %s in the last minute crossed partitions",
-			Percent(c.Across, c.Across+c.Within), CountOf(int(c.Across+c.Within), "write"))
+			Percent(c.Across, c.Across+c.Within), CountOf(c.Across+c.Within, "write"))
 		add("%.1f writes in a batch, %.2f attempts for each, keys locked for %.1f ms",
 			mean(c.Across, c.Committed), mean(c.Attempts, c.Across), mean(c.LockedMicros, c.Locks)/1000)
 	}
 	if c.Committed+c.Aborted+c.Unknown+c.Recovered > 0 || len(t.Pending) > 0 {
 		text := fmt.Sprintf("batches: %s committed, %s aborted",
-			Thousands(int64(c.Committed)), Thousands(int64(c.Aborted)))
+			Thousands(c.Committed), Thousands(c.Aborted))
 		if c.Unknown > 0 {
-			text += fmt.Sprintf(", %s left to the next coordinator", Thousands(int64(c.Unknown)))
+			text += fmt.Sprintf(", %s left to the next coordinator", Thousands(c.Unknown))
 		}
 		text += fmt.Sprintf(", %d pending", len(t.Pending))
 		if len(t.Pending) > 0 {

@@ -1,12 +1,16 @@
 package status
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 )
 
 // CountOf returns a number with its noun: "3 nodes".
-func CountOf(n int, noun string) string { return Thousands(int64(n)) + " " + NounOf(n, noun) }
+func CountOf[N Integer](n N, noun string) string { return Thousands(n) + " " + NounOf(int(n), noun) }
+
+// Integer is a type of counts.
+type Integer interface{ int | int64 | uint64 }
 
 // NounOf returns the singular or plural of noun.
 func NounOf(n int, noun string) string {
@@ -24,11 +28,16 @@ func NounOf(n int, noun string) string {
 // Ranges formats ascending numbers as "3, 7–12, …" and shortens long lists.
 func Ranges(numbers []int) string {
 	const most = 8
-	var parts []string
+	parts := AllRanges(numbers)
+	if len(parts) > most {
+		parts = append(parts[:most], "…")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// AllRanges returns each run of ascending numbers, such as "3" and "7–12".
+func AllRanges(numbers []int) (parts []string) {
 	for i := 0; i < len(numbers); {
-		if len(parts) == most {
-			return strings.Join(parts, ", ") + ", …"
-		}
 		end := i
 		for end+1 < len(numbers) && numbers[end+1] == numbers[end]+1 {
 			end++
@@ -40,12 +49,12 @@ func Ranges(numbers []int) string {
 		parts = append(parts, part)
 		i = end + 1
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }
 
 // Thousands formats n with commas between groups of three digits.
-func Thousands(n int64) string {
-	s := strconv.FormatInt(n, 10)
+func Thousands[N Integer](n N) string {
+	s := fmt.Sprint(n)
 	first := 1
 	if n < 0 {
 		first = 2

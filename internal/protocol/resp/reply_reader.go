@@ -3,6 +3,7 @@ package resp
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -181,4 +182,10 @@ func (rr *ReplyReader) value(depth int) (v Value, err error) {
 		v.Elements = append(v.Elements, e)
 	}
 	return v, nil
+}
+
+// ParseValue decodes a whole reply. An error reply is also returned as a ServerError.
+func ParseValue(reply []byte) (Value, error) {
+	v, err := NewReplyReader(bytes.NewReader(reply)).ReadValue()
+	return v, cmp.Or(err, v.Err())
 }

@@ -264,3 +264,15 @@ func (w *Writer) header(kind byte, v int64) {
 	w.Buf = strconv.AppendInt(w.Buf, v, 10)
 	w.crlf()
 }
+
+// AppendCommand appends a command as a client sends it.
+func AppendCommand[T string | []byte](dst []byte, args []T) []byte {
+	w := Writer{Buf: dst}
+	w.Array(len(args))
+	for _, arg := range args {
+		w.header('$', int64(len(arg)))
+		w.Buf = append(w.Buf, arg...)
+		w.crlf()
+	}
+	return w.Buf
+}

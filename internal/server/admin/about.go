@@ -19,14 +19,14 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row("up for", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", promiseOf(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",
-		thousands(uint64(f.Node.Keys)), thousands(uint64(f.Node.Expiring))))
+		thousands(f.Node.Keys), thousands(f.Node.Expiring)))
 	memory := humanBytes(f.Memory.UsedBytes)
 	if f.Memory.LimitBytes > 0 {
 		memory += " of " + humanBytes(f.Memory.LimitBytes)
 	}
 	row("memory of the data", memory)
 	if f.Node.Durability != "in-memory" {
-		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(uint64(f.Log.Segments), "file")))
+		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(f.Log.Segments, "file")))
 		row("fsync, p50 and p99 at most",
 			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
 		row("last snapshot", lastSnapshot(f.Snapshot, now))
@@ -55,12 +55,12 @@ func promiseOf(f *stats.Facts) string {
 	case "everysec":
 		on = "have it; on their disks within a second"
 	}
-	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(uint64(replicas), "replica"), on)
+	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), on)
 }
 
 func groupsText(r *stats.Raft) string {
 	text := fmt.Sprintf("leads %d of its %s (partitions and meta group); follows in %d",
-		r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners+r.Leaderless), "group"), r.Followers)
+		r.Leaders, countOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)
 	if r.Learners > 0 {
 		text += fmt.Sprintf(", learns in %d", r.Learners)
 	}
@@ -68,13 +68,15 @@ func groupsText(r *stats.Raft) string {
 		text += fmt.Sprintf(", looks for a leader in %d", r.Leaderless)
 	}
 	if r.Laggards > 0 {
-		text += fmt.Sprintf("; %s elsewhere yet to catch up", countOf(uint64(r.Laggards), "replica"))
+		text += fmt.Sprintf("; %s elsewhere yet to catch up", countOf(r.Laggards, "replica"))
 	}
 	return text
 }
 
 // countOf returns a number with its noun.
-func countOf(n uint64, noun string) string { return thousands(n) + " " + status.NounOf(int(n), noun) }
+func countOf[N status.Integer](n N, noun string) string {
+	return thousands(n) + " " + status.NounOf(int(n), noun)
+}
 
 func promise(durability string) string {
 	switch durability {
@@ -124,6 +126,6 @@ func humanSeconds(s float64) string {
 }
 
 // thousands groups digits with no-break spaces: 1 234 567.
-func thousands(n uint64) string {
-	return strings.ReplaceAll(status.Thousands(int64(n)), ",", "\u00a0")
+func thousands[N status.Integer](n N) string {
+	return strings.ReplaceAll(status.Thousands(n), ",", "\u00a0")
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,21 +77,18 @@ func (c *Console) consequences(w http.ResponseWriter, r *http.Request) {
 	if !c.readAdmin(w, r, &request) {
 		return
 	}
-	out, err := c.explain(r.Context(), &request)
-	respond(w, out, err)
-}
-
-func (c *Console) explain(ctx context.Context, r *wire.AdminRequest) (*Consequences, error) {
-	v, err := c.status(ctx, true)
+	v, err := c.status(r.Context(), true)
 	if err != nil {
-		return nil, err
+		fail(w, err)
+		return
 	}
-	out := explain(v, r)
+	out := explain(v, &request)
 	if out == nil {
-		return nil, wire.ErrAdminOp
+		fail(w, wire.ErrAdminOp)
+		return
 	}
-	out.Warnings = v.Warnings(r)
-	return out, nil
+	out.Warnings = v.Warnings(&request)
+	writeJSON(w, out)
 }
 
 // explain returns the texts for a request, or nil for one that changes nothing.

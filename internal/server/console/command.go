@@ -101,7 +101,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
 		answer, err := cn.do(args...)
-		return commandReply{Text: answer.String(), Failed: answer.kind == '-'}, err
+		return commandReply{Text: replyText(&answer), Failed: answer.Kind == '-'}, err
 	})
 }
 
@@ -138,7 +138,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 		if errors.Is(err, errLargeReply) {
 			return map[string]bool{"large": true}, nil // the page asks again for fewer elements
 		}
-		all := reply{kind: '*', items: replies}
-		return map[string]any{"replies": all.plain()}, err
+		all := reply{Reply: resp.Reply{Kind: '*'}, Elements: replies}
+		return map[string]any{"replies": plain(&all)}, err
 	})
 }

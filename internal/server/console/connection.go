@@ -87,21 +87,18 @@ func (cn *connection) do(args ...[]byte) (reply, error) {
 // ask is do for a command that must succeed: its error is returned.
 func (cn *connection) ask(args ...[]byte) (reply, error) {
 	answer, err := cn.do(args...)
-	return answer, cmp.Or(err, answer.failure())
+	return answer, cmp.Or(err, answer.Err())
 }
 
 // all executes commands in a pipeline.
 func (cn *connection) all(commands [][][]byte) ([]reply, error) {
-	var w resp.Writer
+	var request []byte
 	for _, args := range commands {
-		w.Array(len(args))
-		for _, arg := range args {
-			w.Bulk(arg)
-		}
+		request = resp.AppendCommand(request, args)
 	}
 	sent := make(chan error, 1)
 	go func() { // the node stops reading while replies are not read
-		_, err := cn.conn.Write(w.Buf)
+		_, err := cn.conn.Write(request)
 		sent <- err
 	}()
 	replies := make([]reply, len(commands))

@@ -48,7 +48,7 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	won, members := f.Cluster.Raft.ElectionsWon, map[string]string{}
 	if won > e.won {
 		add(eventElection, "won %s (each partition and the meta group elect their own leader)",
-			status.CountOf(int(won-e.won), "election"))
+			status.CountOf(won-e.won, "election"))
 	}
 	if e.members != nil && f.Node.Partitions > e.partitions {
 		add(eventSplit, "the cluster has %d partitions, after %s",

@@ -83,22 +83,22 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 		}
 		cn.reader.SetBudget(scanReplyBytes)
 		answer, err := cn.ask(args...)
-		if err == nil && len(answer.items) != 2 {
+		if err == nil && len(answer.Elements) != 2 {
 			err = errReply
 		}
 		if err != nil {
 			return nil, "", err
 		}
-		batch := answer.items[1].items
+		batch := answer.Elements[1].Elements
 		if len(found)+len(batch) > keysMost && visits > scanLeast {
 			visits = scanLeast // the keys are dense here: search this part again in smaller steps
 			continue
 		}
 		for _, item := range batch {
-			found = append(found, item.text)
-			foundBytes += len(item.text)
+			found = append(found, item.Bulk)
+			foundBytes += len(item.Bulk)
 		}
-		cursor = string(answer.items[0].text)
+		cursor = string(answer.Elements[0].Bulk)
 		enough := len(found) >= keysWanted || foundBytes >= maxReplyBytes
 		if cursor == "0" || enough || c.opts.Clock().Sub(began) > searchFor {
 			return found, cursor, nil
@@ -120,10 +120,10 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	keys, sizes := make([]Key, 0, len(found)), [][][]byte(nil)
 	for i, key := range found {
 		kind, ttl := &replies[2*i], &replies[2*i+1]
-		if err := kind.failure(); err != nil {
+		if err := kind.Err(); err != nil {
 			return nil, err
 		}
-		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.text), TTL: ttl.number()}
+		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: number(ttl)}
 		if k.Type != "none" { // the key has expired since
 			keys = append(keys, k)
 			sizes = append(sizes, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
@@ -133,7 +133,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 		return nil, err
 	}
 	for i := range keys {
-		keys[i].Size = replies[i].number()
+		keys[i].Size = number(&replies[i])
 	}
 	return keys, nil
 }

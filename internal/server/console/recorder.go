@@ -77,8 +77,7 @@ type Recorder struct {
 	facts    stats.Facts // guarded by mu; of the last sample
 	at       time.Time   // guarded by mu; time of facts
 	watched  time.Time   // guarded by mu; last request of a page
-	samples  []Sample    // guarded by mu; a ring
-	next     int         // guarded by mu; where the next sample is stored when the ring is full
+	samples  []Sample    // guarded by mu; oldest first
 	commands []Command   // guarded by mu; of the last sample
 }
 
@@ -151,12 +150,10 @@ func (r *Recorder) take() {
 		s.At = now.UnixMilli()
 		s.CPU = round((user + system - r.cpuSeconds) / seconds)
 		s.FreeDisk = free
-		if len(r.samples) < samplesKept {
-			r.samples = append(r.samples, s)
-		} else {
-			r.samples[r.next] = s
-			r.next = (r.next + 1) % samplesKept
+		if len(r.samples) == samplesKept {
+			r.samples = slices.Delete(r.samples, 0, 1)
 		}
+		r.samples = append(r.samples, s)
 	}
 	r.facts, r.at = f, now
 	r.cpuSeconds = user + system
@@ -175,9 +172,9 @@ func (r *Recorder) since(ms int64) ([]Sample, []Command) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := []Sample{}
-	for i := range r.samples {
-		if s := &r.samples[(r.next+i)%len(r.samples)]; s.At > ms {
-			all = append(all, *s)
+	for _, s := range r.samples {
+		if s.At > ms {
+			all = append(all, s)
 		}
 	}
 	return all, r.commands

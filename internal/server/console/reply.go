@@ -19,29 +19,15 @@ var errLargeReply = errors.New("the reply is longer than 1 MiB: use vega-client 
 // errReply means that a reply does not have the form that its command promises.
 var errReply = errors.New("the node's reply has an unexpected form")
 
-// reply is a reply in RESP2.
-type reply struct {
-	kind  byte   // + - : $ *
-	text  []byte // of all kinds but *
-	items []reply
-	null  bool // $ or * without a value
-}
+// reply is a reply of the node.
+type reply = resp.Value
 
-// failure returns the error in a reply, or nil.
-func (r *reply) failure() error {
-	if r.kind == '-' {
-		return errors.New(string(r.text))
-	}
-	return nil
-}
-
-// number returns the integer in a reply, or -1.
-func (r *reply) number() int64 {
-	n, err := strconv.ParseInt(string(r.text), 10, 64)
-	if err != nil {
+// number returns the value of an integer reply, or -1.
+func number(r *reply) int64 {
+	if r.Kind != ':' {
 		return -1
 	}
-	return n
+	return r.N
 }
 
 // readReply reads one reply with all its elements.
@@ -50,77 +36,63 @@ func readReply(in *resp.ReplyReader) (reply, error) {
 	if errors.Is(err, resp.ErrTooLarge) {
 		err = errLargeReply
 	}
-	return replyOf(&v), err
-}
-
-func replyOf(v *resp.Value) reply {
-	r := reply{kind: v.Kind, text: v.Bulk, null: v.Null}
-	switch v.Kind {
-	case ':':
-		r.text = strconv.AppendInt(nil, v.N, 10)
-	case '%': // only HELLO 3 answers with a map
-		r.kind = '*'
-	}
-	for i := range v.Elements {
-		r.items = append(r.items, replyOf(&v.Elements[i]))
-	}
-	return r
+	return v, err
 }
 
 // plain returns the reply for JSON: null, a number, a string in base64, an array, or {"error": text}.
-func (r *reply) plain() any {
+func plain(r *reply) any {
 	switch {
-	case r.null:
+	case r.Null:
 		return nil
-	case r.kind == '-':
-		return map[string]string{"error": string(r.text)}
-	case r.kind == ':':
-		return r.number()
-	case r.kind != '*':
-		return base64.StdEncoding.EncodeToString(r.text)
+	case r.Kind == '-':
+		return map[string]string{"error": string(r.Bulk)}
+	case r.Kind == ':':
+		return r.N
+	case r.Kind != '*' && r.Kind != '%': // only HELLO 3 answers with a map
+		return base64.StdEncoding.EncodeToString(r.Bulk)
 	}
-	items := make([]any, len(r.items))
-	for i := range r.items {
-		items[i] = r.items[i].plain()
+	items := make([]any, len(r.Elements))
+	for i := range r.Elements {
+		items[i] = plain(&r.Elements[i])
 	}
 	return items
 }
 
-// String returns the reply as redis-cli shows it, but text of several lines as it is.
-func (r *reply) String() string {
-	text := strings.ReplaceAll(string(r.text), "\r\n", "\n")
-	if r.kind == '$' && strings.Contains(text, "\n") &&
+// replyText returns the reply as redis-cli shows it, but text of several lines as it is.
+func replyText(r *reply) string {
+	text := strings.ReplaceAll(string(r.Bulk), "\r\n", "\n")
+	if r.Kind == '$' && strings.Contains(text, "\n") &&
 		resp.Readable([]byte(strings.TrimSpace(text))) == strings.TrimSpace(text) {
 		return text // a report such as INFO or CLIENT LIST
 	}
 	var out strings.Builder
-	r.write(&out, "")
+	writeReply(&out, r, "")
 	return out.String()
 }
 
-// write appends the reply. indent stands before every line but the first.
-func (r *reply) write(out *strings.Builder, indent string) {
+// writeReply appends the reply. indent stands before every line but the first.
+func writeReply(out *strings.Builder, r *reply, indent string) {
 	switch {
-	case r.null:
+	case r.Null:
 		out.WriteString("(nil)")
-	case r.kind == '+':
-		out.Write(r.text)
-	case r.kind == '-':
-		out.WriteString("(error) " + string(r.text))
-	case r.kind == ':':
-		out.WriteString("(integer) " + string(r.text))
-	case r.kind == '$':
-		out.WriteString(resp.Quote(r.text))
-	case len(r.items) == 0:
+	case r.Kind == '+':
+		out.Write(r.Bulk)
+	case r.Kind == '-':
+		out.WriteString("(error) " + string(r.Bulk))
+	case r.Kind == ':':
+		fmt.Fprint(out, "(integer) ", r.N)
+	case r.Kind == '$':
+		out.WriteString(resp.Quote(r.Bulk))
+	case len(r.Elements) == 0:
 		out.WriteString("(empty array)")
 	default:
-		width := len(strconv.Itoa(len(r.items)))
-		for i := range r.items {
+		width := len(strconv.Itoa(len(r.Elements)))
+		for i := range r.Elements {
 			if i > 0 {
 				out.WriteString("\n" + indent)
 			}
 			fmt.Fprintf(out, "%*d) ", width, i+1)
-			r.items[i].write(out, indent+strings.Repeat(" ", width+2))
+			writeReply(out, &r.Elements[i], indent+strings.Repeat(" ", width+2))
 		}
 	}
 }

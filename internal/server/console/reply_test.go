@@ -26,8 +26,8 @@ func TestReplies_AreShownAsInRedisCLI(t *testing.T) {
 		"*2\r\n$1\r\na\r\n*2\r\n:1\r\n:2\r\n": "1) \"a\"\n2) 1) (integer) 1\n   2) (integer) 2",
 	} {
 		got, err := parseReply(in, maxReplyBytes)
-		if err != nil || got.String() != want {
-			t.Errorf("%q is shown as %q (%v), want %q", in, got.String(), err, want)
+		if err != nil || replyText(&got) != want {
+			t.Errorf("%q is shown as %q (%v), want %q", in, replyText(&got), err, want)
 		}
 	}
 }
@@ -42,8 +42,8 @@ func FuzzReply(f *testing.F) {
 	f.Add([]byte("*2\r\n$1\r\na\r\n:1\r\n"))
 	f.Add([]byte("$-1\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if out, err := parseReply(string(data), 1<<12); err == nil && len(out.String()) > 64<<12 {
-			t.Errorf("%d bytes became %d", len(data), len(out.String()))
+		if out, err := parseReply(string(data), 1<<12); err == nil && len(replyText(&out)) > 64<<12 {
+			t.Errorf("%d bytes became %d", len(data), len(replyText(&out)))
 		}
 	})
 }

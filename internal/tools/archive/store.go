@@ -13,10 +13,10 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -245,21 +245,7 @@ func functionsPath(revision uint64) string { return fmt.Sprintf("%s/%020d", func
 
 // forEach calls do for the numbers below count, atOnce at a time. The first error ends it.
 func forEach(ctx context.Context, count int, do func(i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var all sync.WaitGroup
-	turns := make(chan struct{}, atOnce)
-	for i := 0; i < count && ctx.Err() == nil; i++ {
-		turns <- struct{}{}
-		all.Go(func() {
-			if err := do(i); err != nil {
-				cancel(err)
-			}
-			<-turns
-		})
-	}
-	all.Wait()
-	return context.Cause(ctx)
+	return timeutil.Parallel(ctx, count, atOnce, func(_ context.Context, i int) error { return do(i) })
 }
 
 // newest returns the object that ends last.

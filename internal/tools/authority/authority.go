@@ -17,6 +17,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 const (
@@ -103,7 +105,7 @@ func (a *Authority) Node(name string, hosts []string) error {
 		if err != nil {
 			return err
 		}
-		if err := write(a.path(filepath.Join(name, to)), content, 0o644); err != nil {
+		if err := vfs.ReplaceOSFile(a.path(filepath.Join(name, to)), content, 0o644); err != nil {
 			return err
 		}
 	}
@@ -276,17 +278,9 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	if err := write(a.path(file+".key"),
+	if err := vfs.ReplaceOSFile(a.path(file+".key"),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600); err != nil {
 		return err
 	}
-	return write(a.path(file+".crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644)
-}
-
-// write replaces a file as a whole.
-func write(path string, content []byte, mode fs.FileMode) error {
-	if err := os.WriteFile(path+".new", content, mode); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return vfs.ReplaceOSFile(a.path(file+".crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644)
 }

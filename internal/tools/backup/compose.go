@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -22,8 +23,9 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 	if _, err := t.lookAtFolder(); err != nil {
 		return nil, err
 	}
-	t.m = &Manifest{Format: formatName, Version: formatVersion, ClusterID: clusterID, Partitions: partitions,
-		Begun: t.o.Now().UTC().Truncate(time.Second), Moment: moment.UTC(), Program: o.Program}
+	t.m = t.newManifest(&client.Topology{ClusterID: clusterID})
+	t.m.Partitions = partitions
+	t.m.Moment = moment.UTC()
 	return &Composer{t}, t.makeFolder()
 }
 

@@ -51,7 +51,7 @@
 // # Use
 //
 // [Take] writes a backup, or resumes an interrupted one. [TakeNext] writes one of a series and
-// removes old ones, for timers; [Manifest.WriteMetrics] describes it for Prometheus. [Stream] sends
+// removes old ones, for timers; [Manifest.Metrics] describes it for Prometheus. [Stream] sends
 // one as a tar archive, for the console. [Open] reads the manifest, [Backup.Verify] checks all
 // files, and [Backup.All] iterates over the entries. They can be restored into a cluster with any
 // number of partitions, and [Backup.Load] fills the tables of a new node. [Scan] reads the entries of a

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -77,9 +76,6 @@ func function(ctx context.Context, db Cluster, args ...[]byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := resp.NewReplyReader(bytes.NewReader(reply)).ReadValue()
-	if err != nil {
-		return nil, err
-	}
-	return v.Bulk, v.Err()
+	v, err := resp.ParseValue(reply)
+	return v.Bulk, err
 }

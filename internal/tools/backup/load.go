@@ -2,8 +2,8 @@ package backup
 
 import (
 	"context"
-	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -20,22 +20,10 @@ func (m *Manifest) LibrarySources() [][]byte {
 // most workers files at a time, and calls newSink before each and done after it. It reads
 // each file once, so a sink may get entries before damage is found: discard them after an error.
 func (b *Backup) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var all sync.WaitGroup
-	turns := make(chan struct{}, workers)
-	for i := 0; i < len(b.Files) && ctx.Err() == nil; i++ {
-		turns <- struct{}{}
-		all.Go(func() {
-			if err := b.load(ctx, &b.Files[i], newSink()); err != nil {
-				cancel(err)
-			}
-			done(b.Files[i].Bytes)
-			<-turns
-		})
-	}
-	all.Wait()
-	return context.Cause(ctx)
+	return timeutil.Parallel(ctx, len(b.Files), workers, func(ctx context.Context, i int) error {
+		defer done(b.Files[i].Bytes)
+		return b.load(ctx, &b.Files[i], newSink())
+	})
 }
 
 func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -164,20 +165,7 @@ func (m *Manifest) add(f File) {
 		m.Files[at] = f
 		return
 	}
-	m.Files = append(m.Files, File{})
-	copy(m.Files[at+1:], m.Files[at:])
-	m.Files[at] = f
-}
-
-// remove removes the file of a partition.
-func (m *Manifest) remove(partition int) {
-	kept := m.Files[:0]
-	for _, f := range m.Files {
-		if f.Partition != partition {
-			kept = append(kept, f)
-		}
-	}
-	m.Files = kept
+	m.Files = slices.Insert(m.Files, at, f)
 }
 
 // sum updates the sums over the files.

@@ -1,13 +1,10 @@
 package backup
 
-import (
-	"fmt"
-	"io"
-)
+import "fmt"
 
-// WriteMetrics writes the metrics of a complete backup in Prometheus's text format, for the
+// Metrics returns the metrics of a complete backup in Prometheus's text format, for the
 // textfile collector of node_exporter.
-func (m *Manifest) WriteMetrics(w io.Writer) error {
+func (m *Manifest) Metrics() (text []byte) {
 	for _, metric := range []struct {
 		name, help string
 		value      int64
@@ -17,10 +14,8 @@ func (m *Manifest) WriteMetrics(w io.Writer) error {
 		{"vegadb_backup_entries", "Entries in this backup.", int64(m.Entries)},
 		{"vegadb_backup_bytes", "Size of this backup.", m.Bytes},
 	} {
-		if _, err := fmt.Fprintf(w, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s{cluster=%[3]q} %[4]d\n",
-			metric.name, metric.help, m.ClusterID, metric.value); err != nil {
-			return err
-		}
+		text = fmt.Appendf(text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s{cluster=%[3]q} %[4]d\n",
+			metric.name, metric.help, m.ClusterID, metric.value)
 	}
-	return nil
+	return text
 }

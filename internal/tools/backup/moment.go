@@ -49,7 +49,7 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	if piece.Size < 1 || piece.Size > maxPartitions {
 		return fmt.Errorf("the node has begun a backup of %d partitions", piece.Size)
 	}
-	t.m.Token, t.m.Moment = piece.Token, t.o.Now().UTC().Truncate(time.Second)
+	t.m.Token, t.m.Moment = piece.Token, t.timestamp()
 	t.m.Partitions, t.m.Files = int(piece.Size), nil
 	t.progress = Progress{Of: t.m.Partitions}
 	if t.dir == nil {

@@ -8,15 +8,23 @@ import (
 )
 
 // OpenPieces opens a file on a node. fetch returns some bytes from an offset on, and the file's size.
-func OpenPieces(name string, fetch func(offset int64) (data []byte, size int64, err error)) (snapshot.File, error) {
+func OpenPieces(name string, fetch Fetch) (snapshot.File, error) {
 	f := &remoteFile{name: name, fetch: fetch}
 	return f, f.moveTo(0)
 }
 
+// Pieces is OpenPieces for a file whose size is known: it fetches nothing before the first read.
+func Pieces(name string, size int64, fetch Fetch) snapshot.File {
+	return &remoteFile{name: name, fetch: fetch, size: size}
+}
+
+// Fetch returns a piece of a file and the size of the file. It may reuse the memory of the last piece.
+type Fetch func(offset int64) (data []byte, size int64, err error)
+
 // remoteFile keeps the last piece.
 type remoteFile struct {
 	name   string
-	fetch  func(offset int64) (data []byte, size int64, err error)
+	fetch  Fetch
 	size   int64
 	piece  []byte
 	offset int64 // of piece
@@ -43,6 +51,7 @@ func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
 }
 
 func (f *remoteFile) moveTo(offset int64) error {
+	f.piece = nil // a fetch that fails may have overwritten it
 	piece, size, err := f.fetch(offset)
 	if err != nil {
 		return err

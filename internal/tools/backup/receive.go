@@ -34,7 +34,7 @@ var errGone = errors.New("the node has closed the backup")
 // receive writes and verifies the file of one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 	r := &reception{t: t, partition: partition, sum: sha256.New()}
-	taken := t.o.Now().UTC().Truncate(time.Second)
+	taken := t.timestamp()
 	err := t.dir.Put(fileName(partition), func(out io.Writer) error {
 		r.out = out
 		return r.run(ctx)

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 )
@@ -61,29 +60,23 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 		return nil, err
 	}
 	t.m.Token = 0
-	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
+	t.m.Completed = t.timestamp()
 	t.m.sum()
 	return t.m, nil
 }
 
 func (t *taker) inTurn(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
-		f, err := receive(ctx, partition)
-		if err != nil {
-			return fmt.Errorf("partition %d: %w", partition, err)
+		if err := t.one(ctx, partition, receive); err != nil {
+			return err
 		}
-		t.mu.Lock()
-		t.m.add(*f)
-		t.progress.Partitions++
-		t.tell()
-		t.mu.Unlock()
 	}
 	return nil
 }
 
 // stream adds the file of a partition to the archive.
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
-	taken := t.o.Now().UTC().Truncate(time.Second)
+	taken := t.timestamp()
 	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}}
 	r := &reception{t: t, partition: partition, out: out, sum: sha256.New()}
 	out.r = r

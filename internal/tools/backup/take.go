@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -24,7 +26,6 @@ type Progress struct {
 	Partitions int   // completed partitions
 	Of         int   // total number of partitions
 	Bytes      int64 // received or read so far
-	Entries    uint64
 }
 
 // Options configure Take. All fields are optional.
@@ -79,7 +80,7 @@ func newTaker(db Cluster, dir Folder, o Options) *taker {
 
 func (t *taker) newManifest(topology *client.Topology) *Manifest {
 	return &Manifest{Format: formatName, Version: formatVersion, ClusterID: topology.ClusterID, Epoch: topology.Epoch,
-		Partitions: len(topology.Partitions), Begun: t.o.Now().UTC().Truncate(time.Second), Program: t.o.Program}
+		Partitions: len(topology.Partitions), Begun: t.timestamp(), Program: t.o.Program}
 }
 
 // taker is the state of one call of Take.
@@ -156,48 +157,20 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 			"but this is cluster %s with %d: choose another directory",
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
 	}
-	for _, f := range append([]File(nil), m.Files...) {
-		err := checkFile(ctx, t.dir, m, &f, nil)
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
-			m.remove(f.Partition) // will be received again
-		}
-	}
+	// Damaged files will be received again.
+	m.Files = slices.DeleteFunc(m.Files, func(f File) bool {
+		return ctx.Err() == nil && checkFile(ctx, t.dir, m, &f, nil) != nil
+	})
 	t.m = m
-	return nil
+	return ctx.Err()
 }
 
 // all receives the missing partitions.
 func (t *taker) all(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	missing := make(chan int)
-	var workers sync.WaitGroup
-	for range t.o.Parallel {
-		workers.Go(func() {
-			for partition := range missing {
-				if ctx.Err() != nil {
-					continue // another partition has failed: start no more
-				}
-				if err := t.one(ctx, partition); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
-	for _, p := range t.missing() {
-		select {
-		case missing <- p:
-			continue
-		case <-ctx.Done():
-		}
-		break
-	}
-	close(missing)
-	workers.Wait()
-	return context.Cause(ctx)
+	missing := t.missing()
+	return timeutil.Parallel(ctx, len(missing), t.o.Parallel, func(ctx context.Context, i int) error {
+		return t.one(ctx, missing[i], t.receive)
+	})
 }
 
 // giveUp leaves a backup that can be resumed, or nothing if it has no file.
@@ -229,8 +202,8 @@ func (t *taker) undo() error {
 }
 
 // one receives a partition and adds it to the manifest.
-func (t *taker) one(ctx context.Context, partition int) error {
-	f, err := t.receive(ctx, partition)
+func (t *taker) one(ctx context.Context, partition int, receive receiver) error {
+	f, err := receive(ctx, partition)
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", partition, err)
 	}
@@ -240,7 +213,7 @@ func (t *taker) one(ctx context.Context, partition int) error {
 	t.progress.Partitions++
 	t.tell()
 	now := t.o.Now()
-	if now.Sub(t.written) < noteEvery {
+	if t.dir == nil || now.Sub(t.written) < noteEvery {
 		return nil
 	}
 	t.written = now
@@ -265,7 +238,7 @@ func (t *taker) tell() {
 // finish publishes the manifest.
 func (t *taker) finish() (*Manifest, error) {
 	t.m.Token = 0
-	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
+	t.m.Completed = t.timestamp()
 	if err := t.m.write(t.dir, manifestName); err != nil {
 		return nil, err
 	}
@@ -275,3 +248,6 @@ func (t *taker) finish() (*Manifest, error) {
 	}
 	return t.m, nil
 }
+
+// timestamp returns the time as a manifest has it.
+func (t *taker) timestamp() time.Time { return t.o.Now().UTC().Truncate(time.Second) }

@@ -35,7 +35,6 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 			problems = append(problems, err)
 		}
 		done.Partitions++
-		done.Entries += f.Entries
 		tell(0)
 	}
 	return problems, nil

@@ -66,16 +66,11 @@ func (c *redisConn) prepare(ctx context.Context, args []string) error {
 }
 
 func (c *redisConn) exchange(ctx context.Context, args []string) (any, error) {
-	var w resp.Writer
-	w.Array(len(args))
-	for _, arg := range args {
-		w.BulkString(arg)
-	}
 	deadline, _ := ctx.Deadline()
 	if err := c.conn.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	if _, err := c.conn.Write(w.Buf); err != nil {
+	if _, err := c.conn.Write(resp.AppendCommand(nil, args)); err != nil {
 		return nil, err
 	}
 	v, err := c.in.ReadValue()

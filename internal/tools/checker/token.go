@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -48,9 +47,7 @@ func tokenModel(state, request string) (reply, next string) {
 
 // history returns the requests, the images and more in the order of their calls.
 func (t *token) history(more ...history.Op) history.History {
-	h := slices.Concat(t.rec.History(), t.images, more)
-	slices.SortStableFunc(h, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
-	return h
+	return slices.Concat(t.rec.History(), t.images, more).ByCall()
 }
 
 // command returns a command with all keys of the token.
@@ -132,7 +129,7 @@ func (c *Caller) askToken(ctx context.Context, t *token, request string, args []
 	reply, err := c.do(ctx, args...)
 	c.w.count(op.Value, err)
 	if err != nil {
-		call.End(failed(err))
+		call.End(Failed(err))
 		return err
 	}
 	found := timesFound(reply)

@@ -140,14 +140,14 @@ func placesOf(r *request) (places []place, known bool) {
 // askPlaces asks the old server for the keys of a command that VegaDB does not have. Without keys,
 // the effect of the command is unknown: it may be FLUSHALL under another name.
 func (f *Follower) askPlaces(r *request) (places []place, err error) {
-	c, err := f.repairs.connect(f.dialSource)
+	c, err := f.repairs.source.connect(f.ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.SendBytes("COMMAND", append([][]byte{[]byte("GETKEYS")}, r.args...)...)
 	answer, err := c.Answer()
 	if err != nil && !isRefusal(err) {
-		f.repairs.disconnect()
+		f.repairs.source.close()
 		return nil, err
 	}
 	for _, key := range answer.Elements {
@@ -223,7 +223,6 @@ func (f *Follower) restoreDue() {
 			return
 		}
 		f.expiries.store(v.place, v.soonest(), rdb.FieldsExpire(v.payload))
-		f.status.repair.Add(1)
 		if f.repairs.refused[v.place] && v.payload != nil {
 			f.loadValue(&v)
 			continue

@@ -137,21 +137,15 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		if r.is("select") && len(r.args) == 2 {
 			db := databaseNumber(r.args[1])
 			if db < 0 {
-				return r, false, errDatabase{string(r.args[1])}
+				return r, false, fatalError{fmt.Errorf(
+					"the old server has keys in database %s, and VegaDB has the databases 0 to %d",
+					r.args[1], database.Count-1)}
 			}
 			c.database = db
 		}
 		r.simplify()
 		return r, true, nil
 	}
-}
-
-// errDatabase ends following: VegaDB has no place for the keys.
-type errDatabase struct{ name string }
-
-func (e errDatabase) Error() string {
-	return fmt.Sprintf("the old server has keys in database %s, and VegaDB has the databases 0 to %d",
-		e.name, database.Count-1)
 }
 
 // receive adds data to the block.

@@ -46,7 +46,6 @@ const (
 
 // comparison is the state of one call of Compare.
 type comparison struct {
-	ctx    context.Context
 	shards []Shard
 	old    []*redis.Conn
 	vega   *redis.Conn
@@ -62,7 +61,7 @@ type comparison struct {
 func Compare(
 	ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64),
 ) (Compared, error) {
-	c := &comparison{ctx: ctx, shards: shards, tell: tell}
+	c := &comparison{shards: shards, tell: tell}
 	var err error
 	c.vega, err = target.Dial(ctx)
 	if err != nil {
@@ -160,7 +159,7 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 			return err
 		}
 		if sample == 0 || total <= int64(sample) {
-			err = c.all(from, db, shard, these)
+			err = from.Scan(func(keys []resp.Value) error { return these(db, texts(keys), shard) })
 		} else {
 			err = c.some(from, db, int((int64(sample)*size+total-1)/total), shard)
 		}
@@ -196,25 +195,6 @@ func databases(info string) (sizes [16]int64, total int64) {
 		}
 	}
 	return sizes, total
-}
-
-func (c *comparison) all(from *redis.Conn, db int, shard func(string) int, these compare) error {
-	cursor := "0"
-	for {
-		page, err := from.Do("SCAN", cursor, "COUNT", "1000")
-		if err != nil {
-			return err
-		}
-		if len(page.Elements) != 2 {
-			return fmt.Errorf("SCAN was answered with %s", page.Describe())
-		}
-		if err := these(db, texts(page.Elements[1].Elements), shard); err != nil {
-			return err
-		}
-		if cursor = string(page.Elements[0].Bulk); cursor == "0" {
-			return nil
-		}
-	}
 }
 
 // some draws n random keys, and compares each different one once.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"hash/maphash"
 	"math"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -116,7 +115,7 @@ func expiryOf(r *request) (at int64, replaces bool) {
 		n, _ := resp.ParseInt(r.args[i])
 		return n
 	}
-	now := time.Now().UnixMilli()
+	now := nowMs()
 	switch {
 	case r.is("set"):
 		return setExpiry(r.args, 3, number)
@@ -180,10 +179,10 @@ func setExpiry(args [][]byte, from int, number func(int) int64) (at int64, repla
 			at = number(i+1) * 1000
 			i++
 		case resp.EqualFold(option, "px"):
-			at = time.Now().UnixMilli() + number(i+1)
+			at = nowMs() + number(i+1)
 			i++
 		case resp.EqualFold(option, "ex"):
-			at = time.Now().UnixMilli() + number(i+1)*1000
+			at = nowMs() + number(i+1)*1000
 			i++
 		default: // a condition, such as XX
 			replaces = false

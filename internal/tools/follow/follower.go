@@ -63,18 +63,21 @@ type Follower struct {
 
 // status is what Status returns, for other goroutines.
 type status struct {
-	phase            atomic.Int32
-	applied, known   atomic.Int64
-	commands, repair atomic.Int64
-	size, read       atomic.Int64
-	behind           atomic.Int64 // ms
+	phase          atomic.Int32
+	applied, known atomic.Int64
+	commands       atomic.Int64
+	read           atomic.Int64
+	behind         atomic.Int64 // ms
 }
 
 // New returns a Follower that does nothing yet.
 func New(o Options) *Follower {
 	return &Follower{
 		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
-		repairs: repairs{wrong: map[place]int64{}, refused: map[place]bool{}, cluster: o.Slots != nil},
+		repairs: repairs{
+			source: lazyConn{server: &o.Source},
+			wrong:  map[place]int64{}, refused: map[place]bool{}, cluster: o.Slots != nil,
+		},
 	}
 }
 
@@ -93,15 +96,13 @@ func (f *Follower) Run(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
 		began := time.Now()
 		err := f.follow()
-		var database errDatabase
-		var fatal fatalError
 		switch {
 		case errors.Is(err, errMoved):
 			return cmp.Or(f.invalidateState(), err)
 		case ctx.Err() != nil:
 			f.finish()
 			return ctx.Err()
-		case errors.Is(err, ErrSwitched), errors.As(err, &database), errors.As(err, &fatal):
+		case errors.Is(err, ErrSwitched), errors.As(err, new(fatalError)):
 			return err
 		case errors.Is(err, errAnew):
 			f.id = ""
@@ -120,7 +121,6 @@ type fatalError struct{ error }
 
 func (e fatalError) Unwrap() error { return e.error }
 
-// open connects to VegaDB.
 func (f *Follower) open() (err error) {
 	f.target, err = openTarget(f.ctx, &f.o.Target, &f.status.applied)
 	return err
@@ -128,7 +128,7 @@ func (f *Follower) open() (err error) {
 
 func (f *Follower) close() {
 	f.target.close()
-	f.repairs.disconnect()
+	f.repairs.source.close()
 }
 
 // follow uses one connection to the old server.
@@ -172,16 +172,9 @@ func (f *Follower) follow() error {
 // acknowledge tells the old server all the time which writes VegaDB has, so that its WAIT command
 // means VegaDB. The server sends nothing after a snapshot until it gets such a message.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			if link.Acknowledge(f.status.applied.Load()) != nil {
-				return // the reading side tells the error
-			}
-		case <-stop:
-			return
+	for range timeutil.Ticks(stop, 100*time.Millisecond) {
+		if link.Acknowledge(f.status.applied.Load()) != nil {
+			return // the reading side tells the error
 		}
 	}
 }
@@ -237,7 +230,7 @@ func (f *Follower) maintain() error {
 		return err
 	}
 	for began := time.Now(); len(f.repairs.wanted) > 0 && began.After(f.pause) && time.Since(began) < fetchBudget; {
-		err := f.repairs.fetch(f.dialSource)
+		err := f.repairs.fetch(f.ctx)
 		if errors.Is(err, errMoved) {
 			return err
 		}
@@ -249,8 +242,6 @@ func (f *Follower) maintain() error {
 	f.restoreDue()
 	return f.saveState()
 }
-
-func (f *Follower) dialSource() (*redis.Conn, error) { return f.o.Source.Dial(f.ctx) }
 
 // reopen connects to VegaDB again. All commands without a reply have failed by then, so their keys are fetched.
 func (f *Follower) reopen() error {

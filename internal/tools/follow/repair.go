@@ -2,6 +2,7 @@ package follow
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -51,8 +52,8 @@ type restored struct {
 //	                                RESTORE a 7
 //	180      INCR a                 8
 type repairs struct {
-	conn     *redis.Conn // nil: not connected
-	relative bool        // the server has no PEXPIRETIME
+	source   lazyConn
+	relative bool // the server has no PEXPIRETIME
 
 	wrong   map[place]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
 	wanted  []place         // those with unfetched
@@ -111,21 +112,6 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	return v, true
 }
 
-// connect returns the connection to the old server for requests.
-func (r *repairs) connect(dial func() (*redis.Conn, error)) (_ *redis.Conn, err error) {
-	if r.conn == nil {
-		r.conn, err = dial()
-	}
-	return r.conn, err
-}
-
-func (r *repairs) disconnect() {
-	if r.conn != nil {
-		_ = r.conn.Close() // only reads
-		r.conn = nil
-	}
-}
-
 // nextBatch returns the first wanted keys that one transaction can read.
 func (r *repairs) nextBatch() []place {
 	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
@@ -138,8 +124,8 @@ func (r *repairs) nextBatch() []place {
 }
 
 // fetch asks the old server for some of the wanted keys. It returns errMoved if another node has them.
-func (r *repairs) fetch(dial func() (*redis.Conn, error)) error {
-	if _, err := r.connect(dial); err != nil {
+func (r *repairs) fetch(ctx context.Context) error {
+	if _, err := r.source.connect(ctx); err != nil {
 		return err
 	}
 	batch := r.nextBatch()
@@ -148,7 +134,7 @@ func (r *repairs) fetch(dial func() (*redis.Conn, error)) error {
 	switch {
 	case err == nil:
 	case !refused:
-		r.disconnect()
+		r.source.close()
 		return err
 	case refusal.Class() == "MOVED", refusal.Class() == "ASK":
 		return errMoved
@@ -169,7 +155,7 @@ func (r *repairs) fetch(dial func() (*redis.Conn, error)) error {
 
 // ask reads keys in one transaction.
 func (r *repairs) ask(keys []place) (values []restored, offset int64, err error) {
-	c := r.conn
+	c := r.source.conn
 	db := -1
 	asked := []int{}
 	expiry := "PEXPIRETIME"

@@ -20,12 +20,7 @@ func (r *request) simplify() {
 }
 
 func (r *request) replace(args ...[]byte) {
-	var w resp.Writer
-	w.Array(len(args))
-	for _, arg := range args {
-		w.Bulk(arg)
-	}
-	r.args, r.raw = args, w.Buf
+	r.args, r.raw = args, resp.AppendCommand(nil, args)
 }
 
 // drop removes n arguments, beginning with the index i.

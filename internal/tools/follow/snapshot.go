@@ -19,7 +19,6 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 		return nil, err
 	}
 	f.status.phase.Store(Copying)
-	f.status.size.Store(link.Size)
 	f.status.read.Store(0)
 	f.gap = 0
 	f.resumed = false
@@ -27,7 +26,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	f.repairs.reset()
 	f.omitted = newOmissions()
 	f.target.takeFailed() // the snapshot replaces their keys
-	body := io.Reader(&countingReader{in, &f.status})
+	body := io.Reader(loader.CountingReader{Reader: in, Count: &f.status.read})
 	if link.Mark == "" {
 		body = io.LimitReader(body, link.Size)
 	}
@@ -176,17 +175,6 @@ func (n *noting) Read(r *loader.Record) error {
 		n.f.expiries.store(placeOf(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))
 	}
 	return nil
-}
-
-type countingReader struct {
-	in     io.Reader
-	status *status
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.in.Read(p)
-	c.status.read.Add(int64(n))
-	return n, err
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }

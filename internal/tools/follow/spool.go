@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // spool holds what the old server has sent and VegaDB has not got yet. The old server ends the
@@ -26,18 +28,11 @@ const memoryBytes = 32 << 20
 
 func newSpool() *spool { return &spool{arrived: make(chan struct{}, 1)} }
 
-func (s *spool) signal() {
-	select {
-	case s.arrived <- struct{}{}:
-	default:
-	}
-}
-
 // Write takes p over: the caller must not change it afterwards.
 func (s *spool) write(p []byte) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.signal()
+	defer timeutil.Signal(s.arrived)
 	if s.at == s.read && s.size < memoryBytes {
 		s.memory, s.size = append(s.memory, p), s.size+len(p)
 		return nil
@@ -59,7 +54,7 @@ func (s *spool) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.err = err
-	s.signal()
+	timeutil.Signal(s.arrived)
 }
 
 // readWithin waits for data. It returns 0 and no error if none comes within a time.
@@ -67,11 +62,9 @@ func (s *spool) readWithin(p []byte, wait time.Duration) (n int, err error) {
 	if n, err = s.take(p); n > 0 || err != nil || wait == 0 {
 		return n, err
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
 	case <-s.arrived:
-	case <-timer.C:
+	case <-time.After(wait):
 	}
 	return s.take(p)
 }

@@ -113,12 +113,7 @@ func (f *Follower) databaseAt(offset int64) int {
 
 // readState continues where an earlier Follower has ended.
 func (f *Follower) readState() error {
-	c, err := f.o.Target.Dial(f.ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	v, err := c.Do("GET", StateKey(&f.o.Source))
+	v, err := f.o.Target.Do(f.ctx, "GET", StateKey(&f.o.Source))
 	if err != nil || v.Null {
 		return err
 	}
@@ -212,12 +207,7 @@ const switched = "switched"
 
 // whyReplaced is called when VegaDB did not have the expected state.
 func (f *Follower) whyReplaced() error {
-	c, err := f.o.Target.Dial(f.ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	v, err := c.Do("GET", StateKey(&f.o.Source))
+	v, err := f.o.Target.Do(f.ctx, "GET", StateKey(&f.o.Source))
 	switch {
 	case err != nil:
 		return err
@@ -250,7 +240,7 @@ func (f *Follower) resume() error {
 		return nil
 	}
 	f.resumed = false
-	source := meter{server: &f.o.Source}
+	source := lazyConn{server: &f.o.Source}
 	defer source.close()
 	var err error
 	f.gap, err = source.offset(f.ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
@@ -18,9 +19,7 @@ const (
 type Status struct {
 	Phase    int32
 	Commands int64 // that were repeated
-	Fetched  int64 // keys that were fetched instead
-	// Size and Read are the bytes of the snapshot; Size 0: unknown.
-	Size, Read int64
+	Read     int64 // bytes of the snapshot
 	// Behind is the number of bytes of the stream that VegaDB does not have yet, and Lag how old
 	// the first of them is.
 	Behind int64
@@ -33,8 +32,6 @@ func (f *Follower) Status() Status {
 	return Status{
 		Phase:    s.phase.Load(),
 		Commands: s.commands.Load(),
-		Fetched:  s.repair.Load(),
-		Size:     s.size.Load(),
 		Read:     s.read.Load(),
 		Behind:   max(s.known.Load()-s.applied.Load(), 0),
 		Lag:      time.Duration(s.behind.Load()),
@@ -47,17 +44,10 @@ func (f *Follower) Watch(ctx context.Context) {
 		offset int64
 		at     time.Time
 	}
-	source := meter{server: &f.o.Source}
+	source := lazyConn{server: &f.o.Source}
 	defer source.close()
 	var open []moment // offsets that VegaDB does not have yet, oldest first
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range timeutil.Ticks(ctx.Done(), 200*time.Millisecond) {
 		offset, err := source.offset(ctx)
 		if err != nil {
 			continue // Run tells about it
@@ -77,18 +67,22 @@ func (f *Follower) Watch(ctx context.Context) {
 	}
 }
 
-// meter reads how long a server's stream is.
-type meter struct {
+// lazyConn is a connection for reads that is opened when it is needed, also after close.
+type lazyConn struct {
 	server *redis.Server
 	conn   *redis.Conn // nil: not connected
 }
 
-func (m *meter) offset(ctx context.Context) (n int64, err error) {
+func (m *lazyConn) connect(ctx context.Context) (_ *redis.Conn, err error) {
 	if m.conn == nil {
 		m.conn, err = m.server.Dial(ctx)
-		if err != nil {
-			return 0, err
-		}
+	}
+	return m.conn, err
+}
+
+func (m *lazyConn) offset(ctx context.Context) (n int64, err error) {
+	if _, err := m.connect(ctx); err != nil {
+		return 0, err
 	}
 	info, err := m.conn.Do("INFO", "replication")
 	if err != nil {
@@ -98,7 +92,7 @@ func (m *meter) offset(ctx context.Context) (n int64, err error) {
 	return offsetIn(info.Bulk)
 }
 
-func (m *meter) close() {
+func (m *lazyConn) close() {
 	if m.conn != nil {
 		_ = m.conn.Close() // only reads
 		m.conn = nil

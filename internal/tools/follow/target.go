@@ -74,7 +74,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	}
 	seconds, _ := strconv.ParseInt(string(now.Elements[0].Bulk), 10, 64)
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
-	t.ahead = seconds*1000 + micros/1000 - time.Now().UnixMilli()
+	t.ahead = seconds*1000 + micros/1000 - nowMs()
 	t.maxValue = 1 << 10 // the lowest setting
 	if limit, err := configValue(conn, "proto-max-bulk-len"); err == nil {
 		n, _ := strconv.Atoi(limit)
@@ -129,7 +129,7 @@ func (t *target) receive() {
 		if t.ended() {
 			err = errLost
 		}
-		if s.before != 0 && s.before <= time.Now().UnixMilli()+t.ahead+clockMarginMs {
+		if s.before != 0 && s.before <= nowMs()+t.ahead+clockMarginMs {
 			err = errors.Join(err, errExpired)
 		}
 		t.record(&s, err)

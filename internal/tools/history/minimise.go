@@ -11,8 +11,7 @@ import (
 // original history is illegal.
 func minimise(h History, o Options) (State, History) {
 	m := &minimiser{limits: o.limits(), until: time.Now().Add(o.MinimiseTime)}
-	m.h = slices.Clone(h)
-	slices.SortStableFunc(m.h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
+	m.h = h.ByCall()
 	m.tidy()
 	m.truncate()
 	for before := -1; before != len(m.h) && !m.late(); {
@@ -44,10 +43,7 @@ func (m *minimiser) try(h History, start State) bool {
 
 // tidy removes operations that the search ignores.
 func (m *minimiser) tidy() {
-	tidy := slices.DeleteFunc(slices.Clone(m.h), func(op Op) bool {
-		return op.Outcome == Failed || op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes())
-	})
-	m.try(tidy, m.start)
+	m.try(m.h.without(irrelevant), m.start)
 }
 
 // truncate finds the earliest moment at which the history was already illegal. A prefix of a legal history
@@ -103,7 +99,7 @@ func (m *minimiser) dropObservers() {
 // dropRange tries to remove the reads in h[from:from+size], and reports whether it removed any.
 func (m *minimiser) dropRange(from, size int) bool {
 	to := min(from+size, len(m.h))
-	kept := slices.DeleteFunc(slices.Clone(m.h[from:to]), observes)
+	kept := m.h[from:to].without(observes)
 	if len(kept) == to-from {
 		return false
 	}
@@ -164,7 +160,7 @@ func isFirst(h History, oldest int) bool {
 		if i == oldest || op.Outcome != OK || op.Call > w.Return {
 			continue
 		}
-		if v := cmp.Or(written(op), shown(op)); w.Version == 0 || v < w.Version {
+		if v := shown(op); w.Version == 0 || v < w.Version {
 			return false // it may have seen an older state, or no entry
 		}
 	}

@@ -23,7 +23,7 @@ type Object func(state, request string) (reply, next string)
 // Each request with an unknown outcome can double the time of the search. So continue with a new
 // object after a few of them.
 func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
-	h = slices.DeleteFunc(slices.Clone(h), func(op Op) bool {
+	h = h.without(func(op Op) bool {
 		return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK
 	})
 	ops := make([]porcupine.Operation, len(h))

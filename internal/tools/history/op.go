@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -86,17 +85,14 @@ type Reply struct {
 
 // String returns the operation on one line, without times.
 func (o Op) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "client %d: %s", o.Client, o.call())
-	b.WriteString(" → ")
-	b.WriteString(o.reply())
+	text := fmt.Sprintf("client %d: %s → %s", o.Client, o.call(), o.reply())
 	if o.Node != "" {
-		b.WriteString(" by " + o.Node)
+		text += " by " + o.Node
 	}
 	if o.Error != "" {
-		b.WriteString(" (" + o.Error + ")")
+		text += " (" + o.Error + ")"
 	}
-	return b.String()
+	return text
 }
 
 func (o Op) call() string {

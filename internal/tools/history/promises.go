@@ -24,8 +24,7 @@ const (
 
 // brokenPromises checks the promises that need no search.
 func brokenPromises(key string, h History, o Options) []Problem {
-	h = slices.Clone(h)
-	slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
+	h = h.ByCall()
 	var out []Problem
 	for _, check := range []func(History, Options) *Problem{
 		checkSources, checkVersions, checkForward, checkKept, checkCounter, checkSessions, checkBounded,
@@ -82,10 +81,7 @@ func couldShow(w, read Op) bool {
 // written returns the version that an acknowledged write gave the key. It is 0 if the write changed nothing
 // or the version is unknown.
 func written(op Op) uint64 {
-	if op.Outcome != OK || !op.Kind.Writes() {
-		return 0
-	}
-	if (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found {
+	if op.Outcome != OK || observes(op) {
 		return 0
 	}
 	return op.Version
@@ -118,8 +114,7 @@ func checkVersions(h History, _ Options) *Problem {
 // checkForward: a linearizable read or a write must return at least the highest version that any client had
 // seen before.
 func checkForward(h History, _ Options) *Problem {
-	ended := slices.Clone(h)
-	ended = slices.DeleteFunc(ended, func(op Op) bool { return shown(op) == 0 || !op.Level.Linearizes() })
+	ended := h.without(func(op Op) bool { return shown(op) == 0 || !op.Level.Linearizes() })
 	slices.SortStableFunc(ended, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	var newest Op
 	next := 0
@@ -236,13 +231,13 @@ func checkCounter(h History, _ Options) *Problem {
 func checkSessions(h History, _ Options) *Problem {
 	newest := make(map[int]Op)
 	for _, op := range h {
-		floor := max(shown(newest[op.Client]), written(newest[op.Client]))
+		floor := shown(newest[op.Client])
 		if op.Kind == Get && op.Level == Session && op.Outcome == OK {
 			if p := notOlder(promiseSession, h, newest[op.Client], op, floor); p != nil {
 				return p
 			}
 		}
-		if max(shown(op), written(op)) > floor {
+		if shown(op) > floor {
 			newest[op.Client] = op
 		}
 	}
@@ -272,8 +267,7 @@ func notOlder(promise string, h History, known, read Op, floor uint64) *Problem 
 
 // checkBounded: a bounded read must see every write that was acknowledged longer ago than the maximum age.
 func checkBounded(h History, o Options) *Problem {
-	acknowledged := slices.Clone(h)
-	acknowledged = slices.DeleteFunc(acknowledged, func(op Op) bool { return written(op) == 0 })
+	acknowledged := h.without(func(op Op) bool { return written(op) == 0 })
 	slices.SortStableFunc(acknowledged, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	for i := 1; i < len(acknowledged); i++ { // from here on: the newest write of all that had ended by then
 		if written(acknowledged[i]) < written(acknowledged[i-1]) {

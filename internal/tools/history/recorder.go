@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"time"
 )
@@ -66,7 +68,7 @@ func (r *Recorder) Now() time.Duration { return r.now() }
 func (r *Recorder) History() History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return append(History(nil), r.ops...)
+	return slices.Clone(r.ops)
 }
 
 // History is a list of operations in the order of their calls.
@@ -83,9 +85,17 @@ func (h History) ByKey() map[string]History {
 
 // AsLinearizable returns the history with the level linearizable for every read.
 func (h History) AsLinearizable() History {
-	strict := append(History(nil), h...)
+	strict := slices.Clone(h)
 	for i := range strict {
 		strict[i].Level, strict[i].MaxAge = Linearizable, 0
 	}
 	return strict
 }
+
+// ByCall returns a copy in the order of the calls.
+func (h History) ByCall() History {
+	return slices.SortedStableFunc(slices.Values(h), func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
+}
+
+// without returns a copy that lacks the operations for which drop is true.
+func (h History) without(drop func(Op) bool) History { return slices.DeleteFunc(slices.Clone(h), drop) }

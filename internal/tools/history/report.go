@@ -1,11 +1,9 @@
 package history
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,8 +58,7 @@ func (p Problem) String() string {
 	if p.Promise == promiseLinearizable {
 		fmt.Fprintf(&b, "  at the start: %s\n", p.Start)
 	}
-	ops := slices.Clone(p.Ops)
-	slices.SortStableFunc(ops, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
+	ops := p.Ops.ByCall()
 	for _, op := range ops {
 		fmt.Fprintf(&b, "  %10s – %-10s  %s\n", moment(op.Call), moment(op.Return), op)
 	}

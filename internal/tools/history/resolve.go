@@ -25,7 +25,7 @@ func events(h History, start State, blind bool) []event {
 	for i := range h {
 		op := &h[i]
 		switch {
-		case op.Outcome == Failed, op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes()):
+		case irrelevant(*op):
 		case op.Outcome == OK:
 			out = append(out, event{op, true, -1})
 		default:
@@ -133,4 +133,9 @@ func rank(events []event, delta int64, hasIncrements bool) {
 
 func readAnywhere(events []event, value string) bool {
 	return slices.ContainsFunc(events, func(e event) bool { return e.Kind == Get && e.Found && e.Got == value })
+}
+
+// irrelevant reports whether an operation says nothing about linearizability.
+func irrelevant(op Op) bool {
+	return op.Outcome == Failed || op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes())
 }

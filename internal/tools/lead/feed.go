@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -136,19 +137,12 @@ func unixMs(t time.Time) int64 {
 }
 
 func (r *replica) send(args ...string) {
-	w := resp.Writer{}
-	w.Array(len(args))
-	for _, arg := range args {
-		w.BulkString(arg)
-	}
-	_, _ = r.w.Write(w.Buf) // flush returns the error
+	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // flush returns the error
 }
 
 // changes sends the new state of keys.
 func (r *replica) changes(ctx context.Context, list []client.Change) error {
-	for len(list) > 0 {
-		some := list[:min(dumpsAtOnce, len(list))]
-		list = list[len(some):]
+	for some := range slices.Chunk(list, dumpsAtOnce) {
 		payloads, err := r.dumps(ctx, some)
 		if err != nil {
 			return err
@@ -204,10 +198,7 @@ func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v, err := resp.NewReplyReader(strings.NewReader(string(reply))).ReadValue()
-	if err == nil {
-		err = v.Err()
-	}
+	v, err := resp.ParseValue(reply)
 	if err == nil && !v.Null {
 		v.Bulk, err = r.convert(v.Bulk)
 	}
@@ -258,10 +249,7 @@ func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
 			c.list = append(c.list, change)
 		}
 		c.mu.Unlock()
-		select {
-		case c.some <- struct{}{}:
-		default:
-		}
+		timeutil.Signal(c.some)
 	}
 	return ctx.Err()
 }

@@ -5,11 +5,12 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -128,28 +129,24 @@ func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 	if err := json.Unmarshal(line, &fields); err != nil {
 		return fmt.Errorf("not a JSON object: %w", err)
 	}
-	key, ok := fields[j.keyColumn]
-	if !ok {
-		return fmt.Errorf("no field %q", j.keyColumn)
+	field := func(name string) ([]byte, error) {
+		raw, ok := fields[name]
+		if !ok {
+			return nil, fmt.Errorf("no field %q", name)
+		}
+		text, err := jsonBytes(raw)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		return text, nil
 	}
 	var err error
-	r.Key, err = jsonBytes(key)
-	if err != nil {
-		return fmt.Errorf("%s: %w", j.keyColumn, err)
+	r.Key, err = field(j.keyColumn)
+	r.Value = bytes.TrimSpace(line)
+	if err == nil && j.valueColumn != "." {
+		r.Value, err = field(j.valueColumn)
 	}
-	if j.valueColumn == "." {
-		r.Value = bytes.TrimSpace(line)
-		return nil
-	}
-	value, ok := fields[j.valueColumn]
-	if !ok {
-		return fmt.Errorf("no field %q", j.valueColumn)
-	}
-	r.Value, err = jsonBytes(value)
-	if err != nil {
-		return fmt.Errorf("%s: %w", j.valueColumn, err)
-	}
-	return nil
+	return err
 }
 
 // jsonBytes returns the text of a string, and the JSON text of any other value.
@@ -194,12 +191,8 @@ func surrogate(b []byte) (rune, bool) {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0, false
 	}
-	var two [2]byte
-	if _, err := hex.Decode(two[:], b[2:6]); err != nil {
-		return 0, false
-	}
-	r := rune(two[0])<<8 | rune(two[1])
-	return r, r >= 0xD800 && r <= 0xDFFF
+	r, err := strconv.ParseUint(string(b[2:6]), 16, 16)
+	return rune(r), err == nil && utf16.IsSurrogate(rune(r))
 }
 
 // jsonlWriter writes the format jsonl.

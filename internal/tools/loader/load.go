@@ -186,6 +186,9 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 	var r Record
 	n := int64(0) // records that were read
 	send := func() bool {
+		if len(b.records) == 0 {
+			return true
+		}
 		b.seal()
 		l.p.begin(b.first, n)
 		select {
@@ -210,22 +213,16 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 		var bad *LineError
 		switch {
 		case err == io.EOF:
-			if len(b.records) > 0 {
-				send()
-			}
+			send()
 			return nil
 		case errors.As(err, &bad):
 			if stop := l.bad(err); stop {
-				if len(b.records) > 0 {
-					send() // store the records before the invalid line
-				}
+				send() // store the records before the invalid line
 				return err
 			}
 			continue
 		case err != nil:
-			if len(b.records) > 0 {
-				send() // what was read before is good
-			}
+			send() // what was read before is good
 			return fmt.Errorf("read %s: %w", l.o.Name, err)
 		}
 		n++

@@ -18,28 +18,27 @@ type Input struct {
 	// Format is the detected or chosen format, never Auto.
 	Format Format
 
-	counter *countingReader
-	closers []func() error
+	consumed     atomic.Int64
+	decompressor io.Closer // nil: the input is not compressed
 }
 
 // Consumed returns the number of bytes read from the source so far; for compressed input, the number of
 // compressed bytes. It is safe for concurrent use.
-func (in *Input) Consumed() int64 { return in.counter.n.Load() }
+func (in *Input) Consumed() int64 { return in.consumed.Load() }
 
 // Close frees the resources of the decompression. It does not close the source.
 func (in *Input) Close() error {
-	var errs []error
-	for _, c := range in.closers {
-		errs = append(errs, c())
+	if in.decompressor == nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	return in.decompressor.Close()
 }
 
 // NewInput returns an Input for the records in src. It detects compression by the first bytes. With
 // Format Auto it chooses the format by content and name: see detect.
 func NewInput(src io.Reader, o Options) (*Input, error) {
-	in := &Input{counter: &countingReader{r: src}}
-	plain, err := in.decompress(bufio.NewReaderSize(in.counter, 64<<10))
+	in := &Input{}
+	plain, err := in.decompress(bufio.NewReaderSize(CountingReader{src, &in.consumed}, 64<<10))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
 	}
@@ -75,26 +74,27 @@ func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {
 		if err != nil {
 			return nil, err
 		}
-		in.closers = append(in.closers, z.Close)
+		in.decompressor = z
 		return bufio.NewReaderSize(z, 64<<10), nil
 	case bytes.Equal(head, []byte{0x28, 0xB5, 0x2F, 0xFD}):
 		z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
 		if err != nil {
 			return nil, err
 		}
-		in.closers = append(in.closers, func() error { z.Close(); return nil })
+		in.decompressor = z.IOReadCloser()
 		return bufio.NewReaderSize(z, 64<<10), nil
 	}
 	return r, nil
 }
 
-type countingReader struct {
-	r io.Reader
-	n atomic.Int64
+// CountingReader adds the number of bytes that are read to Count.
+type CountingReader struct {
+	io.Reader
+	Count *atomic.Int64
 }
 
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n.Add(int64(n))
+func (c CountingReader) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.Count.Add(int64(n))
 	return n, err
 }

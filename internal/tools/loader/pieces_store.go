@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // A piece of a collection ends after pieceElements elements or pieceBytes bytes.
@@ -20,7 +21,7 @@ const (
 func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
 	v, err := rdb.Restore(r.Value)
 	if err != nil {
-		return replyError(err.Error())
+		return resp.ServerError(err.Error())
 	}
 	if err := restore(ctx, db, &Record{Key: r.Key, Value: dumpFirst(v)}, ifAbsent); err != nil {
 		return err

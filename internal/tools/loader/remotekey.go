@@ -1,9 +1,7 @@
 package loader
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"strconv"
 	"strings"
 
@@ -17,15 +15,10 @@ type remoteKey struct {
 	ctx context.Context
 	db  *client.Client
 	key []byte
-	err error // a replyError if the server has refused a command
+	err error // a resp.ServerError if the server has refused a command
 	// elsewhere takes the writes instead of db; it may be nil.
 	elsewhere func(args [][]byte) error
 }
-
-// replyError is the error reply of a command.
-type replyError string
-
-func (e replyError) Error() string { return string(e) }
 
 func (k *remoteKey) read(command string, args ...[]byte) resp.Value {
 	return k.do(true, append([][]byte{[]byte(command), k.key}, args...))
@@ -64,13 +57,7 @@ func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	}
 	reply, err := k.db.DoKey(k.ctx, k.key, args, readOnly, 2)
 	if err == nil {
-		v, err = resp.NewReplyReader(bytes.NewReader(reply)).ReadValue()
-	}
-	if err == nil {
-		err = v.Err()
-	}
-	if refused, ok := errors.AsType[resp.ServerError](err); ok {
-		err = replyError(refused.Error())
+		v, err = resp.ParseValue(reply)
 	}
 	k.err = err
 	return v
@@ -78,7 +65,7 @@ func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 
 // ignore clears the error if it is a reply with this prefix, and reports whether it was.
 func (k *remoteKey) ignore(prefix string) bool {
-	refused, ok := k.err.(replyError)
+	refused, ok := k.err.(resp.ServerError)
 	if ok = ok && strings.HasPrefix(string(refused), prefix); ok {
 		k.err = nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // StoreIn returns a Store for a VegaDB. ifAbsent leaves out records whose keys exist.
@@ -89,7 +90,7 @@ func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, e
 		fail(err)
 		return nil
 	}
-	reply := replyError("")
+	reply := resp.ServerError("")
 	store := restore
 	if errors.Is(err, client.ErrTooLarge) {
 		store = storeInPieces

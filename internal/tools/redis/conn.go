@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -94,10 +95,7 @@ func (c *Conn) Close() error {
 
 // Send puts a command into the output buffer.
 func (c *Conn) Send(args ...string) {
-	c.w.Array(len(args))
-	for _, arg := range args {
-		c.w.BulkString(arg)
-	}
+	c.w.Buf = resp.AppendCommand(c.w.Buf, args)
 }
 
 // SendBytes is Send for arguments that are bytes.
@@ -148,14 +146,7 @@ func (c *Conn) Answer() (v resp.Value, err error) {
 	if err != nil {
 		return v, err
 	}
-	return v, c.finish(&v)
-}
-
-func (c *Conn) finish(v *resp.Value) error {
-	if err := c.SetDeadline(time.Time{}); err != nil {
-		return err
-	}
-	return v.Err()
+	return v, cmp.Or(c.SetDeadline(time.Time{}), v.Err())
 }
 
 // RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen
@@ -175,4 +166,21 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 		}
 	}
 	return keys, nil
+}
+
+// Scan passes all keys of the selected database to each, a page at a time.
+func (c *Conn) Scan(each func(keys []resp.Value) error) error {
+	for cursor := "0"; ; {
+		page, err := c.Do("SCAN", cursor, "COUNT", "1000")
+		if err != nil {
+			return err
+		}
+		if len(page.Elements) != 2 {
+			return fmt.Errorf("SCAN was answered with %s", page.Describe())
+		}
+		cursor = string(page.Elements[0].Bulk)
+		if err := each(page.Elements[1].Elements); err != nil || cursor == "0" {
+			return err
+		}
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -127,7 +126,7 @@ func (t *target) replay(ctx context.Context) (applied bool, err error) {
 	if reply.Status != wire.OK {
 		return false, &client.Error{Op: "VEGA REPLAY", Status: client.Status(reply.Status), Message: string(reply.Body)}
 	}
-	v, err := valueOf(reply.Body)
+	v, err := resp.ParseValue(reply.Body)
 	return v.N == 1, err
 }
 
@@ -167,16 +166,7 @@ func lacksMemory(err error) bool {
 // codeOf returns the first word of an error reply; "": err is none.
 func codeOf(err error) string {
 	reply, _ := errors.AsType[resp.ServerError](err)
-	code, _, _ := strings.Cut(string(reply), " ")
-	return code
-}
-
-func valueOf(reply []byte) (resp.Value, error) {
-	v, err := resp.NewReplyReader(bytes.NewReader(reply)).ReadValue()
-	if err != nil {
-		return v, err
-	}
-	return v, v.Err()
+	return reply.Class()
 }
 
 // do executes a command whose reply is a string or nothing.
@@ -193,7 +183,7 @@ func do(ctx context.Context, db *client.Client, reads bool, words ...string) ([]
 	if err != nil {
 		return nil, err
 	}
-	v, err := valueOf(reply)
+	v, err := resp.ParseValue(reply)
 	return v.Bulk, err
 }
 

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,8 +49,8 @@ var forServers = []string{
 // It returns the names of those that VegaDB has.
 func (s *survey) commands() (used []string) {
 	known := 0
-	var unknown, others []string
-	for name, value := range s.info {
+	for _, name := range slices.Sorted(maps.Keys(s.info)) {
+		value := s.info[name]
 		name, ok := strings.CutPrefix(name, "cmdstat_")
 		if !ok {
 			continue
@@ -67,19 +68,17 @@ func (s *survey) commands() (used []string) {
 		switch text := different[name]; {
 		case !has && slices.Contains(forServers, main):
 		case !has:
-			unknown = append(unknown, fmt.Sprintf("%s, which was called %s times",
-				strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls))
+			s.missing("%s, which was called %s times",
+				displayName(name), calls)
 		case text != "":
-			others = append(others, strings.ToUpper(strings.ReplaceAll(name, "|", " "))+" "+text)
+			s.differs("%s %s", displayName(name), text)
 		default:
 			known++
 		}
 	}
-	slices.Sort(unknown)
-	slices.Sort(others)
-	s.report.Missing = append(s.report.Missing, unknown...)
-	s.report.Differs = append(s.report.Differs, others...)
 	s.works("%d of the commands that were used since the start", known)
-	slices.Sort(used)
 	return used
 }
+
+// displayName turns "client|pause" into "CLIENT PAUSE".
+func displayName(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "|", " ")) }

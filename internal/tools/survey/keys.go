@@ -54,21 +54,7 @@ func (k *keyCheck) database(db int) error {
 	if _, err := k.c.Do("SELECT", strconv.Itoa(db)); err != nil {
 		return err
 	}
-	for cursor := "0"; ; {
-		page, err := k.c.Do("SCAN", cursor, "COUNT", "1000")
-		if err != nil {
-			return err
-		}
-		if len(page.Elements) != 2 {
-			return fmt.Errorf("SCAN was answered with %s", page.Describe())
-		}
-		if err := k.page(page.Elements[1].Elements); err != nil {
-			return err
-		}
-		if cursor = string(page.Elements[0].Bulk); cursor == "0" {
-			return nil
-		}
-	}
+	return k.c.Scan(k.page)
 }
 
 func (k *keyCheck) page(keys []resp.Value) error {

@@ -31,7 +31,7 @@ func (s *survey) options(commands []string) error {
 		}
 		if len(lacking) > 0 {
 			s.differs("%s is refused with %s: check whether your applications use that",
-				strings.ToUpper(strings.ReplaceAll(name, "|", " ")), strings.Join(lacking, " or "))
+				displayName(name), strings.Join(lacking, " or "))
 		}
 	}
 	return nil

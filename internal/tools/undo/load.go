@@ -3,8 +3,10 @@ package undo
 import (
 	"context"
 	"fmt"
-	"sync"
+	"maps"
+	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -13,27 +15,12 @@ import (
 // Load is backup.Backup.Load for the state of an archive. It needs the memory of as many partitions as it
 // has workers.
 func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	cut := byPartition(p.Cut)
-	var all sync.WaitGroup
-	turns := make(chan struct{}, workers)
-	for _, base := range p.bases {
-		turns <- struct{}{}
-		if ctx.Err() != nil {
-			break
-		}
+	cut, bases := byPartition(p.Cut), slices.Collect(maps.Values(p.bases))
+	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
+		defer done(p.past.archive.Base(bases[i]).Bytes)
 		w := &writer{Plan: p, out: loading{newSink()}, cut: cut, applier: redo.NewApplier(types.Table())}
-		all.Go(func() {
-			if err := w.fromBase(ctx, base); err != nil {
-				cancel(err)
-			}
-			done(p.past.archive.Base(base).Bytes)
-			<-turns
-		})
-	}
-	all.Wait()
-	return context.Cause(ctx)
+		return w.fromBase(ctx, bases[i])
+	})
 }
 
 // loading passes the entries of partitions to a sink.

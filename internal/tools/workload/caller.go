@@ -24,7 +24,6 @@ type caller struct {
 	ops    []Op
 	as     []Kind // kind under which ops[i] is counted: the Read of a ReadModifyWrite counts as ReadModifyWrite
 	second []Op   // writes of the ReadModifyWrites
-	from   []int  // second[j] belongs to ops[from[j]]
 }
 
 // begin prepares the caller for a phase that started at start.
@@ -68,10 +67,8 @@ func (c *caller) pace(ctx context.Context) (time.Time, bool) {
 
 // wait returns false if the phase ended meanwhile.
 func (c *caller) wait(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return true
 	case <-c.stop:
 	case <-ctx.Done():
@@ -94,7 +91,7 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 	if ctx.Err() != nil {
 		return false // cancelled, not failed
 	}
-	c.second, c.from = c.second[:0], c.from[:0]
+	c.second = c.second[:0]
 	succeeded := 0
 	for i := range c.ops {
 		op := &c.ops[i]
@@ -102,13 +99,12 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 		case !c.settle(op):
 		case c.as[i] == ReadModifyWrite:
 			c.second = append(c.second, Op{Kind: Update, Record: op.Record, Key: op.Key, Value: op.Value})
-			c.from = append(c.from, i)
 		default:
 			succeeded++
 		}
 	}
 	if succeeded > 0 {
-		c.record(c.ops, c.as, took, batch)
+		c.record(took)
 	}
 	if len(c.second) > 0 {
 		succeeded += c.modify(ctx, begin, batch)
@@ -131,30 +127,33 @@ func (c *caller) modify(ctx context.Context, begin time.Time, batch bool) (succe
 			succeeded++
 		}
 	}
-	if batch && succeeded > 0 {
-		c.shard.record(ReadModifyWrite, took, int64(succeeded), 1)
-	} else if succeeded > 0 {
-		c.shard.record(ReadModifyWrite, took, int64(succeeded), int64(succeeded))
-	}
+	c.recordKind(ReadModifyWrite, took, int64(succeeded))
 	return succeeded
 }
 
 // record records the latency of all ops that succeeded and are complete.
-func (c *caller) record(ops []Op, as []Kind, took time.Duration, batch bool) {
+func (c *caller) record(took time.Duration) {
 	var n [kinds]int64
-	for i := range ops {
-		if ops[i].Err == nil {
-			n[as[i]]++
+	for i := range c.ops {
+		if c.ops[i].Err == nil {
+			n[c.as[i]]++
 		}
 	}
 	for k, count := range n {
-		switch {
-		case count == 0 || Kind(k) == ReadModifyWrite:
-		case batch:
-			c.shard.record(Kind(k), took, count, 1)
-		default:
-			c.shard.record(Kind(k), took, count, count)
+		if Kind(k) != ReadModifyWrite {
+			c.recordKind(Kind(k), took, count)
 		}
+	}
+}
+
+// recordKind records successful requests. A batch is one sample.
+func (c *caller) recordKind(k Kind, took time.Duration, count int64) {
+	samples := count
+	if c.run.cfg.Batch > 1 {
+		samples = 1
+	}
+	if count > 0 {
+		c.shard.record(k, took, count, samples)
 	}
 }
 

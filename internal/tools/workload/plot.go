@@ -103,7 +103,7 @@ func subtitle(r *Report) string {
 	if s.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("timetable of %s/s", status.Thousands(int64(s.Rate))))
 	}
-	parts = append(parts, status.CountOf(int(s.Records), "record"), s.ValueSize+"-byte values", string(s.Distribution),
+	parts = append(parts, status.CountOf(s.Records, "record"), s.ValueSize+"-byte values", string(s.Distribution),
 		fmt.Sprintf("%.0f s", r.Run.Seconds))
 	return strings.Join(parts, " · ")
 }

@@ -149,14 +149,6 @@ func newLatency(kind string, ops int64, h *hdrhistogram.Histogram) Latency {
 	return l
 }
 
-// ErrorCount returns the number of failed requests.
-func (p *PhaseReport) ErrorCount() (n int64) {
-	for _, count := range p.Errors {
-		n += count
-	}
-	return n
-}
-
 // ErrorClasses returns the classes of errors, sorted by name.
 func (p *PhaseReport) ErrorClasses() []string { return slices.Sorted(maps.Keys(p.Errors)) }
 

@@ -34,15 +34,8 @@ func (s *respShared) run() {
 	var jobs []respJob
 	for first := range s.queue {
 		jobs = append(jobs[:0], first)
-		for more := true; more && len(jobs) < sharedQueue; {
-			select {
-			case job, open := <-s.queue:
-				if more = open; open {
-					jobs = append(jobs, job)
-				}
-			default:
-				more = false
-			}
+		for len(s.queue) > 0 && len(jobs) < sharedQueue { // this is the only receiver
+			jobs = append(jobs, <-s.queue)
 		}
 		// The dialer's own timeout limits a reconnection.
 		s.conn.do(context.Background(), jobs)

@@ -239,16 +239,7 @@ func (c *respConn) batchReply(ops []Op) error {
 	if reply.Kind != '*' || reply.N != int64(len(ops)) {
 		return fmt.Errorf("MGET of %d keys was answered with %s", len(ops), reply.Describe())
 	}
-	for i := range ops {
-		reply.Bulk = ops[i].Got
-		if err := c.conn.ReplyReader.Read(&reply); err != nil {
-			return err
-		}
-		ops[i].Got = reply.Bulk
-		ops[i].Found = !reply.Null
-		ops[i].Err = reply.Err()
-	}
-	return nil
+	return c.singleReplies(ops)
 }
 
 // outcome sets the result of one op from its reply.

@@ -165,7 +165,7 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if report.Run.Ops != 4000 || report.Run.ErrorCount() != 0 || report.Violations.Count != 0 || report.Run.Misses != 0 {
+			if report.Run.Ops != 4000 || len(report.Run.Errors) != 0 || report.Violations.Count != 0 || report.Run.Misses != 0 {
 				t.Fatalf("%d requests, %v, %+v, %d misses", report.Run.Ops, report.Run.Errors, report.Violations, report.Run.Misses)
 			}
 			server.mu.Lock()

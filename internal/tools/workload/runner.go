@@ -80,10 +80,7 @@ func (r *run) closeCallers() {
 
 func (r *run) phases(ctx context.Context, report *Report) error {
 	if r.cfg.Load {
-		var next atomic.Int64
-		done, err := r.phase(ctx, PhaseLoad, r.cfg.Records, 0, func(c *caller, ctx context.Context) bool {
-			return c.bulk(ctx, Insert, &next, r.cfg.Records)
-		})
+		done, err := r.bulkPhase(ctx, PhaseLoad, Insert)
 		report.Load = newPhaseReport(done)
 		if err != nil || ctx.Err() != nil {
 			return err
@@ -106,11 +103,7 @@ func (r *run) phases(ctx context.Context, report *Report) error {
 		}
 	}
 	if r.cfg.Verify {
-		var next atomic.Int64
-		last := r.records.next.Load()
-		done, err := r.phase(ctx, PhaseVerify, last, 0, func(c *caller, ctx context.Context) bool {
-			return c.bulk(ctx, Read, &next, last)
-		})
+		done, err := r.bulkPhase(ctx, PhaseVerify, Read)
 		report.Verify = newPhaseReport(done)
 		return err
 	}
@@ -127,11 +120,7 @@ func (r *run) clean(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cleanWithin)
 		defer cancel()
 	}
-	var next atomic.Int64
-	last := r.records.next.Load()
-	_, err := r.phase(ctx, PhaseClean, last, 0, func(c *caller, ctx context.Context) bool {
-		return c.bulk(ctx, Delete, &next, last)
-	})
+	_, err := r.bulkPhase(ctx, PhaseClean, Delete)
 	return err
 }
 
@@ -181,9 +170,7 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 	defer ticker.Stop()
 	var timeUp <-chan time.Time
 	if limit > 0 {
-		t := time.NewTimer(limit)
-		defer t.Stop()
-		timeUp = t.C
+		timeUp = time.After(limit)
 	}
 	for {
 		select {
@@ -210,4 +197,13 @@ func gaveUp(ctx context.Context) error {
 		return cause
 	}
 	return nil
+}
+
+// bulkPhase sends a request of one kind for each record.
+func (r *run) bulkPhase(ctx context.Context, name Phase, kind Kind) (*outcome, error) {
+	var next atomic.Int64
+	last := r.records.next.Load()
+	return r.phase(ctx, name, last, 0, func(c *caller, ctx context.Context) bool {
+		return c.bulk(ctx, kind, &next, last)
+	})
 }

@@ -106,7 +106,7 @@ func TestRun_DoesWhatWasAskedFor(t *testing.T) {
 			if report.Run.Ops != 4000 || report.Load.Ops != 500 || report.Verify.Ops < 500 {
 				t.Errorf("%s %v: ran %d, loaded %d, read back %d", mix, group, report.Run.Ops, report.Load.Ops, report.Verify.Ops)
 			}
-			if report.Violations.Count != 0 || report.Run.ErrorCount() != 0 || report.Run.Misses != 0 {
+			if report.Violations.Count != 0 || len(report.Run.Errors) != 0 || report.Run.Misses != 0 {
 				t.Errorf("%s %v: %+v, %v, %d misses", mix, group, report.Violations, report.Run.Errors, report.Run.Misses)
 			}
 			var ops int64
@@ -316,7 +316,7 @@ func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
 			}
 		}
 		report, err := Run(ctx, server, cfg)
-		if err != nil || !report.Interrupted || report.Run.Ops < 11_000 || report.Run.ErrorCount() != 0 {
+		if err != nil || !report.Interrupted || report.Run.Ops < 11_000 || len(report.Run.Errors) != 0 {
 			t.Fatalf("%v, %+v", err, report.Run)
 		}
 	})

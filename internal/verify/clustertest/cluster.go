@@ -239,7 +239,7 @@ func (c *Cluster) join(n *Node) error {
 func (c *Cluster) Nodes() []*Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return append([]*Node(nil), c.nodes...)
+	return slices.Clone(c.nodes)
 }
 
 // Node returns the node with a number; numbers start at 1.

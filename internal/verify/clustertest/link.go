@@ -3,12 +3,15 @@
 package clustertest
 
 import (
+	"context"
 	"io"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // link is the connection from one node to another: one direction, with its faults.
@@ -18,10 +21,11 @@ type link struct {
 	delay time.Duration // guarded by mu
 	rate  int           // bytes per second, 0: no limit; guarded by mu
 
+	relays  sync.Map     // its keys are the *relay that use the link
 	largest atomic.Int64 // bytes that pass at once; 0: any number
 
-	shuffling bool // frames are repeated and reordered; guarded by mu
-	frames    int  // number of repeated or reordered frames; guarded by mu
+	shuffling atomic.Bool  // frames are repeated and reordered
+	frames    atomic.Int64 // number of repeated or reordered frames
 }
 
 func newLink() *link {
@@ -71,17 +75,15 @@ func isClosed(c <-chan struct{}) bool {
 type relay struct {
 	link   *link
 	ends   [2]net.Conn
-	once   sync.Once
-	broken chan struct{}
+	ctx    context.Context // ends when the connection is broken
+	cancel context.CancelFunc
 }
 
 // cut closes the connection.
 func (r *relay) cut() {
-	r.once.Do(func() {
-		close(r.broken)
-		r.ends[0].Close()
-		r.ends[1].Close()
-	})
+	r.cancel()
+	r.ends[0].Close()
+	r.ends[1].Close()
 }
 
 // run forwards data in both directions until both sides have ended, or one has failed. first are the bytes
@@ -119,7 +121,7 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 		n, err := from.Read(buf)
 		buf = buf[:n]
 		if largest := r.link.largest.Load(); largest > 0 && int64(n) > largest {
-			<-r.broken // TCP sends it again and again, and nothing behind it arrives
+			<-r.ctx.Done() // TCP sends it again and again, and nothing behind it arrives
 			break
 		}
 		if n > 0 && s != nil {
@@ -155,14 +157,14 @@ func (r *relay) deliver(to net.Conn, way <-chan piece) {
 			r.cut()
 		}
 	}
-	if !isClosed(r.broken) {
+	if r.ctx.Err() == nil {
 		to.(*net.TCPConn).CloseWrite() // an error means that the connection is already broken
 	}
 }
 
 // ripe waits until a piece may arrive. It returns false if the connection breaks first.
 func (r *relay) ripe(p piece) bool {
-	if isClosed(r.broken) {
+	if r.ctx.Err() != nil {
 		return false
 	}
 	_, _, rate := r.link.state()
@@ -170,27 +172,14 @@ func (r *relay) ripe(p piece) bool {
 	if rate > 0 {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
 	}
-	if pause > 0 && !r.sleep(pause) {
+	if pause > 0 && !timeutil.Sleep(r.ctx, pause) {
 		return false
 	}
-	for {
-		open, _, _ := r.link.state()
-		select {
-		case <-open:
-			return true
-		case <-r.broken:
-			return false
-		}
-	}
-}
-
-func (r *relay) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+	open, _, _ := r.link.state()
 	select {
-	case <-timer.C:
+	case <-open:
 		return true
-	case <-r.broken:
+	case <-r.ctx.Done():
 		return false
 	}
 }

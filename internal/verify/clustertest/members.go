@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,10 +30,8 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 			return err
 		}
 		for _, p := range s.Partitions {
-			for _, r := range p.Replicas {
-				if r.Node == id {
-					return fmt.Errorf("drain %s: partition %d is still on it", n, p.Number)
-				}
+			if status.HasReplica(&p, id) {
+				return fmt.Errorf("drain %s: partition %d is still on it", n, p.Number)
 			}
 		}
 		return nil

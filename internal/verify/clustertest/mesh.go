@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"context"
 	"encoding/hex"
 	"io"
 	"net"
@@ -14,20 +15,20 @@ import (
 type mesh struct {
 	direct // the nodes are on loopback
 
-	mu        sync.Mutex
-	nodes     map[int]*Node         // guarded by mu
-	ids       map[string]int        // nodes by id; guarded by mu
-	links     map[[2]int]*link      // links by caller and destination; guarded by mu
-	listeners []net.Listener        // guarded by mu
-	conns     map[net.Conn]struct{} // incoming connections; guarded by mu
-	relays    map[*relay]struct{}   // those of them with a known caller; guarded by mu
-	closed    bool                  // guarded by mu
-	running   sync.WaitGroup
+	mu    sync.Mutex
+	nodes map[int]*Node    // guarded by mu
+	ids   map[string]int   // nodes by id; guarded by mu
+	links map[[2]int]*link // links by caller and destination; guarded by mu
+
+	ctx     context.Context // its end closes all sockets
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 }
 
 func newMesh() *mesh {
-	return &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*link{},
-		conns: map[net.Conn]struct{}{}, relays: map[*relay]struct{}{}}
+	m := &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*link{}}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m
 }
 
 // advertise opens the proxy of a node and returns its address.
@@ -39,7 +40,7 @@ func (m *mesh) advertise(n *Node) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.nodes[n.Number] = n
-	m.listeners = append(m.listeners, l)
+	context.AfterFunc(m.ctx, func() { l.Close() })
 	m.running.Go(func() { m.accept(l, n) })
 	return l.Addr().String(), nil
 }
@@ -67,10 +68,8 @@ const helloWithin = 10 * time.Second
 
 // serve forwards one connection to a node, after it has identified the caller.
 func (m *mesh) serve(caller net.Conn, to *Node) {
-	if !m.add(caller) {
-		return
-	}
-	defer m.remove(caller)
+	defer caller.Close()
+	defer context.AfterFunc(m.ctx, func() { caller.Close() })()
 	hello := make([]byte, helloPeek)
 	caller.SetReadDeadline(time.Now().Add(helloWithin))
 	n, err := io.ReadFull(caller, hello)
@@ -84,9 +83,11 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 		return
 	}
 	defer called.Close()
-	r := &relay{link: link, ends: [2]net.Conn{caller, called}, broken: make(chan struct{})}
-	m.track(r, true)
-	defer m.track(r, false)
+	r := &relay{link: link, ends: [2]net.Conn{caller, called}}
+	r.ctx, r.cancel = context.WithCancel(m.ctx)
+	defer context.AfterFunc(m.ctx, r.cut)()
+	link.relays.Store(r, nil)
+	defer link.relays.Delete(r)
 	r.run(hello[:n])
 }
 
@@ -120,39 +121,6 @@ func (m *mesh) link(from, to int) *link {
 	return l
 }
 
-// add stores a connection for close. It returns false if close was already called.
-func (m *mesh) add(conn net.Conn) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.closed {
-		conn.Close()
-		return false
-	}
-	m.conns[conn] = struct{}{}
-	return true
-}
-
-func (m *mesh) remove(conn net.Conn) {
-	conn.Close()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.conns, conn)
-}
-
-// track stores a relay for Reset.
-func (m *mesh) track(r *relay, on bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if on {
-		m.relays[r] = struct{}{}
-	} else {
-		delete(m.relays, r)
-	}
-	if m.closed {
-		r.cut()
-	}
-}
-
 func (m *mesh) Block(from, to int) error {
 	m.link(from, to).hold()
 	return nil
@@ -169,7 +137,9 @@ func (m *mesh) Slow(from, to int, delay time.Duration, bytesPerSecond int) error
 }
 
 func (m *mesh) Shuffle(from, to int, on bool) (frames int, err error) {
-	return m.link(from, to).shuffle(on), nil
+	l := m.link(from, to)
+	l.shuffling.Store(on)
+	return int(l.frames.Load()), nil
 }
 
 func (m *mesh) Swallow(from, to int, bytes int) error {
@@ -178,29 +148,13 @@ func (m *mesh) Swallow(from, to int, bytes int) error {
 }
 
 func (m *mesh) Reset(from, to int) error {
-	l := m.link(from, to)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for r := range m.relays {
-		if r.link == l {
-			r.cut()
-		}
+	for r := range m.link(from, to).relays.Range {
+		r.(*relay).cut()
 	}
 	return nil
 }
 
 func (m *mesh) close() {
-	m.mu.Lock()
-	m.closed = true
-	for _, l := range m.listeners {
-		l.Close()
-	}
-	for conn := range m.conns {
-		conn.Close()
-	}
-	for r := range m.relays {
-		r.cut()
-	}
-	m.mu.Unlock()
+	m.cancel()
 	m.running.Wait()
 }

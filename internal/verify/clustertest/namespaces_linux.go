@@ -73,14 +73,12 @@ func (n *namespaces) hardware(node int) string { return fmt.Sprintf("02:00:00:00
 
 // enter returns the command prefix that runs another command in the node's namespace.
 func (n *namespaces) enter(node *Node) []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return []string{"ip", "netns", "exec", n.nodes[node.Number]}
+	return []string{"ip", "netns", "exec", n.name(node.Number)}
 }
 
 // prepare creates a node's namespace.
 func (n *namespaces) prepare(node int) error {
-	name := fmt.Sprintf("%s-%d", n.bridge, node)
+	name := n.name(node)
 	outside := fmt.Sprintf("%s%d", n.bridge, node)
 	n.mu.Lock()
 	n.nodes[node] = name
@@ -101,9 +99,7 @@ func (n *namespaces) Unblock(from, to int) error { return n.neighbour(from, to, 
 
 // neighbour sets the hardware address under which a node finds another.
 func (n *namespaces) neighbour(from, to int, hardware string) error {
-	n.mu.Lock()
-	name := n.nodes[from]
-	n.mu.Unlock()
+	name := n.name(from)
 	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")
 }
 
@@ -143,3 +139,6 @@ func alive(pid int) bool {
 	_, err := os.Stat(fmt.Sprintf("/proc/%d", pid))
 	return err == nil
 }
+
+// name returns the name of the namespace of a node.
+func (n *namespaces) name(node int) string { return fmt.Sprintf("%s-%d", n.bridge, node) }

@@ -91,7 +91,7 @@ type Pick func(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error)
 // AnyNode chooses one of the running nodes. It does not choose a node that is starting for the first time,
 // because the test is waiting for that node.
 func AnyNode(_ context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
-	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.serves() })
+	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.served.Load() })
 	if len(running) == 0 {
 		return nil, errors.New("no node runs")
 	}

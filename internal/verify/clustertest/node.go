@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -40,10 +41,10 @@ type Node struct {
 	socket    string             // the commander's
 
 	mu      sync.Mutex
-	process *Program // present or last process; nil: none so far. guarded by mu
-	asked   bool     // the process was asked to end. guarded by mu
-	served  bool     // it has been ready before. guarded by mu
-	retired bool     // it was removed from the cluster and must not be started again. guarded by mu
+	process *Program    // present or last process; nil: none so far. guarded by mu
+	asked   bool        // the process was asked to end. guarded by mu
+	served  atomic.Bool // it has been ready before
+	retired atomic.Bool // it was removed from the cluster and must not be started again
 }
 
 func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
@@ -85,7 +86,7 @@ func (n *Node) Launch() error {
 
 // Start starts the server and waits until it is ready. It does nothing for a retired node.
 func (n *Node) Start(ctx context.Context) error {
-	if n.isRetired() {
+	if n.retired.Load() {
 		return nil
 	}
 	if err := n.Launch(); err != nil {
@@ -97,7 +98,7 @@ func (n *Node) Start(ctx context.Context) error {
 // WaitReady waits until /readyz reports that the node is ready.
 func (n *Node) WaitReady(ctx context.Context) error {
 	err := Poll(ctx, func() error {
-		if n.isRetired() {
+		if n.retired.Load() {
 			return nil
 		}
 		if !n.Running() {
@@ -108,17 +109,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s is not ready: %w", n, err)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.served = true
+	n.served.Store(true)
 	return nil
-}
-
-// serves reports whether the node is running and has been ready before.
-func (n *Node) serves() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.served && n.process != nil && !n.process.Ended()
 }
 
 func (n *Node) ready(ctx context.Context) error {
@@ -166,16 +158,8 @@ func (n *Node) Kill() { n.current(true).kill() }
 
 // Retire kills the process of a node that was removed from the cluster.
 func (n *Node) Retire() {
-	n.mu.Lock()
-	n.retired = true
-	n.mu.Unlock()
+	n.retired.Store(true)
 	n.Kill()
-}
-
-func (n *Node) isRetired() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.retired
 }
 
 // Wipe deletes the node's data directory. The node must not be running.
@@ -185,11 +169,8 @@ func (n *Node) Wipe() error { return os.RemoveAll(n.dataDir) }
 // an error.
 func (n *Node) Terminate(ctx context.Context) error {
 	p := n.current(true)
-	if p == nil {
-		return fmt.Errorf("%s has not been started", n)
-	}
-	if err := p.Signal(syscall.SIGTERM); err != nil {
-		return fmt.Errorf("%s: SIGTERM: %w", n, err)
+	if err := n.signal(syscall.SIGTERM); err != nil {
+		return err
 	}
 	select {
 	case <-p.done:

@@ -113,10 +113,8 @@ func Lossy(during, delay time.Duration) Fault {
 			nodes := c.Nodes()
 			calm := func(context.Context) error {
 				var err error
-				for _, n := range nodes {
-					for _, d := range between(n, c.except(n), true, false) {
-						err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
-					}
+				for _, d := range c.directions() {
+					err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
 				}
 				return err
 			}
@@ -137,4 +135,12 @@ func Lossy(during, delay time.Duration) Fault {
 			return calm, nil
 		},
 	}
+}
+
+// directions returns both directions between any two nodes.
+func (c *Cluster) directions() (all []direction) {
+	for _, n := range c.Nodes() {
+		all = append(all, between(n, c.except(n), true, false)...)
+	}
+	return all
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"slices"
 )
 
 // A connection for frames begins with a hello. Then frames follow, with an 8-byte header that begins with
@@ -62,16 +63,16 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 // frame appends the output for one frame.
 func (s *shuffler) frame(out, frame []byte) []byte {
 	draw := 10
-	if s.link.shuffles() {
+	if s.link.shuffling.Load() {
 		draw = s.rng.IntN(10)
 	}
 	switch {
 	case draw == 0:
-		s.link.shuffled()
+		s.link.frames.Add(1)
 		out = append(out, frame...)
 	case draw == 1 && s.kept == nil:
-		s.link.shuffled()
-		s.kept = append([]byte(nil), frame...)
+		s.link.frames.Add(1)
+		s.kept = slices.Clone(frame)
 		return out
 	}
 	out = append(out, frame...)
@@ -80,35 +81,13 @@ func (s *shuffler) frame(out, frame []byte) []byte {
 	return out
 }
 
-func (l *link) shuffle(on bool) (soFar int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.shuffling = on
-	return l.frames
-}
-
-func (l *link) shuffles() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.shuffling
-}
-
-func (l *link) shuffled() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.frames++
-}
-
 // ShuffleFrames starts to repeat a tenth of the frames between nodes, and to swap another tenth with the
 // next frame. Call it with false to stop. It returns the number of such frames so far. It needs proxies.
 func (c *Cluster) ShuffleFrames(on bool) (frames int, err error) {
-	nodes := c.Nodes()
-	for _, n := range nodes {
-		for _, d := range between(n, c.except(n), true, false) {
-			count, failed := c.Network.Shuffle(d.from.Number, d.to.Number, on)
-			frames += count
-			err = errors.Join(err, failed)
-		}
+	for _, d := range c.directions() {
+		count, failed := c.Network.Shuffle(d.from.Number, d.to.Number, on)
+		frames += count
+		err = errors.Join(err, failed)
 	}
 	return frames, err
 }

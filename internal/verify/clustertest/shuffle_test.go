@@ -22,14 +22,14 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 	}
 	l := newLink()
 	s := newShuffler(l, stream[:helloPeek])
-	l.shuffle(true)
+	l.shuffling.Store(true)
 	out := slices.Clone(stream[:helloPeek])
 	for rest := stream[helloPeek:]; len(rest) > 0; {
 		n := min(len(rest), 7)
 		out = append(out, s.pass(rest[:n])...)
 		rest = rest[n:]
 	}
-	l.shuffle(false)
+	l.shuffling.Store(false)
 	out = append(out, s.frame(nil, append(make([]byte, 4), "end!"...))...)
 	if string(out[:helloBytes]) != string(hello) {
 		t.Fatal("the hello has changed")
@@ -56,7 +56,7 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 	if doubled < count/20 || late < count/20 {
 		t.Errorf("%d frames were doubled and %d late", doubled, late)
 	}
-	if frames := l.shuffle(false); frames != doubled+late {
+	if frames := int(l.frames.Load()); frames != doubled+late {
 		t.Errorf("%d frames are counted, %d were doubled and %d late", frames, doubled, late)
 	}
 	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {

@@ -16,9 +16,14 @@ import (
 // Client returns a client of the cluster, which is closed at the end of the test.
 func (c *Cluster) Client(t testing.TB) *client.Client {
 	t.Helper()
+	return openClient(t, c.clientOptions())
+}
+
+func openClient(t testing.TB, o client.Options) *client.Client {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
 	defer cancel()
-	cl, err := c.OpenClient(ctx)
+	cl, err := client.Open(ctx, o)
 	if err != nil {
 		t.Fatalf("clustertest: %v", err)
 	}
@@ -46,15 +51,6 @@ func (c *Cluster) clientOptions() client.Options {
 	}
 	// A short timeout, because tests often connect to dead nodes.
 	return client.Options{Addresses: addresses, DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}
-}
-
-// open returns a client for a workload.
-func (c *Cluster) open(ctx context.Context, number uint64) (*client.Client, error) {
-	o := c.clientOptions()
-	if c.options.LossyClients > 0 {
-		o.Dial = lossyDial(rand.New(rand.NewPCG(number, 0x1055)), c.options.LossyClients)
-	}
-	return client.Open(ctx, o)
 }
 
 // lossyDial opens connections that break after about this time, at any point, so that replies are lost.

@@ -3,8 +3,11 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -89,19 +92,13 @@ func (c *Cluster) strike(ctx context.Context, t testing.TB, nemeses []Nemesis) i
 // stores returns a store for each client of a workload, with separate connections.
 func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 	t.Helper()
-	if clients == 0 {
-		clients = 8
-	}
 	var stores []history.Store
-	for i := range clients {
-		ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
-		cl, err := c.open(ctx, uint64(i))
-		cancel()
-		if err != nil {
-			t.Fatalf("clustertest: %v", err)
+	for i := range cmp.Or(clients, 8) {
+		o := c.clientOptions()
+		if c.options.LossyClients > 0 {
+			o.Dial = lossyDial(rand.New(rand.NewPCG(uint64(i), 0x1055)), c.options.LossyClients)
 		}
-		t.Cleanup(func() { cl.Close() })
-		stores = append(stores, checker.Store(cl))
+		stores = append(stores, checker.Store(openClient(t, o)))
 	}
 	return stores
 }
@@ -156,9 +153,5 @@ func writeHTML(path string, p history.Problem) error {
 	if err != nil {
 		return err
 	}
-	if err := p.WriteHTML(f); err != nil {
-		f.Close()
-		return err
-	}
-	return f.Close()
+	return errors.Join(p.WriteHTML(f), f.Close())
 }

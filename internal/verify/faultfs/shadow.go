@@ -166,26 +166,26 @@ func (s *shadow) state(id uint64) *state {
 
 // Create implements [vfs.FS].
 func (s *shadow) Create(name string) (vfs.File, error) {
-	return s.open(name, func() (vfs.File, error) { return s.FS.Create(name) }, true)
+	return s.open(name, s.FS.Create, true)
 }
 
 // Open implements [vfs.FS].
 func (s *shadow) Open(name string) (vfs.File, error) {
-	return s.open(name, func() (vfs.File, error) { return s.FS.Open(name) }, false)
+	return s.open(name, s.FS.Open, false)
 }
 
 // OpenReadWrite implements [vfs.FS].
 func (s *shadow) OpenReadWrite(name string) (vfs.File, error) {
-	return s.open(name, func() (vfs.File, error) { return s.FS.OpenReadWrite(name) }, false)
+	return s.open(name, s.FS.OpenReadWrite, false)
 }
 
-func (s *shadow) open(name string, open func() (vfs.File, error), emptied bool) (vfs.File, error) {
+func (s *shadow) open(name string, open func(string) (vfs.File, error), emptied bool) (vfs.File, error) {
 	if _, ok := inside(s.root, name); !ok {
-		return open()
+		return open(name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f, err := open()
+	f, err := open(name)
 	if err != nil {
 		return nil, err
 	}

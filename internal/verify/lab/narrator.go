@@ -2,7 +2,6 @@ package lab
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -138,18 +137,6 @@ func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) 
 			Minor: minor,
 		})
 	}
-}
-
-func (t *narrator) sortSteps() {
-	slices.SortStableFunc(t.story.Steps, func(a, b Step) int {
-		switch {
-		case a.At < b.At:
-			return -1
-		case a.At > b.At:
-			return 1
-		}
-		return 0
-	})
 }
 
 func capital(s string) string {

@@ -71,10 +71,7 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 }
 
 func when(is bool, text string) string {
-	if is {
-		return text
-	}
-	return ""
+	return choose(is, text, "")
 }
 
 // onApplied notes the effect of an entry. The node's next state shows it.

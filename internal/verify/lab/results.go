@@ -63,8 +63,5 @@ func clipped(text string, most int) string {
 }
 
 func (t *narrator) nothing() string {
-	if t.order.Nothing != "" {
-		return t.order.Nothing
-	}
-	return "nothing"
+	return cmp.Or(t.order.Nothing, "nothing")
 }

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -150,10 +151,10 @@ func (t *narrator) finish(r *world.Result) *Story {
 		})
 		s.Steps = append(s.Steps, Step{At: float64(a.AtMs), Text: a.Sentence, Tone: "odd"})
 	}
-	t.sortSteps()
+	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	s.Hash, s.Events = fmt.Sprintf("%016x", r.Hash), uint64(len(r.Events))
 	s.Verdict = t.judge(r)
-	s.Found = t.measure()
+	s.Found = measures[t.order.Measure](t)
 	for _, a := range s.Arrows {
 		a.Left, a.Came = short(a.Left), short(a.Came)
 	}

@@ -1,13 +1,11 @@
 package lab
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
@@ -38,8 +36,7 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	}
 	p := r.History.Problems[len(r.History.Problems)-1]
 	v.Promise, v.Start = p.Promise, p.Start.String()
-	slices.SortStableFunc(p.Ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
-	for _, op := range p.Ops {
+	for _, op := range p.Ops.ByCall() {
 		who := "somebody"
 		if op.Client >= 0 && op.Client < len(t.people) {
 			who = t.people[op.Client].name
@@ -84,16 +81,6 @@ var measures = map[string]func(t *narrator) string{
 		}
 		return fmt.Sprint(most)
 	},
-	// Number of elections.
-	"elections": func(t *narrator) string {
-		n := 0
-		for _, m := range t.story.Marks {
-			if m.Kind == "leads" {
-				n++
-			}
-		}
-		return fmt.Sprint(n)
-	},
 }
 
 func seconds(ms float64) string {
@@ -102,5 +89,3 @@ func seconds(ms float64) string {
 	}
 	return fmt.Sprintf("%.1f s", (time.Duration(ms) * time.Millisecond).Seconds())
 }
-
-func (t *narrator) measure() string { return measures[t.order.Measure](t) }

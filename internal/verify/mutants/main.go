@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,11 +34,11 @@ func run(only string, limit time.Duration, updateDocs bool) (code int, err error
 	if only != "" {
 		chosen = nil
 		for name := range strings.SplitSeq(only, ",") {
-			named := chosenBy(name)
-			if len(named) == 0 {
+			at := slices.IndexFunc(catalogue, func(e entry) bool { return e.bug.String() == name })
+			if at < 0 {
 				return 0, fmt.Errorf("there is no mutant %q: %v", name, mutant.All())
 			}
-			chosen = append(chosen, named...)
+			chosen = append(chosen, catalogue[at])
 		}
 	}
 	began := time.Now()
@@ -45,7 +46,7 @@ func run(only string, limit time.Duration, updateDocs bool) (code int, err error
 	if err != nil {
 		return 0, err
 	}
-	defer tests.remove()
+	defer tests.world.Remove() // with the folder of all programs
 	fmt.Println("without a bug:")
 	if err := control(chosen, tests); err != nil {
 		return 0, err
@@ -71,13 +72,4 @@ func run(only string, limit time.Duration, updateDocs bool) (code int, err error
 		return 0, writeDocs(rows)
 	}
 	return 0, nil
-}
-
-func chosenBy(name string) (chosen []entry) {
-	for _, e := range catalogue {
-		if e.bug.String() == name {
-			chosen = append(chosen, e)
-		}
-	}
-	return chosen
 }

@@ -32,42 +32,28 @@ const (
 )
 
 func buildTests(chosen []entry) (*tests, error) {
-	dir, err := os.MkdirTemp("", "vegadb-mutants-")
+	world, err := runner.Build(context.Background(), "mutants")
 	if err != nil {
 		return nil, err
 	}
-	t := &tests{dir, &runner.Program{Path: filepath.Join(dir, "world"), Tags: "mutants"}}
-	if err := t.world.Build(context.Background()); err != nil {
-		t.remove()
-		return nil, err
+	t := &tests{filepath.Dir(world.Path), world}
+	packages := map[string]bool{"cluster/replica": true}
+	for _, e := range chosen {
+		packages[e.pkg] = true
 	}
-	built := make(map[string]bool)
-	for _, pkg := range append([]string{"cluster/replica"}, packagesOf(chosen)...) {
-		if built[pkg] {
-			continue
-		}
-		built[pkg] = true
+	for pkg := range packages {
 		cmd := exec.Command("go", "test", "-tags", "mutants,long", "-c", "-o", t.program(pkg), "./internal/"+pkg)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.remove()
+			world.Remove()
 			return nil, fmt.Errorf("build the tests of internal/%s: %w\n%s", pkg, err, out)
 		}
 	}
 	return t, nil
 }
 
-func packagesOf(chosen []entry) (all []string) {
-	for _, e := range chosen {
-		all = append(all, e.pkg)
-	}
-	return all
-}
-
 func (t *tests) program(pkg string) string {
 	return filepath.Join(t.dir, strings.ReplaceAll(pkg, "/", "-")+".test")
 }
-
-func (t *tests) remove() { os.RemoveAll(t.dir) }
 
 // fails runs one test with a mutant and reports whether it fails. The error means that the test could not
 // be run.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -89,7 +90,7 @@ func try(e entry, tests *tests, limit time.Duration) (r row, err error) {
 	if err != nil {
 		return r, err
 	}
-	if e.groups {
+	if slices.Contains(inGroups, e.bug) {
 		r.groups, err = tests.groups(e.bug, limit)
 		if err != nil {
 			return r, err

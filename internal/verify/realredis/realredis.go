@@ -1,7 +1,7 @@
 package realredis
 
 import (
-	"fmt"
+	"cmp"
 	"net"
 	"os"
 	"os/exec"
@@ -22,11 +22,7 @@ const replyWithin = 10 * time.Second
 // Start starts a server without persistence for one test and returns the path of its Unix socket.
 func Start(t testing.TB) string {
 	t.Helper()
-	program := os.Getenv("REDIS_SERVER")
-	if program == "" {
-		program = "redis-server"
-	}
-	return StartProgram(t, program)
+	return StartProgram(t, cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server"))
 }
 
 // StartProgram is Start for another program, such as a valkey-server. options are added to its command line.
@@ -85,10 +81,7 @@ func (c *Conn) Do(args ...string) string { return c.Pipeline([][]string{args})[0
 func (c *Conn) Pipeline(commands [][]string) []string {
 	var request []byte
 	for _, args := range commands {
-		request = fmt.Appendf(request, "*%d\r\n", len(args))
-		for _, a := range args {
-			request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(a), a)
-		}
+		request = resp.AppendCommand(request, args)
 	}
 	c.SetDeadline(time.Now().Add(replyWithin))
 	_, err := c.Write(request)

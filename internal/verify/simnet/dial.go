@@ -47,7 +47,7 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 	})
 	defer stop()
 	c.knock(to, 0)
-	for !c.established && c.err == nil && !c.closed {
+	for c.waits() {
 		c.readable.Wait()
 	}
 	if c.established && !c.closed {

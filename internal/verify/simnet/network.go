@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Network is a simulated network. Its methods are safe for concurrent use.
@@ -83,10 +85,7 @@ func (n *Network) at(moment time.Duration, do func()) {
 	n.number++
 	heap.Push(&n.events, event{moment, n.number, do})
 	if n.events[0].number == n.number {
-		select {
-		case n.wake <- struct{}{}:
-		default:
-		}
+		timeutil.Signal(n.wake)
 	}
 }
 

@@ -17,13 +17,13 @@ func (w *World) conclude() {
 	h := w.rec.History()
 	for i := range h {
 		r.note(h[i].String())
-		r.Figures.count(&r.Figures.Operations, string(h[i].Kind), 1)
-		r.Figures.count(&r.Figures.Outcomes, string(h[i].Outcome), 1)
+		r.Figures.Operations.add(string(h[i].Kind), 1)
+		r.Figures.Outcomes.add(string(h[i].Outcome), 1)
 	}
 	r.History = history.Check(h, history.Options{Slack: boundedSlack})
 	for _, name := range featureNames() {
 		if w.cfg.uses(name) {
-			r.Figures.count(&r.Figures.Features, name, 1)
+			r.Figures.Features.add(name, 1)
 		}
 	}
 	r.Figures.Hash = r.Hash

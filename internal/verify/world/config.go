@@ -52,7 +52,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long faults come, in simulated ms; 0: 6000")
 	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "how long recovery may take when they have ended; 0: 15000")
 	fs.StringVar(&c.Faults, "faults", c.Faults,
-		"`kinds` of faults, with commas; none; empty: by the seed. "+kindNames())
+		"`kinds` of faults, with commas; none; empty: by the seed. "+strings.Join(kinds, " "))
 	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average time between two faults, in simulated ms; 0: by the seed")
 	fs.IntVar(&c.Rate, "rate", c.Rate, "operations on single keys per simulated second; 0: by the seed")
 	fs.StringVar(&c.Features, "features", c.Features,
@@ -100,20 +100,14 @@ func (c Config) withDefaults() Config {
 		c.Nodes = 1
 	}
 	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
-	for _, field := range []struct{ at, otherwise *int }{
-		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))},
-		{&c.Partitions, new(1 + draw.IntN(4))},
-		{&c.Clients, new(3 + draw.IntN(6))},
-		{&c.Keys, new(1 + draw.IntN(8))},
-		{&c.EveryMs, new(100 + draw.IntN(800))},
-		{&c.SafetyMs, new(6000)},
-		{&c.LivenessMs, new(15000)},
-		{&c.Rate, new(60 + 240*(draw.IntN(16)/15))},
-	} {
-		if *field.at == 0 {
-			*field.at = *field.otherwise
-		}
-	}
+	c.Nodes = cmp.Or(c.Nodes, 3+2*(draw.IntN(4)/3))
+	c.Partitions = cmp.Or(c.Partitions, 1+draw.IntN(4))
+	c.Clients = cmp.Or(c.Clients, 3+draw.IntN(6))
+	c.Keys = cmp.Or(c.Keys, 1+draw.IntN(8))
+	c.EveryMs = cmp.Or(c.EveryMs, 100+draw.IntN(800))
+	c.SafetyMs = cmp.Or(c.SafetyMs, 6000)
+	c.LivenessMs = cmp.Or(c.LivenessMs, 15000)
+	c.Rate = cmp.Or(c.Rate, 60+240*(draw.IntN(16)/15))
 	if drawn := c.drawKinds(draw); c.Faults == "" {
 		c.Faults = drawn
 	}
@@ -132,5 +126,4 @@ const (
 	streamFate
 	streamDisk
 	streamClock
-	streamClients
 )

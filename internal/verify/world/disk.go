@@ -114,7 +114,7 @@ func (d *disk) before(op vfs.Op) error {
 
 // sync takes the time of a sync.
 func (d *disk) sync() {
-	time.Sleep(100*time.Microsecond + time.Duration(d.rng.Int64N(int64(900*time.Microsecond+d.slow))))
+	time.Sleep(100*time.Microsecond + upTo(d.rng, 900*time.Microsecond+d.slow))
 	for left := time.Until(d.stall); left > 0; left = time.Until(d.stall) {
 		time.Sleep(min(left, 10*time.Millisecond)) // a stall can be ended early
 	}

@@ -81,11 +81,7 @@ func (w *World) drillLargeValue(ctx context.Context, db *client.Client, leader *
 			return err
 		}
 	}
-	st, err := w.operator.status()
-	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
-		err = errors.New("a large value on a slow link has caused an election")
-	}
-	return err
+	return w.checkNoElection("a large value on a slow link")
 }
 
 // drillWipedDisk starts a member with an empty disk and without --join. It must take no writes.
@@ -155,9 +151,16 @@ func (w *World) drillBlackHole(ctx context.Context, db *client.Client, leader *m
 
 // setLinksOf sets the network from a machine to all others.
 func (w *World) setLinksOf(m *machine, p simnet.Path) {
-	for _, o := range w.present() {
-		if o != m {
-			w.net.SetPath(m.address, o.address, p)
-		}
+	for _, o := range w.others(m) {
+		w.net.SetPath(m.address, o.address, p)
 	}
+}
+
+// checkNoElection returns an error if partition 0 has a new term since the cluster has settled.
+func (w *World) checkNoElection(cause string) error {
+	st, err := w.operator.status()
+	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
+		err = errors.New(cause + " has caused an election")
+	}
+	return err
 }

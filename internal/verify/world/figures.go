@@ -10,16 +10,16 @@ import (
 
 // Figures are the sums of what one or more runs did.
 type Figures struct {
-	Seeds       int            `json:"seeds"`
-	Failed      int            `json:"failed"`
-	Hash        uint64         `json:"hash"` // the sum of [Result.Hash]
-	SimulatedMs int64          `json:"simulated_ms"`
-	Lives       int            `json:"lives"`    // starts of nodes
-	Features    map[string]int `json:"features"` // runs with each
-	Faults      map[string]int `json:"faults"`
-	Events      map[string]int `json:"events"` // elections, joins, backups and the like
-	Operations  map[string]int `json:"operations"`
-	Outcomes    map[string]int `json:"outcomes"` // of operations: ok, failed, unknown
+	Seeds       int    `json:"seeds"`
+	Failed      int    `json:"failed"`
+	Hash        uint64 `json:"hash"` // the sum of [Result.Hash]
+	SimulatedMs int64  `json:"simulated_ms"`
+	Lives       int    `json:"lives"`    // starts of nodes
+	Features    Counts `json:"features"` // runs with each
+	Faults      Counts `json:"faults"`
+	Events      Counts `json:"events"` // elections, joins, backups and the like
+	Operations  Counts `json:"operations"`
+	Outcomes    Counts `json:"outcomes"` // of operations: ok, failed, unknown
 
 	// These are of the last run with [Config.Scale].
 	Idle   Idle         `json:"idle,omitzero"`
@@ -49,17 +49,20 @@ func (i Idle) String() string {
 		"%.2f ms of a processor", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
-func (f *Figures) count(m *map[string]int, what string, n int) {
-	if *m == nil {
-		*m = make(map[string]int)
+// Counts says how often each thing has happened.
+type Counts map[string]int
+
+func (c *Counts) add(what string, n int) {
+	if *c == nil {
+		*c = Counts{}
 	}
-	(*m)[what] += n
+	(*c)[what] += n
 }
 
 // tally is one of the maps of Figures.
 type tally struct {
 	name   string
-	counts *map[string]int
+	counts *Counts
 }
 
 func (f *Figures) tallies() []tally {
@@ -74,17 +77,18 @@ func (f *Figures) tallies() []tally {
 
 // Add adds the figures of other runs.
 func (f *Figures) Add(o *Figures) {
-	f.Seeds = f.Seeds + o.Seeds
-	f.Failed = f.Failed + o.Failed
-	f.Hash = f.Hash + o.Hash
-	f.SimulatedMs, f.Lives = f.SimulatedMs+o.SimulatedMs, f.Lives+o.Lives
+	f.Seeds += o.Seeds
+	f.Failed += o.Failed
+	f.Hash += o.Hash
+	f.SimulatedMs += o.SimulatedMs
+	f.Lives += o.Lives
 	if o.Phases != nil {
 		f.Idle, f.Phases = o.Idle, o.Phases
 	}
 	sums := f.tallies()
 	for i, t := range o.tallies() {
 		for what, n := range *t.counts {
-			f.count(sums[i].counts, what, n)
+			sums[i].counts.add(what, n)
 		}
 	}
 }

@@ -23,8 +23,6 @@ var kinds = []string{
 	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors,
 }
 
-func kindNames() string { return strings.Join(kinds, " ") }
-
 // drawKinds draws the kinds of faults. Each is in every second run, and one run in twenty has none.
 func (c *Config) drawKinds(rng *rand.Rand) string {
 	var drawn []string

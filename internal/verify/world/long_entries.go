@@ -5,7 +5,6 @@ package world
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -61,9 +60,5 @@ func (w *World) drillLongCommand(ctx context.Context, db *client.Client, _ *mach
 	if err := <-done; err != nil {
 		return err
 	}
-	st, err := w.operator.status()
-	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
-		err = errors.New("a long command has caused an election")
-	}
-	return err
+	return w.checkNoElection("a long command")
 }

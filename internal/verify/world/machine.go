@@ -127,7 +127,7 @@ func (m *machine) restart() {
 	}
 	l.ready = false
 	l.goroutines.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := timeLimit(5 * time.Second)
 		defer cancel()
 		if err := l.node.Close(ctx); err != nil {
 			m.w.log.Warn("the node has not stopped in order", "node", m.number, "err", err)

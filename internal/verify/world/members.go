@@ -119,3 +119,8 @@ func (o *operator) tidy(st *wire.ClusterStatus) {
 		}
 	}
 }
+
+// others returns the present machines without m.
+func (w *World) others(m *machine) []*machine {
+	return slices.DeleteFunc(w.present(), func(o *machine) bool { return o == m })
+}

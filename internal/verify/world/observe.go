@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
 
 // mostEvents limits the events of a run. Later ones are left out.
@@ -93,10 +92,8 @@ func (o *observer) processes() {
 // caller returns the node of the calling goroutine, or nil.
 func (o *observer) caller() *observed {
 	o.processes()
-	for _, n := range o.nodes {
-		if n.life != nil && n.life.goroutines == seeded.Current() {
-			return n
-		}
+	if m := o.w.running(); m != nil {
+		return o.nodes[m.number-1]
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (o *operator) with(patience time.Duration, do func(context.Context, *client
 	if len(running) == 0 {
 		return errors.New("no node is ready")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := timeLimit(patience)
 	defer cancel()
 	db, err := o.connect(ctx, pick(o.rng, running))
 	if err != nil {

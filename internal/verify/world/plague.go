@@ -22,7 +22,7 @@ type fault struct {
 
 // faults are all faults that the seed can choose. One that lasts ends by itself.
 var faults = []fault{
-	{kindPower, "power cut", func(w *World, m *machine) { w.cutPower(m) }},
+	{kindPower, "power cut", (*World).cutPower},
 	{kindPower, "power cut while writing", func(w *World, m *machine) {
 		m.disk.cut = func() { w.cutPower(m) }
 		m.disk.cutAt = 1 + w.fate.IntN(60)
@@ -91,7 +91,7 @@ var faults = []fault{
 	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
 	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.fate.IntN(2))) }},
 	{kindClocks, "clock jump", func(w *World, m *machine) {
-		m.clock.jumped = time.Duration(w.fate.Int64N(int64(2*time.Hour))) - time.Hour
+		m.clock.jumped = upTo(w.fate, 2*time.Hour) - time.Hour
 	}},
 }
 
@@ -100,7 +100,7 @@ func (w *World) has(kind string) bool { return listed(w.cfg.Faults, kind) }
 
 // short and long draw durations of up to 0.3 s and 3 s.
 func (w *World) short() time.Duration {
-	return time.Duration(w.fate.Int64N(int64(300 * time.Millisecond)))
+	return upTo(w.fate, 300*time.Millisecond)
 }
 func (w *World) long() time.Duration { return 10 * w.short() }
 
@@ -115,7 +115,7 @@ func (w *World) later(d time.Duration, do func()) {
 }
 
 // strikes counts a fault.
-func (w *World) strikes(what string) { w.result.Figures.count(&w.result.Figures.Faults, what, 1) }
+func (w *World) strikes(what string) { w.result.Figures.Faults.add(what, 1) }
 
 // plague lets one fault after another happen until ctx ends.
 func (w *World) plague(ctx context.Context) {
@@ -182,7 +182,7 @@ func (w *World) exhaustDescriptors(m *machine) {
 
 // other returns another machine, if there is one.
 func (w *World) other(m *machine) *machine {
-	others := slices.DeleteFunc(w.present(), func(o *machine) bool { return o == m })
+	others := w.others(m)
 	if len(others) == 0 {
 		return m
 	}

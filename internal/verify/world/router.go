@@ -35,7 +35,7 @@ func (w *World) runRouter(ctx context.Context) {
 			}
 		})
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
-			time.Sleep(beat - time.Since(w.began)%beat + time.Duration(rng.Int64N(int64(5*time.Millisecond))))
+			time.Sleep(beat - time.Since(w.began)%beat + upTo(rng, 5*time.Millisecond))
 			w.strikes("router killed")
 		} else {
 			<-ctx.Done()

@@ -31,9 +31,6 @@ func (w *World) scale() {
 	}
 	w.phase("idle")
 	w.measureIdle()
-	for i := range w.cfg.Clients {
-		w.clients = append(w.clients, newWorker(w, i+1))
-	}
 	if !w.serves() {
 		return
 	}
@@ -83,8 +80,8 @@ func (w *World) startAll() bool {
 func (w *World) allowMoves() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	r := wire.AdminRequest{Op: wire.AdminSettings, Key: "max-moves", Value: strconv.Itoa(min(3*w.cfg.Nodes, 1000))}
-	return w.eventually(ctx, "a setting", func() error { return w.operator.ask(r) })
+	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000))
+	return w.eventually(ctx, "a setting", func() error { return w.operator.set("max-moves", moves) })
 }
 
 // measureIdle counts what the nodes send without clients. A message is one write to a socket.

@@ -124,13 +124,12 @@ func (s *stage) cut(paths [][2]string, change int) {
 
 // flipText flips the lowest bit of the last byte of a text in the log.
 func flipText(fs vfs.FS, text string) error {
-	dir := path.Join(dataDir, "log")
-	names, err := fs.List(dir)
+	names, err := fs.List(logDir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		f, err := fs.OpenReadWrite(path.Join(dir, name))
+		f, err := fs.OpenReadWrite(path.Join(logDir, name))
 		if err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ package world
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -67,7 +66,7 @@ func (s *stage) prepare() error {
 		return err
 	}
 	time.Sleep(s.until(-200))
-	ctx, cancel := context.WithTimeout(context.Background(), s.until(0))
+	ctx, cancel := timeLimit(s.until(0))
 	defer cancel()
 	for _, m := range w.machines { // the birth of the cluster is on disk with every policy
 		if !m.ready() {

@@ -59,14 +59,14 @@ func (d *disk) delayFirstSnapshot(path string) {
 	first := !d.snapshotted[group]
 	d.snapshotted[group] = true
 	if first && d.w.cfg.splits() && d.rng.IntN(3) > 0 {
-		time.Sleep(time.Duration(d.rng.Int64N(int64(slowestFirstSnapshot))))
+		time.Sleep(upTo(d.rng, slowestFirstSnapshot))
 	}
 }
 
 // delayDrop lets every other partition keep its moved keys as long as a large one does.
 func (w *World) delayDrop(ctx context.Context) {
 	if w.cfg.splits() && w.fate.IntN(2) == 0 {
-		timeutil.Sleep(ctx, time.Duration(w.fate.Int64N(int64(slowestFirstSnapshot))))
+		timeutil.Sleep(ctx, upTo(w.fate, slowestFirstSnapshot))
 	}
 }
 

@@ -38,13 +38,14 @@ var trapFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
 		from, to := m.address, w.other(m).address
 		w.net.SetPath(from, to, simnet.Path{Latency: w.short()})
-		w.later(w.short(), func() { w.net.SetPath(from, to, normal) })
-		w.lasting = append(w.lasting, func() { w.net.SetPath(from, to, normal) })
+		end := func() { w.net.SetPath(from, to, normal) }
+		w.later(w.short(), end)
+		w.lasting = append(w.lasting, end)
 	}},
 	{kindStalls, "short disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.short()) }},
 	{kindPauses, "long pause", func(w *World, m *machine) { m.pause(time.Second + w.short()) }},
 	{kindClocks, "small clock jump", func(w *World, m *machine) { // batches still tolerate it
-		m.clock.jumped = time.Duration(w.fate.Int64N(int64(8*time.Second))) - 4*time.Second
+		m.clock.jumped = upTo(w.fate, 8*time.Second) - 4*time.Second
 	}},
 	{kindKill, "long kill", func(w *World, m *machine) {
 		w.later(w.long(), m.start)

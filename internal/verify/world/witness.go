@@ -5,7 +5,6 @@ package world
 import (
 	"hash/fnv"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -20,7 +19,7 @@ import (
 // witness sees every entry that any replica applies. It reports at once when two replicas differ.
 type witness struct {
 	w        *World
-	groups   map[uint32]*applied
+	entries  map[logPlace]*seenEntry
 	tables   []*store.Table                  // in the order in which they were first seen
 	byGroup  map[uint32][]*store.Table       // the same for each group
 	replicas map[*store.Table]*replica.Group // the replica that uses a table
@@ -32,9 +31,6 @@ type witness struct {
 	duration func(entry []byte) time.Duration
 }
 
-// applied is the log of a group as far as any replica has applied it.
-type applied struct{ entries map[uint64]*seenEntry }
-
 type seenEntry struct {
 	term, entry uint64 // hash of the entry
 	results     uint64 // hash of the results; 0: not known yet
@@ -44,7 +40,7 @@ type seenEntry struct {
 func newWitness(w *World) *witness {
 	return &witness{
 		w:        w,
-		groups:   map[uint32]*applied{},
+		entries:  map[logPlace]*seenEntry{},
 		byGroup:  map[uint32][]*store.Table{},
 		replicas: map[*store.Table]*replica.Group{},
 		owners:   map[*store.Table]seeded.Machine{},
@@ -108,16 +104,12 @@ func (v *witness) checkUnknownOutcome(g *replica.Group, index uint64) {
 
 // note compares an entry with what other replicas have applied at its index.
 func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
-	log := v.groups[g.ID()]
-	if log == nil {
-		log = &applied{map[uint64]*seenEntry{}}
-		v.groups[g.ID()] = log
-	}
-	e := log.entries[index]
+	place := logPlace{g.ID(), index}
+	e := v.entries[place]
 	if e == nil || e.early {
 		conf := g.Configuration()
 		e = &seenEntry{term: term, entry: hash, early: conf == nil || len(conf.Voters)+len(conf.Learners) < 2}
-		log.entries[index] = e
+		v.entries[place] = e
 	}
 	if e.entry != hash || e.term != term {
 		v.w.fail("two replicas of group %d have applied different entries at index %d, in terms %d and %d",
@@ -222,32 +214,19 @@ func (v *witness) compare() {
 // contents returns a hash of the entries in a table that have neither expired nor gone to another partition.
 func contents(t *store.Table, g *replica.Group) uint64 {
 	now, moved := g.State().Stamp, g.Moved()
-	type entry struct {
-		key  string
-		hash uint64
-	}
-	var all []entry
+	var sum uint64 // it does not depend on the order of the keys
 	for cursor := uint64(0); ; {
 		cursor = t.Scan(cursor, 256, func(e *store.Entry) {
 			if command.Expired(e.ExpireAt, now) || moved(e.Key) { // may be deleted at any time
 				return
 			}
-			value := e.Value
-			if e.Kind != store.KindString {
-				value = types.Table().Dump(e)
-			}
-			all = append(all, entry{string(e.Key), hashNumbers(hashOf(value), e.Version, uint64(e.ExpireAt))})
+			value := valueOf(e)
+			sum += hashNumbers(hashOf(e.Key), hashOf(value), e.Version, uint64(e.ExpireAt))
 		})
 		if cursor == 0 {
-			break
+			return sum
 		}
 	}
-	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.key, b.key) })
-	hash := uint64(fnvOffset)
-	for _, e := range all {
-		hash = hashNumbers(hash, hashOf([]byte(e.key)), e.hash)
-	}
-	return hash
 }
 
 const fnvOffset = 14695981039346656037
@@ -266,4 +245,17 @@ func hashNumbers(hash uint64, numbers ...uint64) uint64 {
 		}
 	}
 	return hash
+}
+
+// valueOf returns a string as it is, and another type in the format of DUMP.
+func valueOf(e *store.Entry) []byte {
+	if e.Kind == store.KindString {
+		return e.Value
+	}
+	return types.Table().Dump(e)
+}
+
+type logPlace struct {
+	group uint32
+	index uint64
 }

@@ -22,10 +22,6 @@ type worker struct {
 	store   history.Store
 }
 
-func newWorker(w *World, number int) *worker {
-	return &worker{w: w, number: number}
-}
-
 func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
 
 // open connects to the cluster.

@@ -96,12 +96,7 @@ func (l *databases) check(ctx context.Context) {
 	l.w.correctClocks()
 	u := l.w.newUser(featureDatabases, 0).speakRedis(proxyPort)
 	l.w.eventually(ctx, "reading a database", func() error { return errorOf(l.read(ctx, u)) })
-	switch verdict, problem := history.CheckObject(l.rec.History(), databasesModel, history.Options{Steps: objectSteps}); verdict {
-	case history.Illegal:
-		l.w.fail("%v", problem)
-	case history.Undecided:
-		l.w.happened("databases: history too hard to check")
-	}
+	l.w.checkObject(featureDatabases, l.rec.History(), databasesModel)
 }
 
 // databasesModel is the model of both databases. For each, the state has the common value of its

@@ -74,7 +74,7 @@ func (l *logins) tryAtStart(m *machine) {
 // try logs in with the passwords of changes that were acknowledged before the node has started. It reports
 // whether the node has judged all of them.
 func (l *logins) try(m *machine, applied []int) (judged bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+	ctx, cancel := timeLimit(requestTime)
 	defer cancel()
 	conn, err := l.admin.network.DialContext(ctx, "tcp", m.at(proxyPort))
 	if err != nil {
@@ -106,7 +106,7 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 // check makes sure that users can change again.
 func (l *logins) check(ctx context.Context) {
 	l.admin.w.eventually(ctx, "changing a user", func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		ctx, cancel := timeLimit(requestTime)
 		defer cancel()
 		return l.change(ctx)
 	})

@@ -74,12 +74,7 @@ func (l *objects) check(ctx context.Context) {
 			l.w.result.note(op.String())
 			l.w.happened(l.name + ": " + string(op.Outcome))
 		}
-		switch verdict, problem := history.CheckObject(h, l.model, history.Options{Steps: objectSteps}); verdict {
-		case history.Illegal:
-			l.w.fail("%v", problem)
-		case history.Undecided:
-			l.w.happened(l.name + ": history too hard to check")
-		}
+		l.w.checkObject(l.name, h, l.model)
 	}
 }
 
@@ -124,3 +119,13 @@ const largeMark = "…"
 
 // largeFiller returns the end of a large value. A reply with it counts as large for a session.
 func largeFiller() string { return strings.Repeat("_", 5000) }
+
+// checkObject fails the run if a model cannot explain a history of a workload.
+func (w *World) checkObject(workload string, h history.History, model history.Object) {
+	switch verdict, problem := history.CheckObject(h, model, history.Options{Steps: objectSteps}); verdict {
+	case history.Illegal:
+		w.fail("%v", problem)
+	case history.Undecided:
+		w.happened(workload + ": history too hard to check")
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
@@ -106,7 +107,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 		}
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
-			commands = appendCommand(commands, append(pick(u.rng, ways), list.key, fmt.Sprint(len(list.pushes))))
+			commands = resp.AppendCommand(commands, append(pick(u.rng, ways), list.key, fmt.Sprint(len(list.pushes))))
 			list.pushes = append(list.pushes, push{group: group})
 		}
 		_ = c.conn.SetWriteDeadline(deadline)
@@ -134,10 +135,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 func (l *pipelines) isolate(m *machine) {
 	w := l.w
 	w.strikes("proxy cut off")
-	for _, other := range w.present() {
-		if other == m {
-			continue
-		}
+	for _, other := range w.others(m) {
 		from, to := m.address, other.address
 		w.net.SetPath(from, to, simnet.Path{Cut: true})
 		w.later(pushGap, func() { w.net.Reset(from, to) })

@@ -82,7 +82,7 @@ func (l *messages) publish(ctx context.Context, publisher int) {
 
 // listen checks the messages of one connection.
 func (l *messages) listen(s *subscriber) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+	ctx, cancel := timeLimit(requestTime)
 	defer cancel()
 	defer s.redis.close()
 	s.got = map[int]bool{}
@@ -125,7 +125,7 @@ func (l *messages) delivered(from int) error {
 // check waits until three messages in a row of each publisher reach all subscribers.
 func (l *messages) check(ctx context.Context) {
 	l.w.eventually(ctx, "publishing", func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		ctx, cancel := timeLimit(requestTime)
 		defer cancel()
 		from, count := len(l.sent), 3*len(l.publishers)
 		for i := range count {

@@ -48,12 +48,12 @@ func queueStep(v visit) {
 // without an element has failed.
 func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	if u.redis == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), wait)
+		ctx, cancel := timeLimit(wait)
 		defer cancel()
 		element, err := u.client.List(key).PopLeft(ctx, client.WithWait())
 		return replyOf(array(key, element), err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), wait+requestTime)
+	ctx, cancel := timeLimit(wait + requestTime)
 	defer cancel()
 	reply := u.redis.do(ctx, "blpop", key, fmt.Sprint(wait.Seconds()))
 	if reply.Got == "nil" {
@@ -82,7 +82,7 @@ func queueModel(state, request string) (reply, next string) {
 		return "nil", ""
 	}
 	if args[0] == "lpop" && len(args) == 3 {
-		n, _ := strconv.Atoi(args[2])
+		n := integer(args[2])
 		n = min(n, len(list))
 		return array(list[:n]...), strings.Join(list[n:], " ")
 	}

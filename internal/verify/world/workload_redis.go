@@ -5,7 +5,6 @@ package world
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 	"strings"
@@ -51,7 +50,7 @@ func (c *redisConn) connect(ctx context.Context) error {
 	if err == nil {
 		c.conn = conn
 		c.in = resp.NewReplyReader(conn)
-		c.dials = c.dials + 1
+		c.dials++
 	}
 	return err
 }
@@ -80,15 +79,7 @@ func (c *redisConn) do(ctx context.Context, args ...string) history.Reply {
 // write sends a command on an open connection.
 func (c *redisConn) write(deadline time.Time, args ...string) {
 	_ = c.conn.SetWriteDeadline(deadline)
-	_, _ = c.conn.Write(appendCommand(nil, args)) // after an error there is no reply
-}
-
-func appendCommand(dst []byte, args []string) []byte {
-	dst = fmt.Appendf(dst, "*%d\r\n", len(args))
-	for _, arg := range args {
-		dst = fmt.Appendf(dst, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	return dst
+	_, _ = c.conn.Write(resp.AppendCommand(nil, args)) // after an error there is no reply
 }
 
 // receive waits for a reply or a message.

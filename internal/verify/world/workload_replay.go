@@ -98,10 +98,8 @@ func (l *replay) apply(t *history.Transaction) error {
 func (l *replay) find(key string) (e backup.Entry, found bool) {
 	for _, table := range l.tables {
 		withEntry(table, []byte(key), func(_ *store.Stripe, _ uint64, stored *store.Entry) {
-			e = backup.Entry{Key: []byte(key), Value: bytes.Clone(stored.Value), Typed: stored.Kind != store.KindString}
-			if e.Typed {
-				e.Value = types.Table().Dump(stored)
-			}
+			e = backup.Entry{Key: []byte(key), Value: bytes.Clone(valueOf(stored))}
+			e.Typed = stored.Kind != store.KindString
 			found = true
 		})
 	}
@@ -172,10 +170,7 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 		for _, key := range slices.CompactFunc(keysOf(table), bytes.Equal) {
 			withEntry(table, key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
 				w, found := want[string(key)]
-				value := e.Value
-				if e.Kind != store.KindString {
-					value = types.Table().Dump(e)
-				}
+				value := valueOf(e)
 				expiresAt := time.UnixMilli(e.ExpireAt)
 				switch {
 				case !found && e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second:

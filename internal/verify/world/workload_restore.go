@@ -53,7 +53,7 @@ func (w *World) restoreElsewhere() {
 // restore loads a backup as vega-client cluster restore does. After a failure it begins again, as
 // an operator would.
 func (w *World) restore(from *backup.Backup) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := timeLimit(time.Minute)
 	defer cancel()
 	db := w.clients[0].client
 	if t, err := db.Topology(ctx); err != nil || from.Fits(t.ClusterID) == nil {

@@ -86,7 +86,7 @@ func (l *serial) check(ctx context.Context) {
 	l.w.correctClocks()
 	for _, c := range l.callers[:2] {
 		l.w.eventually(ctx, "a transaction", func() error {
-			request, cancel := context.WithTimeout(context.Background(), requestTime)
+			request, cancel := timeLimit(requestTime)
 			defer cancel()
 			return c.TryEachForm(request)
 		})
@@ -103,9 +103,9 @@ func (l *serial) check(ctx context.Context) {
 		l.w.log.Debug("TRANSACTION " + line)
 	}
 	figures, total := &l.w.result.Figures, r.Total()
-	figures.count(&figures.Events, "serial: ok", int(total.OK))
-	figures.count(&figures.Events, "serial: failed", int(total.Failed))
-	figures.count(&figures.Events, "serial: unknown", int(total.Unknown))
+	figures.Events.add("serial: ok", int(total.OK))
+	figures.Events.add("serial: failed", int(total.Failed))
+	figures.Events.add("serial: unknown", int(total.Unknown))
 	if r.Verdict != history.Legal {
 		l.w.fail("the transactions are %v\n%s", r.Verdict, r.Evidence())
 	}

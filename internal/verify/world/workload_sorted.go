@@ -50,20 +50,20 @@ func sortedModel(state, request string) (reply, next string) {
 	words, args := strings.Fields(state), strings.Fields(request)
 	var all []ranked
 	for i := 0; i < len(words); i += 2 {
-		score, _ := strconv.Atoi(words[i+1])
+		score := integer(words[i+1])
 		all = append(all, ranked{words[i], score})
 	}
 	member, score := args[len(args)-1], 0
 	if len(args) > 3 {
-		score, _ = strconv.Atoi(args[len(args)-2])
+		score = integer(args[len(args)-2])
 	}
 	at := slices.IndexFunc(all, func(r ranked) bool { return r.member == member })
 	switch args[0] {
 	case "zrange":
 		return "[" + state + "]", state
 	case "zcount":
-		least, _ := strconv.Atoi(args[2])
-		return strconv.Itoa(len(all) - countBelow(all, least)), state
+		least := integer(args[2])
+		return strconv.Itoa(len(slices.DeleteFunc(all, func(r ranked) bool { return r.score < least }))), state
 	case "zrank":
 		if at < 0 {
 			return "nil", state
@@ -100,15 +100,6 @@ func sortedModel(state, request string) (reply, next string) {
 		return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
 	})
 	return reply, rankedText(all)
-}
-
-func countBelow(all []ranked, score int) (n int) {
-	for _, r := range all {
-		if r.score < score {
-			n++
-		}
-	}
-	return n
 }
 
 func rankedText(all []ranked) string {

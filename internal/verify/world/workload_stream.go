@@ -4,6 +4,7 @@ package world
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,7 +71,7 @@ func (s *streamState) String() string {
 
 func parseStream(text string) (s streamState) {
 	if parts := strings.Split(text, ","); len(parts) == 4 {
-		s.added, _ = strconv.Atoi(parts[0])
+		s.added = integer(parts[0])
 		split := func(r rune) bool { return r == ';' }
 		s.group = parts[1] == "true"
 		s.waiting = strings.FieldsFunc(parts[2], split)
@@ -143,15 +144,10 @@ func (s *streamState) summary() string {
 		return "[0 nil nil nil]"
 	}
 	counts := make(map[string]int)
-	var names []string
 	for _, p := range s.pending {
-		name := strings.Fields(p)[1]
-		counts[name]++
-		if counts[name] == 1 {
-			names = append(names, name)
-		}
+		counts[strings.Fields(p)[1]]++
 	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(counts))
 	for i, name := range names {
 		names[i] = fmt.Sprintf("[%s %d]", name, counts[name])
 	}

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
@@ -51,7 +51,7 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 		if u.w.has(kindLinks) && u.rng.IntN(20) == 0 {
 			u.w.later(u.upTo(2*time.Millisecond), u.disconnect)
 		}
-		request, cancel := context.WithTimeout(context.Background(), requestTime)
+		request, cancel := timeLimit(requestTime)
 		step(request)
 		cancel()
 	}
@@ -65,8 +65,6 @@ func (u *user) disconnect() {
 		u.w.net.Reset(u.address(), m.address)
 	}
 }
-
-func (u *user) upTo(d time.Duration) time.Duration { return time.Duration(u.rng.Int64N(int64(d))) }
 
 // value returns a number that no user of the workload has written before.
 func (u *user) value() string {
@@ -100,13 +98,10 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 
 // replyOf converts a result of the Go client. It promises that a write has no effect after any error but one.
 func replyOf(got string, err error) history.Reply {
-	switch {
-	case err == nil:
-		return history.Reply{Outcome: history.OK, Got: got}
-	case errors.Is(err, client.ErrUnknownOutcome):
-		return history.Reply{Outcome: history.Unknown, Error: err.Error()}
+	if err != nil {
+		return checker.Failed(err)
 	}
-	return history.Reply{Outcome: history.Failed, Error: err.Error()}
+	return history.Reply{Outcome: history.OK, Got: got}
 }
 
 // errorOf returns nil if a reply has come.
@@ -116,3 +111,8 @@ func errorOf(r history.Reply) error {
 	}
 	return errors.New(r.Error)
 }
+
+func (u *user) upTo(d time.Duration) time.Duration { return upTo(u.rng, d) }
+
+// upTo draws a time from 0 to just below d.
+func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }

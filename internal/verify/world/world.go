@@ -92,6 +92,9 @@ func newWorld(cfg Config) *World {
 	for range cfg.Nodes {
 		w.addMachine()
 	}
+	for i := range cfg.Clients {
+		w.clients = append(w.clients, &worker{w: w, number: i + 1})
+	}
 	return w
 }
 
@@ -112,9 +115,6 @@ func (w *World) born() bool {
 	for _, m := range w.machines {
 		m.start()
 	}
-	for i := range w.cfg.Clients {
-		w.clients = append(w.clients, newWorker(w, i+1))
-	}
 	return w.ready() && w.settles() && w.drill() && w.serves()
 }
 
@@ -125,7 +125,7 @@ func (w *World) live() {
 	}
 	w.phase("safety")
 	w.slowEntries()
-	safety, cancel := context.WithTimeout(context.Background(), time.Duration(w.cfg.SafetyMs)*time.Millisecond)
+	safety, cancel := timeLimit(time.Duration(w.cfg.SafetyMs) * time.Millisecond)
 	defer cancel()
 	go w.plague(safety)
 	go w.setTraps(safety)
@@ -194,11 +194,11 @@ func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
 
 // liveness returns a context for what must succeed when there are no faults.
 func (w *World) liveness() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), time.Duration(w.cfg.LivenessMs)*time.Millisecond)
+	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
 }
 
 // happened counts an event for the figures.
-func (w *World) happened(what string) { w.result.Figures.count(&w.result.Figures.Events, what, 1) }
+func (w *World) happened(what string) { w.result.Figures.Events.add(what, 1) }
 
 // mostBroken limits the length of a report. Later failures mostly follow from the first.
 const mostBroken = 5
@@ -264,3 +264,8 @@ func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (l *logs) WithGroup(string) slog.Handler { return l }
+
+// timeLimit returns a context that ends after d, and not with a phase of the run.
+func timeLimit(d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), d)
+}

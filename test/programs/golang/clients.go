@@ -15,7 +15,7 @@ import (
 var ctx = context.Background()
 
 func goRedis(addr string) {
-	c := redis.NewClient(&redis.Options{Addr: addr})
+	c := newGoRedis(addr)
 	equal("set", must(c.Set(ctx, "a", 1, time.Hour).Result()), "OK")
 	equal("incr", must(c.Incr(ctx, "a").Result()), int64(2))
 	equal("absent", c.Get(ctx, "none").Err(), redis.Nil)
@@ -44,7 +44,7 @@ func goRedis(addr string) {
 }
 
 func goRedisWatch(addr string) {
-	c := redis.NewClient(&redis.Options{Addr: addr})
+	c := newGoRedis(addr)
 	increment := func(tx *redis.Tx) error {
 		n, err := tx.Get(ctx, "counter").Int()
 		if err != nil && err != redis.Nil {
@@ -128,3 +128,5 @@ func valkeyCache(addr string) {
 	}
 	equal("invalidated", must(get().ToString()), "2")
 }
+
+func newGoRedis(addr string) *redis.Client { return redis.NewClient(&redis.Options{Addr: addr}) }

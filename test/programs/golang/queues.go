@@ -10,7 +10,6 @@ import (
 	"github.com/ThreeDotsLabs/watermill-redisstream/pkg/redisstream"
 	"github.com/ThreeDotsLabs/watermill/message"
 	"github.com/hibiken/asynq"
-	"github.com/redis/go-redis/v9"
 )
 
 func asynqJobs(addr string) {
@@ -41,9 +40,11 @@ func asynqJobs(addr string) {
 }
 
 func watermillStream(addr string) {
-	open := func() redis.UniversalClient { return redis.NewClient(&redis.Options{Addr: addr}) }
-	client, log := open(), watermill.NopLogger{}
-	subscriber := must(redisstream.NewSubscriber(redisstream.SubscriberConfig{Client: open(), ConsumerGroup: "g"}, log))
+	client, log := newGoRedis(addr), watermill.NopLogger{}
+	subscriber := must(redisstream.NewSubscriber(redisstream.SubscriberConfig{
+		Client:        newGoRedis(addr),
+		ConsumerGroup: "g",
+	}, log))
 	messages := must(subscriber.Subscribe(ctx, "topic"))
 	publisher := must(redisstream.NewPublisher(redisstream.PublisherConfig{
 		Client:  client,

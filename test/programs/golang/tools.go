@@ -21,13 +21,12 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	redigo "github.com/gomodule/redigo/redis"
 	"github.com/oliver006/redis_exporter/exporter"
-	"github.com/redis/go-redis/v9"
 	"github.com/ulule/limiter/v3"
 	limiterstore "github.com/ulule/limiter/v3/drivers/store/redis"
 )
 
 func redsyncLock(addr string) {
-	locks := redsync.New(goredis.NewPool(redis.NewClient(&redis.Options{Addr: addr})))
+	locks := redsync.New(goredis.NewPool(newGoRedis(addr)))
 	a, b := locks.NewMutex("lock", redsync.WithExpiry(time.Minute)), locks.NewMutex("lock", redsync.WithTries(1))
 	check(a.Lock())
 	var taken *redsync.ErrTaken
@@ -38,7 +37,7 @@ func redsyncLock(addr string) {
 }
 
 func redisLock(addr string) {
-	locks := redislock.New(redis.NewClient(&redis.Options{Addr: addr}))
+	locks := redislock.New(newGoRedis(addr))
 	lock := must(locks.Obtain(ctx, "lock", time.Minute, nil))
 	_, err := locks.Obtain(ctx, "lock", time.Minute, nil)
 	equal("second owner refused", err, redislock.ErrNotObtained)
@@ -50,7 +49,7 @@ func redisLock(addr string) {
 }
 
 func redisRate(addr string) {
-	limit := redis_rate.NewLimiter(redis.NewClient(&redis.Options{Addr: addr}))
+	limit := redis_rate.NewLimiter(newGoRedis(addr))
 	allowed := 0
 	for range 8 {
 		allowed += must(limit.Allow(ctx, "user:1", redis_rate.PerHour(5))).Allowed
@@ -61,7 +60,7 @@ func redisRate(addr string) {
 }
 
 func ululeLimiter(addr string) {
-	store := must(limiterstore.NewStore(redis.NewClient(&redis.Options{Addr: addr})))
+	store := must(limiterstore.NewStore(newGoRedis(addr)))
 	limit := limiter.New(store, limiter.Rate{Period: time.Hour, Limit: 2})
 	var reached []bool
 	for range 3 {
@@ -76,7 +75,7 @@ func goRedisCache(addr string) {
 		Age  int
 	}
 	c := cache.New(&cache.Options{
-		Redis:      redis.NewClient(&redis.Options{Addr: addr}),
+		Redis:      newGoRedis(addr),
 		LocalCache: cache.NewTinyLFU(1000, time.Minute),
 	})
 	check(c.Set(&cache.Item{Key: "a", Value: &user{"Ada", 36}, TTL: time.Hour}))
@@ -128,7 +127,7 @@ func ginSessions(addr string) {
 
 // redisExporter compares metrics with what it has done on the server.
 func redisExporter(addr string) {
-	c := redis.NewClient(&redis.Options{Addr: addr})
+	c := newGoRedis(addr)
 	check(c.MSet(ctx, "a", "12345", "b", 1).Err())
 	e := must(exporter.NewRedisExporter("redis://"+addr, exporter.Options{
 		Namespace:       "redis",

@@ -3,10 +3,12 @@ package s3
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (
@@ -26,7 +28,6 @@ type object struct {
 	etag   string
 
 	window []byte // the last download
-	offset int64  // of window
 }
 
 func (f folder) Open(name string) (snapshot.File, error) {
@@ -34,54 +35,23 @@ func (f folder) Open(name string) (snapshot.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", f.Path(name), f.explain(err))
 	}
-	return &object{folder: f, name: name, size: info.Size, etag: info.ETag}, nil
+	o := &object{folder: f, name: name, size: info.Size, etag: info.ETag}
+	return backup.Pieces(f.Path(name), o.size, o.fetch), nil
 }
 
-func (o *object) Name() string         { return o.folder.Path(o.name) }
-func (o *object) Size() (int64, error) { return o.size, nil }
-
-func (o *object) Close() error {
-	o.window = nil
-	return nil
-}
-
-func (o *object) ReadAt(p []byte, offset int64) (n int, err error) {
-	for n < len(p) {
-		at := offset + int64(n)
-		if at >= o.size {
-			return n, io.EOF
-		}
-		if at < o.offset || at >= o.offset+int64(len(o.window)) {
-			if err := o.moveWindow(at); err != nil {
-				return n, err
-			}
-		}
-		n += copy(p[n:], o.window[at-o.offset:])
-	}
-	return n, nil
-}
-
-func (o *object) moveWindow(offset int64) (err error) {
+func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 	size := min(windowBytes, o.size-offset)
 	if o.window == nil {
 		size = min(size, headBytes)
 	}
-	window := o.window[:0]
-	o.window = window // empty, if the download fails
-	if int64(cap(window)) < size {
-		window = make([]byte, size)
-	}
+	o.window = slices.Grow(o.window[:0], int(size))[:size]
 	for range downloadAttempts {
 		var again bool
-		if again, err = o.download(window[:size], offset); !again {
+		if again, err = o.download(o.window, offset); !again {
 			break
 		}
 	}
-	if err != nil {
-		return o.folder.explain(err)
-	}
-	o.window, o.offset = window[:size], offset
-	return nil
+	return o.window, o.size, o.folder.explain(err)
 }
 
 // download fills p. again reports whether the store has begun to answer, and was then interrupted.

@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -18,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -111,13 +111,9 @@ func newTransport(secure bool) (*http.Transport, error) {
 		return impatientConn{conn}, nil
 	}
 	if bundle := os.Getenv("AWS_CA_BUNDLE"); bundle != "" && secure {
-		text, err := os.ReadFile(bundle)
+		transport.TLSClientConfig.RootCAs, err = certs.ReadPool(bundle)
 		if err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
-		}
-		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate", bundle)
 		}
 	}
 	return transport, nil

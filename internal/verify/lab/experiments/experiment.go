@@ -115,11 +115,10 @@ func (e *Experiment) MarshalJSON() ([]byte, error) {
 
 // All returns the thirteen experiments.
 func All() []*Experiment {
-	all := []*Experiment{
+	return []*Experiment{
 		replication(), readLevels(), fsync(), partition(), retries(), elections(),
 		halfPartition(), membership(), snapshots(), damage(), hashing(), locks(), transactions(),
 	}
-	return all
 }
 
 // Named returns an experiment by its number.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -41,30 +40,23 @@ func WritePage(dir string, recorded experiments.Recordings) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	files, err := fs.Sub(page, "page")
+	files, err := page.ReadDir("page")
 	if err != nil {
 		return err
 	}
-	if err := copyFiles(dir, files); err != nil {
-		return err
+	for _, file := range files {
+		text, err := page.ReadFile("page/" + file.Name())
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, file.Name()), text, 0o644)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if err := os.WriteFile(filepath.Join(dir, "theme.css"), theme.CSS, 0o644); err != nil {
 		return err
 	}
 	return writeExperiments(dir, recorded)
-}
-
-func copyFiles(dir string, files fs.FS) error {
-	return fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		text, err := fs.ReadFile(files, name)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(dir, name), text, 0o644)
-	})
 }
 
 // WriteSimulator builds the simulator for browsers, and compresses it if it has changed.
@@ -116,10 +108,7 @@ func pack(from, to string) error {
 	if err != nil {
 		return err
 	}
-	z, err := gzip.NewWriterLevel(out, gzip.DefaultCompression)
-	if err != nil {
-		return errors.Join(err, out.Close())
-	}
+	z := gzip.NewWriter(out)
 	_, err = io.Copy(z, in)
 	return errors.Join(err, z.Close(), out.Close())
 }

@@ -1,0 +1,29 @@
+package timeutil
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestParallel_KeepsItsLimitAndEndsAtTheFirstError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failure := errors.New("the second call fails")
+		var begun atomic.Int32
+		err := Parallel(t.Context(), 10, 3, func(ctx context.Context, i int) error {
+			begun.Add(1)
+			if i == 1 {
+				time.Sleep(time.Second)
+				return failure
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		if err != failure || begun.Load() != 3 {
+			t.Errorf("%d calls have begun, and the error is %v", begun.Load(), err)
+		}
+	})
+}
