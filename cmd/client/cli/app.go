@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -175,10 +176,7 @@ func (s *session) bindConnection(flags *pflag.FlagSet) {
 
 // bindOutput defines the flags that every command has, also in the shell.
 func (a *app) bindOutput(flags *pflag.FlagSet) {
-	usual := a.session.conn.timeout // in the shell: the timeout with which the shell was started
-	if usual == 0 {
-		usual = 5 * time.Second
-	}
+	usual := cmp.Or(a.session.conn.timeout, 5*time.Second) // in the shell: the timeout with which it was started
 	flags.DurationVar(&a.timeout, "timeout", usual,
 		"time limit for each request; Redis commands have none unless it is set")
 	flags.BoolVar(&a.json, "json", false, "print results and errors as JSON, one object per line")

@@ -37,10 +37,11 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			return exactly("KEY")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
 			if limit < 0 {
 				return usagef("--limit must be above zero")
 			}
-			db, err := a.selectedDB(cmd.Context())
+			db, err := a.selectedDB(ctx)
 			if err != nil {
 				return err
 			}
@@ -49,18 +50,18 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 				options = append(options, client.After(from))
 			}
 			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
-				return a.printFeed(cmd.Context(), db, options, limit)
+				return a.printFeed(ctx, db, options, limit)
 			}
 			watch, key := db.WatchPrefix, prefix
 			if len(args) > 0 {
 				watch, key = db.Watch, args[0]
 			}
-			w, err := watch(cmd.Context(), key, options...)
+			w, err := watch(ctx, key, options...)
 			if err != nil {
 				return err
 			}
 			n := 0
-			for change, err := range w.Changes(cmd.Context()) {
+			for change, err := range w.Changes(ctx) {
 				if err == nil {
 					err = a.printChange(&change, w)
 				}

@@ -103,8 +103,8 @@ func resolve(v *view, name string) (*wire.NodeStatus, error) {
 		return found[0], nil
 	case 0:
 		var names []string
-		for i := range v.Status.Nodes {
-			names = append(names, v.Name(v.Status.Nodes[i].ID))
+		for _, n := range v.Status.Nodes {
+			names = append(names, v.Name(n.ID))
 		}
 		return nil, notFoundf("there is no node %q; the nodes are %s", name, strings.Join(names, ", "))
 	}

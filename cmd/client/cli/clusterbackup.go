@@ -207,14 +207,15 @@ an archive (cluster settings archive). Its gaps are listed, too.
 		Example: `  vega-client cluster backup verify /backups/2030-01-31`,
 		Args:    exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, r, err := a.openBackupOrArchive(cmd.Context(), args[0])
+			ctx := cmd.Context()
+			b, r, err := a.openBackupOrArchive(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			if r != nil {
-				return a.verifyArchive(cmd.Context(), r, args[0])
+				return a.verifyArchive(ctx, r, args[0])
 			}
-			if err := a.verifyBackup(cmd.Context(), b, args[0]); err != nil {
+			if err := a.verifyBackup(ctx, b, args[0]); err != nil {
 				return err
 			}
 			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",

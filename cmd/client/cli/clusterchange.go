@@ -35,11 +35,8 @@ use remove.`,
 			if wait.on {
 				return a.changeAndWait(ctx, request, v.Name(n.ID), wait.within)
 			}
-			err = a.change(ctx, request, v.Name(n.ID)+" is being drained:", v.Name(n.ID)+" was being drained already")
-			if err == nil {
-				a.sayHowToWait("it is empty", "drain "+v.ID(n.ID)+" --wait")
-			}
-			return err
+			return a.begin(ctx, request, v.Name(n.ID)+" is being drained:", v.Name(n.ID)+" was being drained already",
+				"it is empty", "drain "+v.ID(n.ID)+" --wait")
 		},
 	}
 	wait.bind(cmd, "wait until the node has no replicas")
@@ -56,12 +53,15 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 	}
 }
 
-// sayHowToWait prints how to watch the progress, and the command that waits for the end.
-func (a *app) sayHowToWait(until, command string) {
-	if !a.json {
+// begin is change for work that the cluster does in the background. It also says which command waits
+// until that is done.
+func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
+	err := a.change(ctx, request, done, already)
+	if err == nil && !a.json {
 		a.notef("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
 			until, command)
 	}
+	return err
 }
 
 // changeAndWait requests a drain or a removal. It shows the progress until the node is empty, or until it
@@ -128,8 +128,8 @@ func (a *app) sayItGoesOn(request *wire.AdminRequest) {
 // drainText returns the progress line of a drain.
 func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) string {
 	done, rate := float64(total-n.Replicas), int64(0)
-	for i := range v.Status.Moves {
-		if m := &v.Status.Moves[i]; m.From == n.ID {
+	for _, m := range v.Status.Moves {
+		if m.From == n.ID {
 			done += min(max(m.Percent, 0), 100) / 100
 			rate += m.BytesPerSecond
 		}
@@ -180,16 +180,17 @@ again, or restore a backup.`,
   vega-client cluster remove 10.0.0.3:8342 --force     its disk is lost`,
 		Args: exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, n, err := a.findNode(cmd.Context(), args[0])
+			ctx := cmd.Context()
+			v, n, err := a.findNode(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			request := wire.AdminRequest{Op: wire.AdminRemove, Node: n.ID, Force: force}
 			a.warn(v, &request)
 			if wait.on {
-				return a.changeAndWait(cmd.Context(), request, v.Name(n.ID), wait.within)
+				return a.changeAndWait(ctx, request, v.Name(n.ID), wait.within)
 			}
-			return a.remove(cmd.Context(), request, v)
+			return a.remove(ctx, request, v)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "at once: the node is down and will not come back")
@@ -212,17 +213,11 @@ func (a *app) seemsDown(ctx context.Context, node string) bool {
 func (a *app) remove(ctx context.Context, request wire.AdminRequest, v *view) error {
 	name := v.Name(request.Node)
 	if request.Force {
-		err := a.change(ctx, request, name+" is no longer a member:", name+" was not a member")
-		if err == nil {
-			a.sayHowToWait("all replicas exist again", "status --wait")
-		}
-		return err
+		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
+			"all replicas exist again", "status --wait")
 	}
-	err := a.change(ctx, request, name+" is being removed:", name+" was being removed already")
-	if err == nil {
-		a.sayHowToWait("it is no longer a member", "remove "+v.ID(request.Node)+" --wait")
-	}
-	return err
+	return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
+		"it is no longer a member", "remove "+v.ID(request.Node)+" --wait")
 }
 
 func (a *app) clusterTransferCommand() *cobra.Command {
@@ -266,11 +261,12 @@ by itself: see "vega-client cluster settings auto-split".`,
 		Example: `  vega-client cluster split 3 --wait`,
 		Args:    exactly("PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
 			p, err := strconv.Atoi(args[0])
 			if err != nil || p < 0 {
 				return usagef("PARTITION %q is not the number of a partition", args[0])
 			}
-			before, err := a.clusterStatus(cmd.Context())
+			before, err := a.clusterStatus(ctx)
 			if err != nil {
 				return err
 			}
@@ -278,13 +274,13 @@ by itself: see "vega-client cluster settings auto-split".`,
 				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(before.Partitions)-1)
 			}
 			words := fmt.Sprintf("partition %d is being split:", p)
-			err = a.change(cmd.Context(),
+			err = a.change(ctx,
 				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
 			if err != nil || !wait.on {
 				return err
 			}
 			begin := a.env.Now()
-			err = a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
+			err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
 				return p < len(v.Status.Partitions) &&
 						v.Status.Partitions[p].Slots != before.Partitions[p].Slots,
 					fmt.Sprintf("partition %d is being split", p)
@@ -314,7 +310,8 @@ starts it now.`,
   vega-client cluster rebalance --wait`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.clusterStatus(cmd.Context())
+			ctx := cmd.Context()
+			st, err := a.clusterStatus(ctx)
 			if err != nil {
 				return err
 			}
@@ -322,16 +319,13 @@ starts it now.`,
 			a.warn(newView(st), &request)
 			if !wait.on {
 				words := "the cluster checks the placement and starts the necessary moves"
-				err := a.change(cmd.Context(), request, words, words)
-				if err == nil {
-					a.sayHowToWait("no more moves are necessary", "rebalance --wait")
-				}
+				return a.begin(ctx, request, words, words,
+					"no more moves are necessary", "rebalance --wait")
+			}
+			if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 				return err
 			}
-			if _, err := a.admin(cmd.Context(), request, new(wire.AdminReply)); err != nil {
-				return err
-			}
-			return a.waitForBalance(cmd.Context(), wait.within, st)
+			return a.waitForBalance(ctx, wait.within, st)
 		},
 	}
 	wait.bind(cmd, "wait until no more moves are necessary")
@@ -348,8 +342,8 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	calm := 0
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		moving := 0
-		for i := range v.Status.Partitions {
-			if v.Status.Partitions[i].Moving {
+		for _, p := range v.Status.Partitions {
+			if p.Moving {
 				moving++
 			}
 		}
@@ -380,8 +374,8 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 // moves only a few partitions at a time, so no single status shows all moves.
 func movedReplicas(before, now *wire.ClusterStatus) (count int) {
 	for i := range min(len(before.Partitions), len(now.Partitions)) {
-		for j := range now.Partitions[i].Replicas {
-			if !status.HasReplica(&before.Partitions[i], now.Partitions[i].Replicas[j].Node) {
+		for _, r := range now.Partitions[i].Replicas {
+			if !status.HasReplica(&before.Partitions[i], r.Node) {
 				count++
 			}
 		}
@@ -445,8 +439,7 @@ func (a *app) printSettings(reply *wire.AdminSettingsReply, args []string) error
 	if len(args) == 0 {
 		return a.printSettingsTable(reply)
 	}
-	for i := range reply.Settings {
-		s := &reply.Settings[i]
+	for _, s := range reply.Settings {
 		if s.Key != args[0] {
 			continue
 		}
@@ -470,8 +463,7 @@ func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {
 	columns := []column{leftAligned("setting"), flexible("value", 10),
 		flexible("default", 8), flexible("is", 20)}
 	var rows [][]cell
-	for i := range reply.Settings {
-		s := &reply.Settings[i]
+	for _, s := range reply.Settings {
 		row := plainCells(s.Key, s.Value, s.Default, s.Describe)
 		row[0].paint = style.bold
 		if s.Value != s.Default {

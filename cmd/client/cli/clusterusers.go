@@ -93,8 +93,7 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 		flexible("rules", 10),
 	}
 	var rows [][]cell
-	for i := range reply.Users {
-		u := &reply.Users[i]
+	for _, u := range reply.Users {
 		row := plainCells(resp.OneLine([]byte(u.Name)), u.Login, resp.OneLine([]byte(u.Rules)))
 		row[0].paint = style.bold
 		rows = append(rows, row)

@@ -40,10 +40,10 @@ func (v *view) summaryText(s style, h status.Health) string {
 	for i := range st.Partitions {
 		keys += st.Partitions[i].Keys
 	}
-	for i := range st.Nodes {
-		if st.Nodes[i].State != wire.NodeRemoved {
+	for _, n := range st.Nodes {
+		if n.State != wire.NodeRemoved {
 			members++
-			bytes += st.Nodes[i].Bytes
+			bytes += n.Bytes
 		}
 	}
 	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
@@ -180,8 +180,7 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 // a node that is down.
 func (v *view) followers(p *wire.PartitionStatus) string {
 	var list []string
-	for i := range p.Replicas {
-		r := &p.Replicas[i]
+	for _, r := range p.Replicas {
 		if r.Node == p.Leader {
 			continue
 		}
@@ -213,8 +212,7 @@ func (v *view) movesTable(l layout) string {
 		{head: "left"},
 	}
 	var rows [][]cell
-	for i := range moves[:min(len(moves), most)] {
-		m := &moves[i]
+	for _, m := range moves[:min(len(moves), most)] {
 		left, moved := "–", "–"
 		switch {
 		case m.SecondsLeft > 0 && m.Percent < 100:

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -89,7 +88,7 @@ func commandNames(root *cobra.Command) []string {
 			names = append(names, c.Name())
 		}
 	}
-	sort.Strings(names)
+	slices.Sort(names)
 	return names
 }
 
@@ -102,7 +101,6 @@ func flagNames(cmd *cobra.Command) []string {
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
-	sort.Strings(names)
 	return names
 }
 

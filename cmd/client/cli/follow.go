@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,13 +37,8 @@ func (a *app) source(text string, s *sourceFlags) (server redis.Server, err erro
 		server.Password = a.env.Getenv("REDISCLI_AUTH")
 	}
 	config, err := s.files.tls()
-	if err != nil {
-		return server, err
-	}
-	if config != nil {
-		server.TLS = config
-	}
-	return server, nil
+	server.TLS = cmp.Or(config, server.TLS)
+	return server, err
 }
 
 // redisNode returns how to reach a node of VegaDB with Redis's protocol.
@@ -106,6 +102,7 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
   vega-client --addr standby:8342 follow vega://first:8342`,
 		Args: exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
 			if switching.Force && !change {
 				return usagef("--force needs --switch")
 			}
@@ -113,35 +110,35 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 				if verify || switching.Force {
 					return usagef("--verify and --force are for a Redis or Valkey")
 				}
-				from, to, err := a.openBoth(cmd.Context(), args[0], &source)
+				from, to, err := a.openBoth(ctx, args[0], &source)
 				if err != nil {
 					return err
 				}
 				defer from.Close()
 				if change {
-					return a.switchClusters(cmd.Context(), from, to, switching.Pause)
+					return a.switchClusters(ctx, from, to, switching.Pause)
 				}
-				return a.followCluster(cmd.Context(), from, to, replace)
+				return a.followCluster(ctx, from, to, replace)
 			}
 			server, err := a.source(args[0], &source)
 			if err != nil {
 				return err
 			}
-			target, err := a.redisTarget(cmd.Context())
+			target, err := a.redisTarget(ctx)
 			if err != nil {
 				return err
 			}
-			shards, err := follow.Shards(cmd.Context(), server)
+			shards, err := follow.Shards(ctx, server)
 			if err != nil {
 				return err
 			}
 			switch {
 			case change:
-				return a.switchOver(cmd.Context(), shards, target, switching)
+				return a.switchOver(ctx, shards, target, switching)
 			case verify:
-				return a.compare(cmd.Context(), shards, target, sample)
+				return a.compare(ctx, shards, target, sample)
 			}
-			return a.follow(cmd.Context(), server, shards, target, replace)
+			return a.follow(ctx, server, shards, target, replace)
 		},
 	}
 	source.bind(cmd)

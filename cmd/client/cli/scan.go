@@ -135,14 +135,13 @@ func (w *entryWriter) writeOne(e *client.Entry) error {
 		return errors.Join(w.json.Write(toRecord(e)), w.json.Flush())
 	case w.terminal:
 		var parts []string
+		used := 0
 		if w.keys {
-			parts = append(parts, w.style.cyan(resp.OneLine([]byte(e.Key))))
+			key := resp.OneLine([]byte(e.Key))
+			parts = append(parts, w.style.cyan(key))
+			used = utf8.RuneCountInString(key) + 2
 		}
 		if w.values {
-			used := 0
-			if w.keys {
-				used = utf8.RuneCountInString(resp.OneLine([]byte(e.Key))) + 2
-			}
 			parts = append(parts, shorten(resp.OneLine(value), max(w.width()-used, 20)))
 		}
 		_, err := fmt.Fprintln(w.out, strings.Join(parts, "  "))

@@ -60,7 +60,7 @@ func preciseTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.UTC().Format("2006-01-02T15:04:05.000Z07:00")
+	return eventTime(t)
 }
 
 // followCluster keeps a standby equal to its source until the promotion.

@@ -71,7 +71,6 @@ func (c *Composer) Abandon() error {
 // Functions returns the function libraries of a cluster as Finish takes them.
 func Functions(ctx context.Context, db Cluster) ([]byte, error) {
 	t := newTaker(db, nil, Options{})
-	t.m = &Manifest{}
 	err := t.addFunctions(ctx)
 	return t.m.Functions, err
 }

@@ -60,7 +60,6 @@ func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) erro
 	w := rdb.NewWriter(out)
 	w.TrustKeys()
 	t := newTaker(db, nil, Options{})
-	t.m = &Manifest{}
 	var err error
 	if entries {
 		t.m, err = Scan(ctx, db, t.o, func(e Entry) error {

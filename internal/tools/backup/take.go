@@ -65,7 +65,7 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 
 // newTaker applies the defaults of the options.
 func newTaker(db Cluster, dir Folder, o Options) *taker {
-	t := &taker{db: db, dir: dir, o: o}
+	t := &taker{db: db, dir: dir, o: o, m: &Manifest{}}
 	if t.o.Parallel <= 0 {
 		t.o.Parallel = 2
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -49,15 +50,10 @@ type Mix struct{ Get, Put, Delete, CompareAndPut, Increment int }
 var DefaultMix = Mix{Get: 8, Put: 5, Delete: 1, CompareAndPut: 3, Increment: 4}
 
 func (w Workload) withDefaults() Workload {
-	set := func(n *int, value int) {
-		if *n == 0 {
-			*n = value
-		}
-	}
-	set(&w.Clients, 8)
-	set(&w.Keys, 8)
-	set(&w.OpsPerKey, 400)
-	set(&w.MaxOps, 1_000_000)
+	w.Clients = cmp.Or(w.Clients, 8)
+	w.Keys = cmp.Or(w.Keys, 8)
+	w.OpsPerKey = cmp.Or(w.OpsPerKey, 400)
+	w.MaxOps = cmp.Or(w.MaxOps, 1_000_000)
 	if w.Mix == (Mix{}) {
 		w.Mix = DefaultMix
 	}

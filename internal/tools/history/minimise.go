@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -12,7 +13,7 @@ import (
 func minimise(h History, o Options) (State, History) {
 	m := &minimiser{limits: o.limits(), until: time.Now().Add(o.MinimiseTime)}
 	m.h = h.ByCall()
-	m.tidy()
+	m.try(m.h.without(irrelevant), m.start)
 	m.truncate()
 	for before := -1; before != len(m.h) && !m.late(); {
 		before = len(m.h)
@@ -41,11 +42,6 @@ func (m *minimiser) try(h History, start State) bool {
 	return true
 }
 
-// tidy removes operations that the search ignores.
-func (m *minimiser) tidy() {
-	m.try(m.h.without(irrelevant), m.start)
-}
-
 // truncate finds the earliest moment at which the history was already illegal. A prefix of a legal history
 // is legal: operations that had not ended count as in progress.
 func (m *minimiser) truncate() {
@@ -57,11 +53,8 @@ func (m *minimiser) truncate() {
 	}
 	slices.Sort(ends)
 	whole := m.h
-	n, _ := slices.BinarySearchFunc(ends, true, func(at int64, _ bool) int {
-		if m.late() || search(prefix(whole, at), m.start, m.limits) == Illegal {
-			return 0
-		}
-		return -1
+	n := sort.Search(len(ends), func(i int) bool {
+		return m.late() || search(prefix(whole, ends[i]), m.start, m.limits) == Illegal
 	})
 	if n < len(ends) {
 		m.try(prefix(whole, ends[n]), m.start)

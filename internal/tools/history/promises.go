@@ -271,7 +271,9 @@ func checkBounded(h History, o Options) *Problem {
 	slices.SortStableFunc(acknowledged, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	for i := 1; i < len(acknowledged); i++ { // from here on: the newest write of all that had ended by then
 		if written(acknowledged[i]) < written(acknowledged[i-1]) {
-			acknowledged[i] = withReturn(acknowledged[i-1], acknowledged[i].Return)
+			newest := acknowledged[i-1]
+			newest.Return = acknowledged[i].Return
+			acknowledged[i] = newest
 		}
 	}
 	for _, op := range h {
@@ -290,9 +292,4 @@ func checkBounded(h History, o Options) *Problem {
 		}
 	}
 	return nil
-}
-
-func withReturn(op Op, at int64) Op {
-	op.Return = at
-	return op
 }

@@ -24,13 +24,6 @@ type Server struct {
 
 const defaultTimeout = 5 * time.Second
 
-func (s *Server) timeout() time.Duration {
-	if s.Timeout > 0 {
-		return s.Timeout
-	}
-	return defaultTimeout
-}
-
 // Conn is a connection for one goroutine. Send, Flush and Receive may be used by two: one that
 // sends, and one that receives.
 type Conn struct {
@@ -43,9 +36,13 @@ type Conn struct {
 
 // Dial connects and logs in. The connection ends with ctx.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
+	timeout := s.Timeout
+	if timeout <= 0 {
+		timeout = defaultTimeout
+	}
 	dial := s.Dialer
 	if dial == nil {
-		dial = (&net.Dialer{Timeout: s.timeout()}).DialContext
+		dial = (&net.Dialer{Timeout: timeout}).DialContext
 	}
 	network := "tcp"
 	if strings.HasPrefix(s.Address, "/") {
@@ -62,7 +59,7 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 		}
 		nc = tls.Client(nc, config)
 	}
-	c := &Conn{Conn: nc, ReplyReader: resp.NewReplyReader(nc), timeout: s.timeout()}
+	c := &Conn{Conn: nc, ReplyReader: resp.NewReplyReader(nc), timeout: timeout}
 	c.end = context.AfterFunc(ctx, func() { _ = nc.Close() })
 	if s.Password != "" {
 		login := []string{"AUTH", s.Username, s.Password}

@@ -83,11 +83,11 @@ func (c *nativeConn) readBatch(ctx context.Context, ops []Op) {
 		c.keys = append(c.keys, string(ops[i].Key))
 	}
 	results, err := c.client.GetBatch(ctx, c.keys)
+	if err != nil {
+		failAll(ops, err)
+		return
+	}
 	for i := range ops {
-		if err != nil {
-			ops[i].Err = err
-			continue
-		}
 		r := &results[i]
 		ops[i].Got, ops[i].Version = append(ops[i].Got[:0], r.Value...), r.Version
 		ops[i].Found, ops[i].Err = found(r.Err())
@@ -104,11 +104,11 @@ func (c *nativeConn) writeBatch(ctx context.Context, ops []Op) {
 		}
 	}
 	results, err := c.client.Batch(ctx, &c.batch)
+	if err != nil {
+		failAll(ops, err)
+		return
+	}
 	for i := range ops {
-		if err != nil {
-			ops[i].Err = err
-			continue
-		}
 		ops[i].Version, ops[i].Err = results[i].Version, results[i].Err()
 	}
 }

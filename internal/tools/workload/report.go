@@ -55,8 +55,7 @@ type PhaseReport struct {
 	Kinds     []Latency        `json:"kinds"`
 	Series    []Point          `json:"series,omitempty"`
 
-	histogram *hdrhistogram.Histogram
-	byKind    map[Kind]*hdrhistogram.Histogram
+	byKind [kinds]*hdrhistogram.Histogram
 }
 
 // Latency contains latencies of one kind of request, in microseconds.
@@ -112,19 +111,18 @@ func newReport(c *Config) *Report {
 func newPhaseReport(o *outcome) *PhaseReport {
 	p := &PhaseReport{
 		Seconds: seconds(o.elapsed), Ops: o.total.totalOps(), Misses: o.total.misses,
-		Errors: maps.Clone(o.total.errors), Series: o.series, histogram: o.total.all(),
-		byKind: make(map[Kind]*hdrhistogram.Histogram),
+		Errors: maps.Clone(o.total.errors), Series: o.series,
+		byKind: o.total.latency,
 	}
 	if o.elapsed > 0 {
 		p.PerSecond = round(float64(p.Ops) / o.elapsed.Seconds())
 	}
 	for k := range kinds {
 		if h := o.total.latency[k]; h != nil && h.TotalCount() > 0 {
-			p.byKind[k] = h
 			p.Kinds = append(p.Kinds, newLatency(k.String(), o.total.ops[k], h))
 		}
 	}
-	p.All = newLatency("all", p.Ops, p.histogram)
+	p.All = newLatency("all", p.Ops, o.total.all())
 	return p
 }
 

@@ -16,10 +16,10 @@ import (
 
 // The programs. Each is built when the first test needs it, and kept until Main returns.
 var (
-	builtServer = sync.OnceValues(func() (string, error) { return build("server", "") })
-	builtFaulty = sync.OnceValues(func() (string, error) { return build("server", "faultfs") })
-	builtClient = sync.OnceValues(func() (string, error) { return build("client", "") })
-	builtRouter = sync.OnceValues(func() (string, error) { return build("router", "") })
+	builtServer = buildOnce("server", "")
+	builtFaulty = buildOnce("server", "faultfs")
+	builtClient = buildOnce("client", "")
+	builtRouter = buildOnce("router", "")
 	builtDir    = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "vegadb-clustertest-") })
 )
 
@@ -85,4 +85,9 @@ func moduleRoot() (string, error) {
 		return "", fmt.Errorf("go list -m: %w", err)
 	}
 	return strings.TrimSpace(string(out)), nil
+}
+
+// buildOnce returns a function that builds a program at its first call.
+func buildOnce(name, tags string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) { return build(name, tags) })
 }

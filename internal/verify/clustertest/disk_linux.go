@@ -92,11 +92,7 @@ func (d *disk) fill() error {
 
 // free frees the space again.
 func (d *disk) free() error {
-	err := os.Remove(d.ballast())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
+	return os.RemoveAll(d.ballast())
 }
 
 // freeze makes every write and fsync wait until thaw, or until the time is over, even if this process dies.

@@ -162,7 +162,6 @@ func (c *cut) files(within string, was, is names) error {
 		}
 	}
 	changed := map[string]bool{}
-	decided := map[string]bool{}
 	seen := map[string]bool{}
 	for _, name := range append(was.all, is.all...) {
 		if seen[name] || was.dirs[name] || is.dirs[name] {
@@ -170,8 +169,8 @@ func (c *cut) files(within string, was, is names) error {
 		}
 		seen[name] = true
 		g := head(name)
-		if !decided[g] {
-			decided[g], changed[g] = true, c.coin()
+		if _, decided := changed[g]; !decided {
+			changed[g] = c.coin()
 		}
 		from := was
 		if changed[g] {

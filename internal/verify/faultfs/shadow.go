@@ -281,7 +281,7 @@ func (s *shadow) keepName(dir, tree string, e os.DirEntry) error {
 		return nil
 	}
 	next := filepath.Join(s.dir, "next")
-	if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.RemoveAll(next); err != nil {
 		return err
 	}
 	if err := os.Link(s.path(keptDir, id), next); err != nil {
@@ -304,7 +304,7 @@ func (s *shadow) sweep() error {
 		if err := os.Remove(live); err != nil {
 			return err
 		}
-		if err := os.Remove(kept); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.RemoveAll(kept); err != nil {
 			return err
 		}
 		if id, err := strconv.ParseUint(e.Name(), 10, 64); err == nil {

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -186,10 +187,8 @@ func (t *narrator) addState(n *nodeView) {
 	if n.late {
 		return
 	}
-	s := State{At: t.now, Node: n.at, Role: n.role, Term: n.state.Term, Value: n.value, Snapshot: n.snapshot}
-	if s.Value == "" {
-		s.Value = t.order.Nothing
-	}
+	s := State{At: t.now, Node: n.at, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot}
+	s.Value = cmp.Or(n.value, t.order.Nothing)
 	if t.now < t.story.FromMs { // the initial state
 		s.At = t.story.FromMs
 		t.story.States = slices.DeleteFunc(t.story.States, func(o State) bool { return o.Node == n.at })

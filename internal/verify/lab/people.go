@@ -189,27 +189,27 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	case p.tries == 0:
 		t.step("", "client", "%s The app asks %s.", p.say(p.verb.Sentence), whom)
 	case !p.writes() && a.To == p.asked:
-		t.once(p, a, "", "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
+		t.once(p, a, "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
 	case !p.writes():
-		t.once(p, a, "", "retry.State.Next", "%s's app asks another node: %s.", p.name, whom)
+		t.once(p, a, "retry.State.Next", "%s's app asks another node: %s.", p.name, whom)
 	case p.tags[number]:
-		t.once(p, a, "", "retry.State.Resend",
+		t.once(p, a, "retry.State.Resend",
 			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
 	default:
-		t.once(p, a, "", "retry.State.Resend",
+		t.once(p, a, "retry.State.Resend",
 			"%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
 	}
 }
 
 // once adds a sentence, but only once per operation. The arrows of repetitions are marked as minor.
-func (t *narrator) once(p *person, a *Arrow, tone, code, format string, args ...any) {
+func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if p.told[text] || t.order.Flags != "" {
 		a.Minor = true
 		return
 	}
 	p.told[text] = true
-	t.step(tone, code, "%s", text)
+	t.step("", code, "%s", text)
 }
 
 // onResponse handles a node's reply to the last attempt of a client. Replies to earlier ones are left out.
@@ -221,7 +221,7 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	refuses := text == notMe
 	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
 	if refuses && !a.Lost && t.bulk == 0 {
-		t.once(t.person(a.To), a, "", "node.readState.Begin",
+		t.once(t.person(a.To), a, "node.readState.Begin",
 			"%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
 	}
 	if !a.Lost || t.bulk > 0 {
@@ -286,12 +286,10 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 		return
 	}
 	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: short(t.now - p.began)}
-	if op.Outcome != history.OK {
-		a.Value = string(op.Outcome)
-	}
 	if op.Outcome == history.OK {
 		t.compare(p, op, &a)
 	} else {
+		a.Value = string(op.Outcome)
 		p.failed++
 	}
 	t.story.Answers = append(t.story.Answers, a)

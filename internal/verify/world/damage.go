@@ -3,6 +3,7 @@
 package world
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -75,10 +76,8 @@ func (d *disk) damage(name string) error {
 		return err
 	}
 	if after := d.batches(); after >= 0 && after < before {
-		if _, err := f.WriteAt(content, 0); err != nil {
-			return err
-		}
-		return f.Sync()
+		_, err := f.WriteAt(content, 0)
+		return errors.Join(err, f.Sync())
 	}
 	d.damaged = true
 	d.w.log.Info("FAULT "+how, "file", name)

@@ -70,8 +70,7 @@ func (o *operator) lose(m *machine) {
 	if !o.w.mayLose(m) {
 		return
 	}
-	o.w.log.Info("FAULT machine lost", "machine", m.number)
-	o.w.strikes("machine lost")
+	o.w.announce("machine lost", m)
 	m.scrap()
 	if o.rng.IntN(2) == 0 {
 		o.w.replace(m).start()

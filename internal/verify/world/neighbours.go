@@ -51,8 +51,7 @@ func (w *World) startNeighbours(ctx context.Context) {
 // by a leader transfer with late messages.
 func (n *neighbours) depose(old *machine) {
 	w, transfers := n.w, n.rng.IntN(2) == 0
-	w.log.Info("FAULT leader deposed", "machine", old.number)
-	w.strikes("leader deposed")
+	w.announce("leader deposed", old)
 	for _, m := range w.present() {
 		switch {
 		case m == old:

@@ -125,8 +125,7 @@ func (w *World) plague(ctx context.Context) {
 	}
 	for sleepAbout(ctx, w.fate, int64(w.cfg.EveryMs)) {
 		m, f := pick(w.fate, w.present()), pick(w.fate, possible)
-		w.log.Info("FAULT "+f.name, "machine", m.number)
-		w.strikes(f.name)
+		w.announce(f.name, m)
 		f.strike(w, m)
 	}
 }
@@ -213,3 +212,9 @@ func (w *World) cut(a, b *machine, there, back bool) {
 
 // normal is a network in a data centre.
 var normal = simnet.Path{Latency: 100 * time.Microsecond, Jitter: 200 * time.Microsecond}
+
+// announce logs and counts a fault of a machine.
+func (w *World) announce(fault string, m *machine) {
+	w.log.Info("FAULT "+fault, "machine", m.number)
+	w.strikes(fault)
+}
