@@ -251,7 +251,7 @@ func UnboundedWithCount(args [][]byte) bool { return len(args) > 2 }
 const limitsBytes = 8
 
 // AppendLimits appends limits to an entry that has all its ops. Each is rounded up by less than a
-// thousandth. Versions without AppendLimits refuse such an entry and halt.
+// thousandth.
 func AppendLimits(entry []byte, l Limits) []byte {
 	entry[offFlags] |= entryLimits
 	for _, limit := range [...]int64{l.Reply, l.Scratch, l.Work, l.Growth} {

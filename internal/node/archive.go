@@ -69,7 +69,7 @@ func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.Nod
 		case !answers:
 			continue
 		case r.Archive == nil:
-			all.Error = fmt.Sprintf("node %s uploads nothing: it is too old, or lacks the setting so far", m.Addr)
+			all.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", m.Addr)
 			continue
 		case r.Archive.Error != "":
 			all.Error = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Error)

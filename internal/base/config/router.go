@@ -49,78 +49,76 @@ func RouterTable() *Table[Router] {
 	return &Table[Router]{
 		Program: "vega-router", EnvPrefix: RouterEnvPrefix,
 		Groups:   []string{groupCluster, groupListen, groupSecurity, groupLimits, groupProcess},
-		Rows:     slices.Concat(clusterSettings(), frontRows()),
+		Rows:     slices.Concat(group(groupCluster, clusterSettings), frontRows()),
 		defaults: DefaultRouter, validate: (*Router).Validate,
 	}
 }
 
-func clusterSettings() []*SettingOf[Router] {
+func clusterSettings(r *Router) []*SettingOf[Router] {
 	return []*SettingOf[Router]{
 		{
-			Name: "cluster", Group: groupCluster, Example: "10.0.0.1:8342,10.0.0.2:8342",
+			Name: "cluster", Example: "10.0.0.1:8342,10.0.0.2:8342",
 			Help:   "addresses of one or more nodes, separated by commas; the router learns the other nodes from them",
 			Detail: "Required. All other settings are optional.",
-			bind:   func(r *Router) value { return stringValue{&r.Cluster, "host:port,…"} },
+			value:  stringValue{&r.Cluster, "host:port,…"},
 		},
 		{
-			Name: "cluster-user", Group: groupCluster, Example: "router",
+			Name: "cluster-user", Example: "router",
 			Help: "user name with which the router logs in to the nodes",
 			Detail: "This user must be an administrator, because the router gets the users of the cluster through it. " +
 				"The router's clients can do no more than this user.",
-			bind: func(r *Router) value { return stringValue{&r.ClusterUser, "name"} },
+			value: stringValue{&r.ClusterUser, "name"},
 		},
 		{
-			Name: "cluster-password-file", Group: groupCluster, Example: "/etc/vegadb/router.password",
+			Name: "cluster-password-file", Example: "/etc/vegadb/router.password",
 			Help:   "file with the password of cluster-user in its first line",
 			Detail: "There is no flag for the password itself, because other users of the machine could see it.",
-			bind:   func(r *Router) value { return stringValue{&r.ClusterPasswordFile, "file"} },
+			value:  stringValue{&r.ClusterPasswordFile, "file"},
 		},
 		{
-			Name: "cluster-tls", Group: groupCluster, Example: "true",
-			Help: "connect to the nodes with TLS and trust the system's certificate authorities",
-			bind: func(r *Router) value { return boolValue{&r.ClusterTLS} },
+			Name: "cluster-tls", Example: "true",
+			Help:  "connect to the nodes with TLS and trust the system's certificate authorities",
+			value: boolValue{&r.ClusterTLS},
 		},
 		{
-			Name: "cluster-tls-ca", Group: groupCluster, Example: "/etc/vegadb/nodes.crt",
-			Help: "PEM certificates of the CA that signs the nodes' certificates; turns on TLS to the nodes",
-			bind: func(r *Router) value { return stringValue{&r.ClusterTLSCA, "file"} },
+			Name: "cluster-tls-ca", Example: "/etc/vegadb/nodes.crt",
+			Help:  "PEM certificates of the CA that signs the nodes' certificates; turns on TLS to the nodes",
+			value: stringValue{&r.ClusterTLSCA, "file"},
 		},
 		{
-			Name: "cluster-tls-cert", Group: groupCluster, Example: "/etc/vegadb/router.crt",
-			Help: "PEM certificate of the router for its connections to the nodes",
-			bind: func(r *Router) value { return stringValue{&r.ClusterTLSCert, "file"} },
+			Name: "cluster-tls-cert", Example: "/etc/vegadb/router.crt",
+			Help:  "PEM certificate of the router for its connections to the nodes",
+			value: stringValue{&r.ClusterTLSCert, "file"},
 		},
 		{
-			Name: "cluster-tls-key", Group: groupCluster, Example: "/etc/vegadb/router.key",
-			Help: "PEM private key of cluster-tls-cert",
-			bind: func(r *Router) value { return stringValue{&r.ClusterTLSKey, "file"} },
+			Name: "cluster-tls-key", Example: "/etc/vegadb/router.key",
+			Help:  "PEM private key of cluster-tls-cert",
+			value: stringValue{&r.ClusterTLSKey, "file"},
 		},
 		{
-			Name: "cluster-tls-server-name", Group: groupCluster, Example: "db.example.com",
-			Help: "name that the nodes' certificates must contain, if it is not their host name",
-			bind: func(r *Router) value { return stringValue{&r.ClusterTLSName, "name"} },
+			Name: "cluster-tls-server-name", Example: "db.example.com",
+			Help:  "name that the nodes' certificates must contain, if it is not their host name",
+			value: stringValue{&r.ClusterTLSName, "name"},
 		},
 		{
-			Name: "cluster-connections", Group: groupCluster, Example: "4",
+			Name: "cluster-connections", Example: "4",
 			Help:   "connections to each node, shared by all clients",
 			Detail: "A small number is best, because requests are sent in batches.",
-			bind:   func(r *Router) value { return intValue{&r.ClusterConnections, 1, 16} },
+			value:  intValue{&r.ClusterConnections, 1, 16},
 		},
 		{
-			Name: "request-timeout", Group: groupCluster, Example: "2s",
+			Name: "request-timeout", Example: "2s",
 			Help: "timeout for a request without its own deadline, including retries",
 			Detail: "RESP requests have no deadline; native requests may have one. If a write " +
 				"gets no answer in time, its outcome is unknown, and the client gets that error.",
-			bind: func(r *Router) value {
-				return durationValue{&r.RequestTimeout, 10 * time.Millisecond, 10 * time.Minute, false}
-			},
+			value: durationValue{&r.RequestTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
 		},
 		{
-			Name: "max-requests", Group: groupCluster, Example: "10000",
+			Name: "max-requests", Example: "10000",
 			Help: "maximum number of requests in progress towards the cluster, over all connections",
 			Detail: "At the limit the router stops reading from " +
 				"clients until some requests are answered (backpressure).",
-			bind: func(r *Router) value { return intValue{&r.MaxRequests, 1, 10_000_000} },
+			value: intValue{&r.MaxRequests, 1, 10_000_000},
 		},
 	}
 }

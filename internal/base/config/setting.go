@@ -14,7 +14,18 @@ type SettingOf[T any] struct {
 	Example string // a value that is not the default, used in docs and tests
 	Runtime bool   // CONFIG SET may change it while the program runs
 
-	bind func(*T) value
+	value value // only for group
+	bind  func(*T) value
+}
+
+// group puts rows under a heading. rowsOf returns them with values that point into its argument.
+func group[T any](heading string, rowsOf func(*T) []*SettingOf[T]) []*SettingOf[T] {
+	rows := rowsOf(new(T))
+	for i, row := range rows {
+		row.Group = heading
+		row.bind = func(c *T) value { return rowsOf(c)[i].value }
+	}
+	return rows
 }
 
 // Setting is a row of the server's table.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -28,148 +29,141 @@ const (
 // Settings returns the table, in the order of the documentation. To add a setting, add a row here, a field
 // in Server, and its default in Default.
 func Settings() []*Setting {
-	var all []*Setting
-	for _, rows := range [][]*Setting{
-		listenSettings(), dataSettings(), peerSettings(), logSettings(),
-		userSettings(), securitySettings(), limitSettings(), commandLogSettings(), processSettings(),
-	} {
-		all = append(all, rows...)
-	}
-	return all
+	return slices.Concat(
+		group(groupListen, listenSettings), group(groupData, dataSettings),
+		group(groupCluster, peerSettings), group(groupLog, logSettings),
+		group(groupSecurity, userSettings), group(groupSecurity, securitySettings),
+		group(groupLimits, limitSettings),
+		group(groupProcess, commandLogSettings), group(groupProcess, processSettings),
+	)
 }
 
-func listenSettings() []*Setting {
+func listenSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "addr", Group: groupListen, Example: "127.0.0.1:7000",
+			Name: "addr", Example: "127.0.0.1:7000",
 			Help: "address for clients; one port serves both the native protocol and RESP",
 			Detail: "With port 0 the system chooses a free port. An address other than loopback " +
 				"needs `users-file`, `requirepass` or `tls-client-ca`, or an explicit `allow-no-auth`.",
-			bind: func(c *Server) value { return stringValue{&c.Addr, "host:port"} },
+			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
-			Name: "proxy-addr", Group: groupListen, Example: "127.0.0.1:7003",
+			Name: "proxy-addr", Example: "127.0.0.1:7003",
 			Help: "address where clients without cluster support find all data; none: no such port",
 			Detail: "Use this port for plain Redis clients, " +
 				"and `addr` for clients that support Redis Cluster. " +
 				"It forwards requests for other nodes' partitions and never answers `MOVED`. " +
 				"`auto` uses loopback and the data port plus 3 or, if that is taken, any free port. Users, " +
 				"TLS and limits are those of `addr`, and so is the rule for addresses other than loopback.",
-			bind: func(c *Server) value { return stringValue{&c.ProxyAddr, "host:port"} },
+			value: stringValue{&c.ProxyAddr, "host:port"},
 		},
 		{
-			Name: "proxy-timeout", Group: groupListen, Example: "30s",
+			Name: "proxy-timeout", Example: "30s",
 			Help: "timeout for a request that this node forwards to another one, including retries",
 			Detail: "An election takes up to two seconds. If a write gets no answer in time, its outcome is " +
 				"unknown, and the client gets that error. Raise it for scripts that run for seconds.",
-			bind: func(c *Server) value {
-				return durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false}
-			},
+			value: durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
 		},
 		{
-			Name: "unix-socket", Redis: "unixsocket", Group: groupListen, Example: "/run/vegadb/vega.sock",
+			Name: "unix-socket", Redis: "unixsocket", Example: "/run/vegadb/vega.sock",
 			Help: "path of a Unix socket for clients on this machine; empty for none",
 			Detail: "Its clients find all data, as at `proxy-addr`. Users and limits apply, TLS does not: " +
 				"with `tls-client-ca` and no password, only `unix-socket-mode` protects it.",
-			bind: func(c *Server) value { return stringValue{&c.UnixSocket, "file"} },
+			value: stringValue{&c.UnixSocket, "file"},
 		},
 		{
-			Name: "unix-socket-mode", Redis: "unixsocketperm", Group: groupListen, Example: "770",
-			Help: "permissions of unix-socket, as for chmod",
-			bind: func(c *Server) value { return modeValue{&c.UnixSocketMode} },
+			Name: "unix-socket-mode", Redis: "unixsocketperm", Example: "770",
+			Help:  "permissions of unix-socket, as for chmod",
+			value: modeValue{&c.UnixSocketMode},
 		},
 		{
-			Name: "sentinel-names", Group: groupListen, Example: "mymaster,sessions", Runtime: true,
+			Name: "sentinel-names", Example: "mymaster,sessions", Runtime: true,
 			Help: "names, separated by commas, under which clients of Redis Sentinel find this server",
 			Detail: "Each port answers the commands of Redis Sentinel. Give clients the proxy ports of some nodes " +
 				"as the addresses of their sentinels: see [Sentinel clients](redis-compatibility.md#sentinel-clients). " +
 				"Empty: `SENTINEL` is refused.",
-			bind: func(c *Server) value { return stringValue{&c.SentinelNames, "name,…"} },
+			value: stringValue{&c.SentinelNames, "name,…"},
 		},
 		{
-			Name: "admin-addr", Group: groupListen, Example: "127.0.0.1:7001",
+			Name: "admin-addr", Example: "127.0.0.1:7001",
 			Help:   "address for HTTP: health, metrics, statistics; empty for none",
 			Detail: "The same rule as for `addr`. But `tls-client-ca` does not protect this port.",
-			bind:   func(c *Server) value { return stringValue{&c.AdminAddr, "host:port"} },
+			value:  stringValue{&c.AdminAddr, "host:port"},
 		},
 		{
-			Name: "admin-hosts", Group: groupListen, Example: "db1.example.com,vega",
+			Name: "admin-hosts", Example: "db1.example.com,vega",
 			Help: "host names, separated by commas, that HTTP requests to admin-addr may use",
 			Detail: "IP addresses, `localhost` and the names in `admin-addr`, " +
 				"`advertise-addr` and `advertise-peer-addr` are always allowed. " +
 				"Other names are refused, because a web page could read the statistics through a name of its " +
 				"own that points to this address (DNS rebinding). `/healthz` and `/readyz` allow all names.",
-			bind: func(c *Server) value { return stringValue{&c.AdminHosts, "name,…"} },
+			value: stringValue{&c.AdminHosts, "name,…"},
 		},
 		{
-			Name: "console", Group: groupListen, Example: ConsoleWrite, Runtime: true,
+			Name: "console", Example: ConsoleWrite, Runtime: true,
 			Help: "what the console on admin-addr may do for its users: show statistics, read data, or everything",
 			Detail: "`none` shows statistics only. " +
 				"`read` also shows keys and values and executes commands that change nothing. " +
 				"`write` allows everything that the user's rules allow: writes, " +
 				"and the administration of the cluster. Without `users-file`, everybody who can reach " +
 				"`admin-addr` is an administrator; if `tls-client-ca` is set then, `none` applies.",
-			bind: func(c *Server) value {
-				return enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil}
-			},
+			value: enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil},
 		},
 		{
-			Name: "allow-no-auth", Group: groupListen, Example: "true",
+			Name: "allow-no-auth", Example: "true",
 			Help: "allow access without a password from other machines",
 			Detail: "Every machine that can reach the server can then read and write everything. " +
 				"Use this only in networks where every host is trusted.",
-			bind: func(c *Server) value { return boolValue{&c.AllowNoAuth} },
+			value: boolValue{&c.AllowNoAuth},
 		},
 	}
 }
 
-func dataSettings() []*Setting {
+func dataSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "data-dir", Redis: "dir", Group: groupData, Example: "/var/lib/vegadb",
+			Name: "data-dir", Redis: "dir", Example: "/var/lib/vegadb",
 			Help:   "directory for the log and the snapshots; created if it does not exist",
 			Detail: "Only one server at a time can use a directory. A second one does not start.",
-			bind:   func(c *Server) value { return stringValue{&c.DataDir, "dir"} },
+			value:  stringValue{&c.DataDir, "dir"},
 		},
 		{
-			Name: "in-memory", Group: groupData, Example: "true",
+			Name: "in-memory", Example: "true",
 			Help:   "store nothing on disk; all data is lost when the server stops",
 			Detail: "`data-dir`, `fsync` and the settings of the log and the snapshots then have no effect.",
-			bind:   func(c *Server) value { return boolValue{&c.InMemory} },
+			value:  boolValue{&c.InMemory},
 		},
 		{
-			Name: "fsync", Redis: "appendfsync", Group: groupData, Example: FsyncEverySec,
+			Name: "fsync", Redis: "appendfsync", Example: FsyncEverySec,
 			Help: "when writes reach the disk: before the reply, within a second, or when the system decides",
 			Detail: "In a power cut, `always` loses no acknowledged write, " +
 				"`everysec` may lose the last second, and `never` may lose everything that the operating " +
 				"system had not yet written. If only the process dies, no policy loses a write.",
-			bind: func(c *Server) value {
-				return enumValue{
-					&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever},
-				}
+			value: enumValue{
+				&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever},
 			},
 		},
 		{
-			Name: "partitions", Group: groupData, Example: "16",
+			Name: "partitions", Example: "16",
 			Help: "number of partitions, without automatic splits; 0: the cluster decides",
 			Detail: "Leave it out. A new node then begins with one partition, and the cluster splits it when that helps. " +
 				"Two kinds of node cannot split, and begin with 16: one without a peer address on more than 8 CPUs, " +
 				"and one with replicas 1. With a number, the cluster's setting auto-split begins as off. " +
 				"The server does not start if its directory or its cluster began with another number.",
-			bind: func(c *Server) value { return intValue{&c.Partitions, 0, 4096} },
+			value: intValue{&c.Partitions, 0, 4096},
 		},
 		{
-			Name: "memory-limit", Redis: "maxmemory", Group: groupData, Example: "2GiB", Runtime: true,
+			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
 			Detail: "Counts keys, values and the overhead of the table, " +
 				"as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). " +
 				"Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. " +
 				"If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. " +
 				"In a cluster, writes fail when any node with a copy of the key is above its limit.",
-			bind: func(c *Server) value { return sizeValue{&c.MemoryLimit, 1, maxSize, true} },
+			value: sizeValue{&c.MemoryLimit, 1, maxSize, true},
 		},
 		{
-			Name: "eviction", Redis: "maxmemory-policy", Group: groupData, Example: "allkeys-lru", Runtime: true,
+			Name: "eviction", Redis: "maxmemory-policy", Example: "allkeys-lru", Runtime: true,
 			Help: "keys to delete at the memory limit: allkeys-lru, volatile-ttl …",
 			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, " +
 				"`volatile-…` among those that expire. `lru`: " +
@@ -177,10 +171,10 @@ func dataSettings() []*Setting {
 				"first those that were used only once ([how](decisions/0047-eviction-by-generations.md)); " +
 				"`random`: any; `ttl`: those that expire first. In a cluster, " +
 				"the leader of a partition chooses, so set it on all nodes.",
-			bind: func(c *Server) value { return enumValue{&c.Eviction, EvictionPolicies(), nil} },
+			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},
 		{
-			Name: "keyspace-events", Redis: "notify-keyspace-events", Group: groupData, Example: "KEA", Runtime: true,
+			Name: "keyspace-events", Redis: "notify-keyspace-events", Example: "KEA", Runtime: true,
 			Help: "changes of keys that are published to subscribers, with Redis's letters",
 			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, " +
 				"then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, " +
@@ -188,18 +182,18 @@ func dataSettings() []*Setting {
 				"`o` (overwritten keys), `c` (changed types), `m` (reads of absent keys). `S`, `T`, `I`, `V`: " +
 				"in the channels `__subkey…`, with the fields of a hash. In a cluster, each node publishes the " +
 				"changes of the keys of which it has a replica, to its own subscribers.",
-			bind: func(c *Server) value { return eventsValue{&c.KeyspaceEvents} },
+			value: eventsValue{&c.KeyspaceEvents},
 		},
 		{
-			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Group: groupData, Example: "1MiB",
+			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",
 			Help: "largest value of one key",
 			Detail: "The limit of a string, and of each element or field of a collection; " +
 				"a key may have 512 KiB. Each node checks only the writes of its own clients, " +
 				"so nodes may have different values while you change the setting.",
-			bind: func(c *Server) value { return sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false} },
+			value: sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false},
 		},
 		{
-			Name: "read-consistency", Group: groupData, Example: "lease", Runtime: true,
+			Name: "read-consistency", Example: "lease", Runtime: true,
 			Help: "default consistency level of reads in a cluster",
 			Detail: "One of `linearizable`, `lease`, `session`, `bounded`, `local`. `linearizable`: " +
 				"the read sees every write that was acknowledged before it. `lease`: " +
@@ -209,190 +203,186 @@ func dataSettings() []*Setting {
 				"it sees every write older than `read-max-age`. `local`: " +
 				"it sees the present data of the node, which may be old. Any replica can answer the last three. " +
 				"A connection or a request may choose another level. A single node is always linearizable.",
-			bind: func(c *Server) value { return enumValue{&c.ReadConsistency, ReadLevels(), nil} },
+			value: enumValue{&c.ReadConsistency, ReadLevels(), nil},
 		},
 		{
-			Name: "read-max-age", Group: groupData, Example: "200ms", Runtime: true,
-			Help: "default maximum age of the data for reads with level bounded",
-			bind: func(c *Server) value {
-				return durationValue{&c.ReadMaxAge, time.Millisecond, time.Hour, false}
-			},
+			Name: "read-max-age", Example: "200ms", Runtime: true,
+			Help:  "default maximum age of the data for reads with level bounded",
+			value: durationValue{&c.ReadMaxAge, time.Millisecond, time.Hour, false},
 		},
 		{
-			Name: "sweep-budget", Group: groupData, Example: "5ms",
+			Name: "sweep-budget", Example: "5ms",
 			Help:   "time spent every 100 ms on removing expired keys from memory",
 			Detail: "Clients never see an expired key. This setting only limits how long such keys still use memory.",
-			bind: func(c *Server) value {
-				return durationValue{&c.SweepBudget, 10 * time.Microsecond, 50 * time.Millisecond, false}
-			},
+			value:  durationValue{&c.SweepBudget, 10 * time.Microsecond, 50 * time.Millisecond, false},
 		},
 	}
 }
 
-func peerSettings() []*Setting {
+func peerSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "peer-addr", Group: groupCluster, Example: "127.0.0.1:8344",
+			Name: "peer-addr", Example: "127.0.0.1:8344",
 			Help: "address for other nodes; auto: only if a setting below needs it; none: single node without peers",
 			Detail: "`auto` opens a port on loopback if `cluster-secret-file`, `peer-tls-cert`, " +
 				"`join` or `advertise-peer-addr` is set. It uses the data port plus 2 or, " +
 				"if that is taken, any free port. Peers must authenticate: set `cluster-secret-file`, " +
 				"or `peer-tls-cert`, `peer-tls-key` and `peer-tls-ca`, " +
 				"or `allow-no-auth`. A node with `in-memory` has no peers.",
-			bind: func(c *Server) value { return stringValue{&c.PeerAddr, "host:port"} },
+			value: stringValue{&c.PeerAddr, "host:port"},
 		},
 		{
-			Name: "join", Group: groupCluster, Example: "10.0.0.1:8344,10.0.0.2:8344",
+			Name: "join", Example: "10.0.0.1:8344,10.0.0.2:8344",
 			Help: "peer addresses of the cluster that a new node joins; may include its own",
 			Detail: "All nodes can have the same list, with their own address in it. " +
 				"If all of them are new, the first one of the list begins the cluster. " +
 				"Needed only with a new data directory. Later the node remembers its peers. " +
 				"It uses this list again only if all peers have changed their addresses at the same time.",
-			bind: func(c *Server) value { return stringValue{&c.Join, "host:port,…"} },
+			value: stringValue{&c.Join, "host:port,…"},
 		},
 		{
-			Name: "cluster-secret-file", Group: groupCluster, Example: "/etc/vegadb/cluster.secret",
+			Name: "cluster-secret-file", Example: "/etc/vegadb/cluster.secret",
 			Help: "file with the secret that all nodes of a cluster share; created if it does not exist",
 			Detail: "Nodes authenticate each other with this secret: 64 hexadecimal digits, " +
 				"the same on every node. A node with `join` does not create the file. " +
 				"`vega-client cluster token` prints the secret of a running cluster. " +
 				"The secret does not encrypt the traffic between nodes; " +
 				"in a network where others can read or change it, use `peer-tls-cert` instead.",
-			bind: func(c *Server) value { return stringValue{&c.ClusterSecretFile, "file"} },
+			value: stringValue{&c.ClusterSecretFile, "file"},
 		},
 		{
-			Name: "advertise-addr", Group: groupCluster, Example: "db1.example.com:8342",
-			Help: "address at which clients reach this node, if it differs from addr",
-			bind: func(c *Server) value { return stringValue{&c.AdvertiseAddr, "host:port"} },
+			Name: "advertise-addr", Example: "db1.example.com:8342",
+			Help:  "address at which clients reach this node, if it differs from addr",
+			value: stringValue{&c.AdvertiseAddr, "host:port"},
 		},
 		{
-			Name: "advertise-peer-addr", Group: groupCluster, Example: "db1.example.com:8344",
-			Help: "address at which other nodes reach this node, if it differs from peer-addr",
-			bind: func(c *Server) value { return stringValue{&c.AdvertisePeerAddr, "host:port"} },
+			Name: "advertise-peer-addr", Example: "db1.example.com:8344",
+			Help:  "address at which other nodes reach this node, if it differs from peer-addr",
+			value: stringValue{&c.AdvertisePeerAddr, "host:port"},
 		},
 		{
-			Name: "replicas", Group: groupCluster, Example: "5",
+			Name: "replicas", Example: "5",
 			Help: "replicas of each partition, when this node creates a cluster",
 			Detail: "A cluster with fewer nodes has fewer replicas. Later, " +
 				"change the number with `vega-client cluster settings replicas`.",
-			bind: func(c *Server) value { return intValue{&c.Replicas, 1, 9} },
+			value: intValue{&c.Replicas, 1, 9},
 		},
 		{
-			Name: "zone", Group: groupCluster, Example: "rack-4",
-			Help: "failure zone of this node, such as a rack; replicas are spread over zones",
-			bind: func(c *Server) value { return stringValue{&c.Zone, "name"} },
+			Name: "zone", Example: "rack-4",
+			Help:  "failure zone of this node, such as a rack; replicas are spread over zones",
+			value: stringValue{&c.Zone, "name"},
 		},
 		{
-			Name: "capacity", Group: groupCluster, Example: "2",
-			Help: "weight of this node; a node with 2 gets twice as many replicas as a node with 1",
-			bind: func(c *Server) value { return intValue{&c.Capacity, 1, 1000} },
+			Name: "capacity", Example: "2",
+			Help:  "weight of this node; a node with 2 gets twice as many replicas as a node with 1",
+			value: intValue{&c.Capacity, 1, 1000},
 		},
 		{
-			Name: "peer-tls-cert", Group: groupCluster, Example: "/etc/vegadb/peer.crt",
+			Name: "peer-tls-cert", Example: "/etc/vegadb/peer.crt",
 			Help:   "PEM certificate chain of this node for its peers; reloaded when the file changes",
 			Detail: "It must be valid for both server and client use. Nodes then use mutual TLS.",
-			bind:   func(c *Server) value { return stringValue{&c.PeerTLSCert, "file"} },
+			value:  stringValue{&c.PeerTLSCert, "file"},
 		},
 		{
-			Name: "peer-tls-key", Group: groupCluster, Example: "/etc/vegadb/peer.key",
-			Help: "PEM private key of peer-tls-cert",
-			bind: func(c *Server) value { return stringValue{&c.PeerTLSKey, "file"} },
+			Name: "peer-tls-key", Example: "/etc/vegadb/peer.key",
+			Help:  "PEM private key of peer-tls-cert",
+			value: stringValue{&c.PeerTLSKey, "file"},
 		},
 		{
-			Name: "peer-tls-ca", Group: groupCluster, Example: "/etc/vegadb/peers-ca.crt",
-			Help: "PEM certificates of the CA that signs the certificates of all nodes",
-			bind: func(c *Server) value { return stringValue{&c.PeerTLSCA, "file"} },
+			Name: "peer-tls-ca", Example: "/etc/vegadb/peers-ca.crt",
+			Help:  "PEM certificates of the CA that signs the certificates of all nodes",
+			value: stringValue{&c.PeerTLSCA, "file"},
 		},
 	}
 }
 
-func logSettings() []*Setting {
+func logSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "log-segment-bytes", Group: groupLog, Example: "256MiB",
+			Name: "log-segment-bytes", Example: "256MiB",
 			Help: "size of one file of the log",
 			Detail: "The space is allocated in advance. The server uses a larger size " +
 				"if `max-value-bytes`, or a larger value from another node, needs it.",
-			bind: func(c *Server) value { return sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false} },
+			value: sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false},
 		},
 		{
-			Name: "log-queue-bytes", Group: groupLog, Example: "128MiB",
-			Help: "size of the queue of writes that wait for the disk; when it is full, writes get the error BUSY",
-			bind: func(c *Server) value { return sizeValue{&c.LogQueueBytes, 1 << 20, 16 << 30, false} },
+			Name: "log-queue-bytes", Example: "128MiB",
+			Help:  "size of the queue of writes that wait for the disk; when it is full, writes get the error BUSY",
+			value: sizeValue{&c.LogQueueBytes, 1 << 20, 16 << 30, false},
 		},
 		{
-			Name: "snapshot-log-bytes", Group: groupLog, Example: "1GiB",
+			Name: "snapshot-log-bytes", Example: "1GiB",
 			Help:   "write snapshots when the log is larger than this and larger than the data",
 			Detail: "A longer log needs more disk space and more time at the next start.",
-			bind:   func(c *Server) value { return sizeValue{&c.SnapshotLogBytes, 1 << 20, maxSize, false} },
+			value:  sizeValue{&c.SnapshotLogBytes, 1 << 20, maxSize, false},
 		},
 		{
-			Name: "snapshot-keep", Group: groupLog, Example: "3",
+			Name: "snapshot-keep", Example: "3",
 			Help:   "number of snapshots to keep of each partition",
 			Detail: "The server uses an older snapshot if the newest is damaged.",
-			bind:   func(c *Server) value { return intValue{&c.SnapshotKeep, 1, 100} },
+			value:  intValue{&c.SnapshotKeep, 1, 100},
 		},
 		{
-			Name: "snapshot-rate", Group: groupLog, Example: "50MiB",
-			Help: "rate limit for writing snapshots, in bytes per second; 0 for no limit",
-			bind: func(c *Server) value { return sizeValue{&c.SnapshotRate, 64 << 10, maxSize, true} },
+			Name: "snapshot-rate", Example: "50MiB",
+			Help:  "rate limit for writing snapshots, in bytes per second; 0 for no limit",
+			value: sizeValue{&c.SnapshotRate, 64 << 10, maxSize, true},
 		},
 		{
-			Name: "history", Group: groupLog, Example: "24h",
+			Name: "history", Example: "24h",
 			Help:   "how long to keep the committed changes on the disk; 0 to record none",
 			Detail: "The change feed and cluster undo read them. Use the same value on all nodes.",
-			bind:   func(c *Server) value { return durationValue{&c.History, time.Minute, maxDuration, true} },
+			value:  durationValue{&c.History, time.Minute, maxDuration, true},
 		},
 		{
-			Name: "history-disk-percent", Group: groupLog, Example: "25",
+			Name: "history-disk-percent", Example: "25",
 			Help:   "share of the free disk space that the history may use; the oldest changes go first",
 			Detail: "The space of the history itself counts as free, and that for the next snapshots does not.",
-			bind:   func(c *Server) value { return intValue{&c.HistoryDiskPercent, 1, 40} },
+			value:  intValue{&c.HistoryDiskPercent, 1, 40},
 		},
 	}
 }
 
-func securitySettings() []*Setting {
+func securitySettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "auth-failures-per-minute", Group: groupSecurity, Example: "5",
-			Help: "failed logins per minute from one address; then it must wait; 0 for no limit",
-			bind: func(c *Server) value { return intValue{&c.AuthFailuresPerMinute, 0, 1_000_000} },
+			Name: "auth-failures-per-minute", Example: "5",
+			Help:  "failed logins per minute from one address; then it must wait; 0 for no limit",
+			value: intValue{&c.AuthFailuresPerMinute, 0, 1_000_000},
 		},
 		{
-			Name: "tls-cert", Group: groupSecurity, Example: "/etc/vegadb/server.crt",
+			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
 			Help:   "PEM certificate chain; turns on TLS for the data port; reloaded when the file changes",
 			Detail: "Connections without TLS are then refused.",
-			bind:   func(c *Server) value { return stringValue{&c.TLSCert, "file"} },
+			value:  stringValue{&c.TLSCert, "file"},
 		},
 		{
-			Name: "tls-key", Group: groupSecurity, Example: "/etc/vegadb/server.key",
-			Help: "PEM private key of tls-cert",
-			bind: func(c *Server) value { return stringValue{&c.TLSKey, "file"} },
+			Name: "tls-key", Example: "/etc/vegadb/server.key",
+			Help:  "PEM private key of tls-cert",
+			value: stringValue{&c.TLSKey, "file"},
 		},
 		{
-			Name: "tls-client-ca", Group: groupSecurity, Example: "/etc/vegadb/clients.crt",
-			Help: "PEM certificates of the CA that signs client certificates; clients then need one",
-			bind: func(c *Server) value { return stringValue{&c.TLSClientCA, "file"} },
+			Name: "tls-client-ca", Example: "/etc/vegadb/clients.crt",
+			Help:  "PEM certificates of the CA that signs client certificates; clients then need one",
+			value: stringValue{&c.TLSClientCA, "file"},
 		},
 		{
-			Name: "tls-min-version", Group: groupSecurity, Example: "1.2",
-			Help: "minimum TLS version",
-			bind: func(c *Server) value { return enumValue{&c.TLSMinVersion, []string{"1.2", "1.3"}, nil} },
+			Name: "tls-min-version", Example: "1.2",
+			Help:  "minimum TLS version",
+			value: enumValue{&c.TLSMinVersion, []string{"1.2", "1.3"}, nil},
 		},
 		{
-			Name: "admin-tls", Group: groupSecurity, Example: "true",
+			Name: "admin-tls", Example: "true",
 			Help: "serve HTTPS on the admin address, with tls-cert and tls-key",
 			Detail: "All paths then need HTTPS, also those of health checks and metrics. " +
 				"Clients need no certificate: they log in with a password.",
-			bind: func(c *Server) value { return boolValue{&c.AdminTLS} },
+			value: boolValue{&c.AdminTLS},
 		},
 		{
-			Name: "debug-endpoints", Group: groupSecurity, Example: "true",
+			Name: "debug-endpoints", Example: "true",
 			Help: "serve /debug/pprof on the admin address",
 			Detail: "Profiles show memory contents and slow the server down. " +
 				"Turn this on only while you investigate a problem.",
-			bind: func(c *Server) value { return boolValue{&c.DebugEndpoints} },
+			value: boolValue{&c.DebugEndpoints},
 		},
 	}
 }
@@ -400,135 +390,125 @@ func securitySettings() []*Setting {
 // DefaultTCPKeepalive is the default of tcp-keepalive, as in Redis.
 const DefaultTCPKeepalive = 5 * time.Minute
 
-func limitSettings() []*Setting {
+func limitSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "max-connections", Redis: "maxclients", Group: groupLimits, Example: "500", Runtime: true,
+			Name: "max-connections", Redis: "maxclients", Example: "500", Runtime: true,
 			Help: "maximum number of connections",
 			Detail: "The limit on open files (`ulimit -n`) can allow fewer: " +
 				"some are kept for the log, snapshots and peers. The log says so at the start.",
-			bind: func(c *Server) value { return intValue{&c.MaxConnections, 1, 10_000_000} },
+			value: intValue{&c.MaxConnections, 1, 10_000_000},
 		},
 		{
-			Name: "max-connections-per-address", Group: groupLimits, Example: "100", Runtime: true,
-			Help: "maximum number of connections from one address; 0 for no limit",
-			bind: func(c *Server) value { return intValue{&c.MaxConnectionsPerAddress, 0, 10_000_000} },
+			Name: "max-connections-per-address", Example: "100", Runtime: true,
+			Help:  "maximum number of connections from one address; 0 for no limit",
+			value: intValue{&c.MaxConnectionsPerAddress, 0, 10_000_000},
 		},
 		{
-			Name: "max-query-bytes", Redis: "client-query-buffer-limit", Group: groupLimits, Example: "128MiB",
+			Name: "max-query-bytes", Redis: "client-query-buffer-limit", Example: "128MiB",
 			Help:   "maximum size of one command with all its arguments",
 			Detail: "At least `max-value-bytes` plus 64 KiB, so that the largest value can be written.",
-			bind:   func(c *Server) value { return sizeValue{&c.MaxQueryBytes, 64 << 10, 2 << 30, false} },
+			value:  sizeValue{&c.MaxQueryBytes, 64 << 10, 2 << 30, false},
 		},
 		{
-			Name: "max-pipeline-bytes", Group: groupLimits, Example: "16MiB",
+			Name: "max-pipeline-bytes", Example: "16MiB",
 			Help: "maximum input of one connection that waits for earlier commands; above it: closed",
 			Detail: "One command of up to `max-query-bytes` is not counted. " +
 				"Commands wait while earlier writes are being written to the disk.",
-			bind: func(c *Server) value { return sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false} },
+			value: sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false},
 		},
 		{
-			Name: "output-limit", Group: groupLimits, Example: "32MiB", Runtime: true,
+			Name: "output-limit", Example: "32MiB", Runtime: true,
 			Help: "maximum size of unsent replies of one connection; above it: closed",
 			Detail: "A client may send a whole pipeline before it reads the first reply, if the replies fit. " +
 				"Above the limit it gets an error. A client that only reads slowly is slowed down.",
-			bind: func(c *Server) value { return sizeValue{&c.OutputLimit, 64 << 10, maxSize, false} },
+			value: sizeValue{&c.OutputLimit, 64 << 10, maxSize, false},
 		},
 		{
-			Name: "buffer-limit", Group: groupLimits, Example: "2GiB", Runtime: true,
+			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "memory for the requests, replies and scripts of all connections together",
 			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, " +
 				"the connections that hold the most get errors, and small requests continue.",
-			bind: func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
+			value: sizeValue{&c.BufferLimit, 1 << 20, maxSize, false},
 		},
 		{
-			Name: "work-limit", Group: groupLimits, Example: "500000000", Runtime: true,
+			Name: "work-limit", Example: "500000000", Runtime: true,
 			Help: "elements that one command, or the writes of one transaction or script, may visit",
 			Detail: "A command above the limit gets an error and changes nothing. A union of 30 sets with a million " +
 				"members each visits 30 million. Other writes to the partition wait meanwhile, on every replica.",
-			bind: func(c *Server) value { return intValue{&c.WorkLimit, 1000, math.MaxInt32} },
+			value: intValue{&c.WorkLimit, 1000, math.MaxInt32},
 		},
 		{
-			Name: "handshake-timeout", Group: groupLimits, Example: "10s", Runtime: true,
-			Help: "timeout for the TLS and native handshakes and, with a users file, for the login",
-			bind: func(c *Server) value {
-				return durationValue{&c.HandshakeTimeout, 100 * time.Millisecond, maxDuration, false}
-			},
+			Name: "handshake-timeout", Example: "10s", Runtime: true,
+			Help:  "timeout for the TLS and native handshakes and, with a users file, for the login",
+			value: durationValue{&c.HandshakeTimeout, 100 * time.Millisecond, maxDuration, false},
 		},
 		{
-			Name: "frame-timeout", Group: groupLimits, Example: "1m", Runtime: true,
+			Name: "frame-timeout", Example: "1m", Runtime: true,
 			Help:   "timeout for receiving one complete command, from its first byte",
 			Detail: "It applies to the whole command, so a client cannot hold memory by sending one byte at a time.",
-			bind: func(c *Server) value {
-				return durationValue{&c.FrameTimeout, 100 * time.Millisecond, maxDuration, false}
-			},
+			value:  durationValue{&c.FrameTimeout, 100 * time.Millisecond, maxDuration, false},
 		},
 		{
-			Name: "write-timeout", Group: groupLimits, Example: "10s", Runtime: true,
-			Help: "timeout for a client that does not read its replies",
-			bind: func(c *Server) value {
-				return durationValue{&c.WriteTimeout, 100 * time.Millisecond, maxDuration, false}
-			},
+			Name: "write-timeout", Example: "10s", Runtime: true,
+			Help:  "timeout for a client that does not read its replies",
+			value: durationValue{&c.WriteTimeout, 100 * time.Millisecond, maxDuration, false},
 		},
 		{
-			Name: "idle-timeout", Redis: "timeout", Group: groupLimits, Example: "5m", Runtime: true,
-			Help: "timeout for a connection without commands; 0 for never",
-			bind: func(c *Server) value { return durationValue{&c.IdleTimeout, time.Second, maxDuration, true} },
+			Name: "idle-timeout", Redis: "timeout", Example: "5m", Runtime: true,
+			Help:  "timeout for a connection without commands; 0 for never",
+			value: durationValue{&c.IdleTimeout, time.Second, maxDuration, true},
 		},
 		{
-			Name: "tcp-keepalive", Group: groupLimits, Example: "1m", Runtime: true, Redis: "tcp-keepalive",
+			Name: "tcp-keepalive", Example: "1m", Runtime: true, Redis: "tcp-keepalive",
 			Help:   "idle time after which the system checks that a client is still there; 0 for never",
 			Detail: "A change applies to new connections.",
-			bind:   func(c *Server) value { return durationValue{&c.TCPKeepalive, time.Second, 9 * time.Hour, true} },
+			value:  durationValue{&c.TCPKeepalive, time.Second, 9 * time.Hour, true},
 		},
 	}
 }
 
-func processSettings() []*Setting {
+func processSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "busy-reply-threshold", Redis: "lua-time-limit", Group: groupProcess, Example: "5000", Runtime: true,
+			Name: "busy-reply-threshold", Redis: "lua-time-limit", Example: "5000", Runtime: true,
 			Help: "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
 			Detail: "A slow script blocks no other command. " +
 				"Set this only for programs that notice such a script by the error BUSY, as with Redis.",
-			bind: func(c *Server) value { return intValue{&c.BusyAfter, 0, 1 << 30} },
+			value: intValue{&c.BusyAfter, 0, 1 << 30},
 		},
 		{
-			Name: "io-threads", Redis: "io-threads", Group: groupProcess, Example: "4",
-			Help: "number of event loops for connections; 0 for half the number of CPUs",
-			bind: func(c *Server) value { return intValue{&c.IOThreads, 0, 1024} },
+			Name: "io-threads", Redis: "io-threads", Example: "4",
+			Help:  "number of event loops for connections; 0 for half the number of CPUs",
+			value: intValue{&c.IOThreads, 0, 1024},
 		},
 		{
-			Name: "log-format", Group: groupProcess, Example: "json",
-			Help: "format of the log on standard error",
-			bind: func(c *Server) value { return enumValue{&c.LogFormat, []string{"text", "json"}, nil} },
+			Name: "log-format", Example: "json",
+			Help:  "format of the log on standard error",
+			value: enumValue{&c.LogFormat, []string{"text", "json"}, nil},
 		},
 		{
-			Name: "otlp-endpoint", Group: groupProcess, Example: "http://127.0.0.1:4318",
+			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",
 			Help: "OpenTelemetry collector that gets traces; empty for none",
 			Detail: "Commands that take 100 ms or more become spans, and those that a " +
 				"client traces ([how](operations.md#traces)). Metrics are at `/metrics`.",
-			bind: func(c *Server) value { return stringValue{&c.OTLPEndpoint, "url"} },
+			value: stringValue{&c.OTLPEndpoint, "url"},
 		},
 		{
-			Name: "trace-every", Group: groupProcess, Example: "10000",
-			Help: "with otlp-endpoint: also trace one in this number of commands; 0 for none",
-			bind: func(c *Server) value { return intValue{&c.TraceEvery, 0, 1 << 30} },
+			Name: "trace-every", Example: "10000",
+			Help:  "with otlp-endpoint: also trace one in this number of commands; 0 for none",
+			value: intValue{&c.TraceEvery, 0, 1 << 30},
 		},
 		{
-			Name: "log-level", Group: groupProcess, Example: "debug", Runtime: true,
-			Help: "minimum level of messages in the log",
-			bind: func(c *Server) value {
-				return enumValue{&c.LogLevel, []string{"debug", "info", "warn", "error"}, nil}
-			},
+			Name: "log-level", Example: "debug", Runtime: true,
+			Help:  "minimum level of messages in the log",
+			value: enumValue{&c.LogLevel, []string{"debug", "info", "warn", "error"}, nil},
 		},
 		{
-			Name: "shutdown-timeout", Group: groupProcess, Example: "3s",
+			Name: "shutdown-timeout", Example: "3s",
 			Help:   "time that running commands have to finish after SIGTERM",
 			Detail: "Connections that are still busy are then closed. The log is flushed in any case.",
-			bind: func(c *Server) value {
-				return durationValue{&c.ShutdownTimeout, 100 * time.Millisecond, 10 * time.Minute, false}
-			},
+			value:  durationValue{&c.ShutdownTimeout, 100 * time.Millisecond, 10 * time.Minute, false},
 		},
 	}
 }

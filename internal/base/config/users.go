@@ -18,41 +18,39 @@ func (c *Server) ExpectsPasswords() bool {
 	return c.HasPasswords() || c.Join != "" && c.TLSClientCA == ""
 }
 
-func userSettings() []*Setting {
+func userSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
-			Name: "users-file", Redis: "aclfile", Group: groupSecurity, Example: "/etc/vegadb/users.acl",
+			Name: "users-file", Redis: "aclfile", Example: "/etc/vegadb/users.acl",
 			Help: "ACL file with the first users of a new cluster; a start or SIGHUP applies an edit",
 			Detail: "Without this file and `requirepass`, every client is an administrator " +
 				"until `ACL SETUSER` changes that. See [where users come from](acl.md#where-users-come-from).",
-			bind: func(c *Server) value { return stringValue{&c.UsersFile, "file"} },
+			value: stringValue{&c.UsersFile, "file"},
 		},
 		{
-			Name: "requirepass", Group: groupSecurity, Example: "a-long-password", Runtime: true,
+			Name: "requirepass", Example: "a-long-password", Runtime: true,
 			Help: "password of the user default",
 			Detail: "It counts as a part of the users file, unless that gives `default` a password. " +
 				"`CONFIG SET requirepass` changes the password in the whole cluster. " +
 				"Other users of the machine can see a flag, so prefer the file or the environment.",
-			bind: func(c *Server) value { return passwordValue{stringValue{&c.RequirePass, "password"}} },
+			value: passwordValue{stringValue{&c.RequirePass, "password"}},
 		},
 		{
-			Name: "acl-pubsub-default", Group: groupSecurity, Example: AllChannels, Runtime: true,
-			Help: "channels of a new user or selector",
-			bind: func(c *Server) value {
-				return enumValue{&c.ACLPubSubDefault, []string{ResetChannels, AllChannels}, nil}
-			},
+			Name: "acl-pubsub-default", Example: AllChannels, Runtime: true,
+			Help:  "channels of a new user or selector",
+			value: enumValue{&c.ACLPubSubDefault, []string{ResetChannels, AllChannels}, nil},
 		},
 		{
-			Name: "acl-password-hash", Group: groupSecurity, Example: HashSHA256, Runtime: true,
+			Name: "acl-password-hash", Example: HashSHA256, Runtime: true,
 			Help: "hash for new passwords of ACL SETUSER and requirepass",
 			Detail: "`sha256` is that of Redis. Use it only for long random passwords, " +
 				"if a tool compares the hashes or Redis has to read the users.",
-			bind: func(c *Server) value { return enumValue{&c.ACLPasswordHash, []string{HashPBKDF2, HashSHA256}, nil} },
+			value: enumValue{&c.ACLPasswordHash, []string{HashPBKDF2, HashSHA256}, nil},
 		},
 		{
-			Name: "acllog-max-len", Group: groupSecurity, Example: "1000", Runtime: true,
-			Help: "number of entries that ACL LOG keeps",
-			bind: func(c *Server) value { return intValue{&c.ACLLogMaxLen, 0, 10_000} },
+			Name: "acllog-max-len", Example: "1000", Runtime: true,
+			Help:  "number of entries that ACL LOG keeps",
+			value: intValue{&c.ACLLogMaxLen, 0, 10_000},
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -100,12 +101,7 @@ func (v intValue) Set(text string) error {
 func (v intValue) String() string { return strconv.Itoa(*v.p) }
 func (v intValue) Type() string   { return "number" }
 func (v intValue) redis() string  { return v.String() }
-func (v intValue) check() error {
-	if *v.p < v.min || *v.p > v.max {
-		return fmt.Errorf("%d is outside %d to %d", *v.p, v.min, v.max)
-	}
-	return nil
-}
+func (v intValue) check() error   { return checkRange(*v.p, v.min, v.max, strconv.Itoa, false, "") }
 
 // modeValue is the permissions of a file, as an octal number.
 type modeValue struct{ p *fs.FileMode }
@@ -148,17 +144,19 @@ func (v sizeValue) String() string { return FormatSize(*v.p) }
 func (v sizeValue) Type() string   { return "size" }
 func (v sizeValue) redis() string  { return strconv.FormatInt(*v.p, 10) }
 func (v sizeValue) check() error {
-	if *v.p == 0 && v.zeroOK {
+	return checkRange(*v.p, v.min, v.max, FormatSize, v.zeroOK, "none")
+}
+
+// checkRange checks the limits of a number. With zeroOK, 0 is accepted too, and zero says what it means.
+func checkRange[N ~int | ~int64](n, low, high N, format func(N) string, zeroOK bool, zero string) error {
+	if low <= n && n <= high || n == 0 && zeroOK {
 		return nil
 	}
-	if *v.p < v.min || *v.p > v.max {
-		zero := ""
-		if v.zeroOK {
-			zero = " (or 0 for none)"
-		}
-		return fmt.Errorf("%s is outside %s to %s%s", FormatSize(*v.p), FormatSize(v.min), FormatSize(v.max), zero)
+	err := fmt.Errorf("%s is outside %s to %s", format(n), format(low), format(high))
+	if zeroOK {
+		return fmt.Errorf("%w (or 0 for %s)", err, zero)
 	}
-	return nil
+	return err
 }
 
 // durationValue is a Go duration ("30s", "2m"). A number without unit means seconds, as for timeouts in
@@ -186,18 +184,7 @@ func (v durationValue) String() string { return formatDuration(*v.p) }
 func (v durationValue) Type() string   { return "duration" }
 func (v durationValue) redis() string  { return strconv.FormatInt(int64(*v.p/time.Second), 10) }
 func (v durationValue) check() error {
-	if *v.p == 0 && v.zeroOK {
-		return nil
-	}
-	if *v.p < v.min || *v.p > v.max {
-		zero := ""
-		if v.zeroOK {
-			zero = " (or 0 for never)"
-		}
-		return fmt.Errorf("%s is outside %s to %s%s",
-			formatDuration(*v.p), formatDuration(v.min), formatDuration(v.max), zero)
-	}
-	return nil
+	return checkRange(*v.p, v.min, v.max, formatDuration, v.zeroOK, "never")
 }
 
 func parseDuration(text string) (time.Duration, error) {
@@ -239,7 +226,7 @@ func (v enumValue) Set(text string) error {
 	if ours, ok := v.synonyms[w]; ok {
 		w = ours
 	}
-	if err := (enumValue{p: &w, words: v.words}).check(); err != nil {
+	if !slices.Contains(v.words, w) {
 		return fmt.Errorf("%q is not one of %s", excerpt(text), strings.Join(v.words, ", "))
 	}
 	*v.p = w
@@ -248,10 +235,8 @@ func (v enumValue) Set(text string) error {
 func (v enumValue) String() string { return *v.p }
 func (v enumValue) Type() string   { return strings.Join(v.words, "|") }
 func (v enumValue) check() error {
-	for _, w := range v.words {
-		if *v.p == w {
-			return nil
-		}
+	if slices.Contains(v.words, *v.p) {
+		return nil
 	}
 	return fmt.Errorf("%q is not one of %s", *v.p, strings.Join(v.words, ", "))
 }

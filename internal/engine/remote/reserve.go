@@ -112,7 +112,7 @@ func (v *View) awaitTurns(w *Wish) {
 	for partition := range w.Keys {
 		requests[partition] = nil
 	}
-	// After an error, such as that of an older node, the reservation itself waits.
+	// After an error, the reservation itself waits.
 	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 

@@ -312,8 +312,7 @@ type ClusterStatus struct {
 	Epoch     uint64 `json:"epoch"`
 	Paused    bool   `json:"paused"`   // no replicas are moved
 	Replicas  int    `json:"replicas"` // desired replicas of each partition
-	// PeerProtocol is the newest version of the protocol between nodes that all nodes know; 0: the
-	// node that answers is too old to tell.
+	// PeerProtocol is the newest version of the protocol between nodes that all nodes know.
 	PeerProtocol int               `json:"peer_protocol"`
 	Meta         MetaStatus        `json:"meta"`
 	Nodes        []NodeStatus      `json:"nodes"`
@@ -322,10 +321,9 @@ type ClusterStatus struct {
 	// MovesWaiting is the number of partitions whose replicas will be moved later, after the present moves.
 	MovesWaiting int `json:"moves_waiting"`
 	// TargetsChange is set if some partition is about to get other replicas or another preferred leader.
-	TargetsChange bool `json:"targets_change,omitempty"`
-	// Transactions is nil if the node that answers is too old to tell.
-	Transactions *TransactionStatus `json:"transactions,omitempty"`
-	Splits       SplitStatus        `json:"splits,omitzero"`
+	TargetsChange bool               `json:"targets_change,omitempty"`
+	Transactions  *TransactionStatus `json:"transactions,omitempty"`
+	Splits        SplitStatus        `json:"splits,omitzero"`
 	// History is nil if no node keeps one.
 	History *HistoryStatus `json:"history,omitempty"`
 	// Archive is nil without the setting archive.

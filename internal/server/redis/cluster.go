@@ -3,7 +3,6 @@ package redis
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // clusterHandlers answer as a Redis Cluster does, and refuse as a single Redis server does
@@ -50,7 +49,7 @@ func (s *Service) MyRedisID() string {
 // clusterView returns the cluster as the client is shown it.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
-	return clusterView{Topology: session.ShardsOf(s.conn).Topology(), Self: self, TLS: s.shared.Options.TLS != nil}
+	return clusterView{Topology: s.conn.ShownTopology(), Self: self, TLS: s.shared.Options.TLS != nil}
 }
 
 // fromView returns the handler for a subcommand without arguments.
@@ -59,7 +58,7 @@ func fromView(write func(clusterView, *resp.Writer)) handler {
 }
 
 func handleClusterSlots(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	session.ShardsOf(s.conn).NoteSlotsRead()
+	s.conn.NoteSlotsRead()
 	viewOf(s).WriteSlots(&s.conn.Out)
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // transaction is what a connection has sent since MULTI, and the keys that it watches.
@@ -226,7 +225,7 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 	r.Checks = t.watched
 	r.Commands = t.queue
 	if s.clusterMode() {
-		session.ShardsOf(s.conn).NoteTransaction(r)
+		s.conn.NoteTransaction(r)
 	}
 	var here []bool // for each command, whether this session executes it
 	var err error

@@ -22,7 +22,7 @@ func (s *Session) chooseBackend() {
 			s.dataPort = s.Shared.proxies.ConnectDataPort(backendClient{s}, address, s.Shared.Engine, s.Engine)
 		}
 		backend = s.dataPort
-		if proxy := ShardsOf(s).backend(); proxy != nil {
+		if proxy := s.oneShardBackend(); proxy != nil {
 			backend = proxy
 			s.Clustered = false
 		}
@@ -43,7 +43,7 @@ func (s *Session) AttachProxy() {
 // UsesProxy reports whether other nodes have the session's data now. Commands that describe the server
 // need to know; requests for data do not.
 func (s *Session) UsesProxy() bool {
-	return s.Proxy != nil && s.Backend == s.Proxy || ShardsOf(s).Hidden()
+	return s.Proxy != nil && s.Backend == s.Proxy || s.shardsHidden()
 }
 
 // backends returns the backends that the session has.
@@ -91,7 +91,7 @@ func (s *Session) Execute(r *request.Request, w *resp.Writer) (deferred *Pending
 	deferred.key.Set(r.FirstKey())
 	s.beginPending(deferred)
 	deferred.Charge(deferred.Reply.Memory)
-	s.Paused = s.Paused || s.Backend.Full() && (s.Proxy != nil || ShardsOf(s).Hidden())
+	s.Paused = s.Paused || s.Backend.Full() && (s.Proxy != nil || s.shardsHidden())
 	return deferred
 }
 

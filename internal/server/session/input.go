@@ -68,7 +68,7 @@ func (s *Session) detectProtocol(first byte) {
 	if s.Protocol == metrics.ProtocolNative {
 		s.FrontEnd = s.Shared.NewNative(s)
 		s.unordered = true
-		ShardsOf(s).reveal()
+		s.revealShards()
 	}
 	s.Status.Protocol.Store(uint32(s.Protocol))
 	s.Meter.Traffic.Connections[s.Protocol].Add(1)

@@ -52,7 +52,7 @@ type Session struct {
 	Engine   request.LocalBackend // nil in a router
 	Proxy    request.Backend      // nil at a data port
 	dataPort request.Backend      // nil until the node is in a cluster
-	oneShard request.Backend      // nil until the shards are hidden: see Shards
+	oneShard request.Backend      // nil until the shards are hidden: see shards.go
 	library  library
 	// Switched is set while requests are pending that an earlier backend executes.
 	Switched bool

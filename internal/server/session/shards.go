@@ -8,15 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Shards decides whether the client at a data port sees the shards of the cluster.
+// This file decides whether the client at a data port sees the shards of the cluster.
 //
 // Some cluster clients accept keys of any slots only while they see one shard. With more, ioredis refuses
 // such pipelines, and phpredis divides MULTI without notice. So a cluster that they have used in this
 // way goes on showing them one shard, and forwards their requests. See docs/decisions/0070.
-type Shards struct{ s *Session }
-
-// ShardsOf returns the Shards of a session.
-func ShardsOf(s *Session) Shards { return Shards{s} }
 
 // library is what the names of a client tell about it.
 type library uint8
@@ -28,38 +24,38 @@ const (
 )
 
 // NoteNames follows a change of the client's names. Old versions of ioredis name only some connections.
-func (sh Shards) NoteNames(libName, name string) {
-	switch s := sh.s; {
+func (s *Session) NoteNames(libName, name string) {
+	switch {
 	case strings.HasPrefix(libName, "ioredis"), strings.HasPrefix(libName, "iovalkey"),
 		strings.HasPrefix(name, "ioredis-cluster"):
 		s.library = ioredisLibrary
 	case libName != "":
 		s.library = otherLibrary
-		sh.reveal()
+		s.revealShards()
 	default:
 		s.library = unnamedLibrary
 	}
 }
 
-// reveal ends the forwarding at once, for a client that has turned out not to need it.
-func (sh Shards) reveal() {
-	if sh.Hidden() {
-		sh.s.Refresh()
+// revealShards ends the forwarding at once, for a client that has turned out not to need it.
+func (s *Session) revealShards() {
+	if s.shardsHidden() {
+		s.Refresh()
 	}
 }
 
 // NoteSlotsRead is called for CLUSTER SLOTS. The pipelines of ioredis look like those of any other client,
 // so its presence counts.
-func (sh Shards) NoteSlotsRead() {
-	if s := sh.s; s.library == ioredisLibrary && s.Shared.HasNode() {
+func (s *Session) NoteSlotsRead() {
+	if s.library == ioredisLibrary && s.Shared.HasNode() {
 		s.Shared.Local.State.NoteOneShardClient()
 	}
 }
 
 // NoteTransaction is called for each EXEC of a client that is shown a cluster.
-func (sh Shards) NoteTransaction(r *request.Request) {
-	state := sh.s.Shared.Local.State
-	if sh.s.library != unnamedLibrary || state == nil || !state.MayNeedOneShard() {
+func (s *Session) NoteTransaction(r *request.Request) {
+	state := s.Shared.Local.State
+	if s.library != unnamedLibrary || state == nil || !state.MayNeedOneShard() {
 		return
 	}
 	first := -1
@@ -73,14 +69,14 @@ func (sh Shards) NoteTransaction(r *request.Request) {
 	}
 }
 
-// Hidden reports whether the connection is shown one shard, and forwarded as at the proxy port.
-func (sh Shards) Hidden() bool { return sh.s.oneShard != nil && sh.s.Backend == sh.s.oneShard }
+// shardsHidden reports whether the connection is shown one shard, and forwarded as at the proxy port.
+func (s *Session) shardsHidden() bool { return s.oneShard != nil && s.Backend == s.oneShard }
 
-// Topology returns what the commands of Redis Cluster show. If the shards are hidden, the nodes of the
+// ShownTopology returns what the commands of Redis Cluster show. If the shards are hidden, the nodes of the
 // first partition stand for all.
-func (sh Shards) Topology() *wire.Topology {
-	t, _ := sh.s.Topology()
-	if !sh.Hidden() {
+func (s *Session) ShownTopology() *wire.Topology {
+	t, _ := s.Topology()
+	if !s.shardsHidden() {
 		return t
 	}
 	shown := *t
@@ -88,9 +84,8 @@ func (sh Shards) Topology() *wire.Topology {
 	return &shown
 }
 
-// backend returns the proxy if the shards must be hidden, and otherwise nil.
-func (sh Shards) backend() request.Backend {
-	s := sh.s
+// oneShardBackend returns the proxy if the shards must be hidden, and otherwise nil.
+func (s *Session) oneShardBackend() request.Backend {
 	if s.library == otherLibrary || !s.Shared.Local.State.ShowsOneShard() {
 		return nil
 	}

@@ -28,7 +28,7 @@
 //   - The state in VegaDB never has an offset behind which something is missing (state.go). A new
 //     Follower fetches the keys of all commands after it, because an earlier one may have executed
 //     them already.
-//   - A transaction is atomic in VegaDB, unless a cluster has nodes of an older version.
+//   - A transaction is atomic in VegaDB.
 //   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an
 //     [Omission]. The state names or counts all omissions up to
 //     its offset, and [Switch] refuses because of them.

@@ -84,7 +84,7 @@ func storeSome(
 }
 
 // refused handles a record that the server has refused with err. A value with a type may be too
-// large for a batch, or the server too old for it. Redis commands can then store it, or name the reason.
+// large for a batch. Redis commands can then store it, or name the reason.
 func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, err error, fail func(error)) error {
 	if !r.Typed || errors.Is(err, client.ErrPermission) {
 		fail(err)
