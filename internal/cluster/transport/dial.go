@@ -116,7 +116,8 @@ func (c *conn) noAnswer(addr string, err error) error {
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {
-		hint = " (if its peer port uses TLS, this node must use it too)"
+		hint = " (if its peer port uses TLS, this node must use it too; " +
+			"a development build from before the first release does not answer either)"
 	}
 	return fmt.Errorf("%s: no answer to the hello%s: %w", addr, hint, err)
 }

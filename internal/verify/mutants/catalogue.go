@@ -103,7 +103,7 @@ var withinPartitions = []entry{
 		"cluster/replica", "TestSession_EntryWithARepeatedWriteIsNotExecuted"},
 	{mutant.ForgottenReply, "a pop whose reply was lost gets an empty one", "replica `outcome.replay`",
 		"cluster/replica", "TestSession_EntryWithARepeatedWriteIsNotExecuted"},
-	{mutant.LargeReplyLost, "a job above 4 KiB is lost with the reply to its pop", "replica `Sessions.keepsLarge`",
+	{mutant.LargeReplyLost, "a job above 4 KiB is lost with the reply to its pop", "replica `outcome.keep`",
 		"cluster/replica", "TestSessions_StoreALargeReplyOrRefuseItsWrite"},
 	{mutant.StaleRank, "a member of a sorted set keeps its place when its score changes", "store `Collection.SetScore`",
 		"storage/store", "TestCollection_MemberMovesWithItsScore"},
