@@ -221,7 +221,7 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 // reviewFile runs after each change of the stored users. It notices if the cluster has got an edit of this
 // node's settings in another way, for example from another node. It never applies one. The caller holds
 // changing.
-func (m *Manager) reviewFile(ctx context.Context) error {
+func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	defer m.saveRecord(ctx)
 	stored, _, err := m.latest()
 	if err != nil {
@@ -230,10 +230,6 @@ func (m *Manager) reviewFile(ctx context.Context) error {
 	file, err := m.readFile(m.started)
 	if err != nil {
 		return err
-	}
-	required := m.required
-	if password := m.rewritten.Swap(nil); password != nil && *password != required.password {
-		required = requirePass{*password, true}
 	}
 	configured, pending, err := m.compare(file, required, stored)
 	if err != nil || pending {
@@ -244,10 +240,12 @@ func (m *Manager) reviewFile(ctx context.Context) error {
 	return nil
 }
 
-// Rewritten tells the manager that CONFIG REWRITE has put the present requirepass into the node's settings.
-func (m *Manager) Rewritten() {
-	m.rewritten.Store(&m.live.Load().RequirePass)
-	m.wakeRun()
+// Rewritten records that CONFIG REWRITE has put the present requirepass into the node's settings.
+func (m *Manager) Rewritten(ctx context.Context) {
+	password := m.live.Load().RequirePass
+	_ = m.exclusively(ctx, func(ctx context.Context) error { // after an error, the next edit is a conflict
+		return m.reviewFile(ctx, requirePass{password, password != m.required.password || m.required.edited})
+	})
 }
 
 // adoptFile records that a person has made the users file and the stored users equal. The caller holds

@@ -44,7 +44,6 @@ type Manager struct {
 
 	wake      chan struct{}          // tells Run that there is a new revision
 	accepting chan struct{}          // closed when the node begins to accept logins
-	rewritten atomic.Pointer[string] // see Rewritten; nil: Run has seen it
 	problem   atomic.Pointer[string] // why the users file is not applied; nil: it is
 
 	// changing is held from reading the users until their change is stored. It is locked before latestMu.
@@ -163,7 +162,8 @@ func (m *Manager) Run(ctx context.Context) {
 	for {
 		select {
 		case <-m.wake:
-			_ = m.exclusively(ctx, m.reviewFile) // a start or SIGHUP reports errors of the file
+			// Only a start and SIGHUP report errors of the file.
+			_ = m.exclusively(ctx, func(ctx context.Context) error { return m.reviewFile(ctx, m.required) })
 		case <-ctx.Done():
 			return
 		}
@@ -197,10 +197,6 @@ func (m *Manager) Changed(document string, revision uint64) {
 	} else if !m.Known() && document != m.FirstUsers() {
 		m.Forget() // the cluster has users now, so there are no guests any more
 	}
-	m.wakeRun()
-}
-
-func (m *Manager) wakeRun() {
 	select {
 	case m.wake <- struct{}{}:
 	default: // Run will wake up anyway

@@ -509,7 +509,7 @@ func TestRequirePass_AfterConfigSet(t *testing.T) {
 					_, err := n.Replace(t.Context(), everybody, file)
 					must(t, err)
 				case "rewrite":
-					n.Rewritten()
+					n.Rewritten(t.Context())
 				case "edit":
 					n.edit(file + "user app on >a\n")
 					must(t, n.Reload(t.Context()))

@@ -67,7 +67,7 @@ func rewriteHere(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
 		w.Errorf("ERR", "Rewriting config file: %s", err)
 		return
 	}
-	s.Options.UserManager.Rewritten()
+	s.Options.UserManager.Rewritten(s.Ctx)
 	w.OK()
 }
 

@@ -51,7 +51,7 @@ var withinPartitions = []entry{
 		"retry", "TestRetry_NothingIsExecutedTwice"},
 	{mutant.StaleBackup, "a backup of a partition is of any snapshot that there is", "node `servesAsBackup`",
 		"node", "TestOpenBackups_ImageForABackupIsNotOlderThanItsBeginning"},
-	{mutant.UnsyncedBackup, "a backup is called complete before it is durable", "backup `taker.receiveOnce`",
+	{mutant.UnsyncedBackup, "a backup is called complete before it is durable", "backup `directory.Put`",
 		"../test/tools", "TestBackup_PowerCutLeavesACompleteBackupOrNone"},
 	{mutant.HalvedBatch, "the writes of a batch are shown before all of them are done", "command `Applier.several`",
 		"command", "TestBatch_IsInvisibleUntilAllOfItIsDone"},
