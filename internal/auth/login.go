@@ -15,10 +15,8 @@ import (
 var ErrWrong = errors.New("wrong user name or password")
 
 // ErrLoading refuses a login, right or wrong, while the server does not know the users. Never change it.
-var ErrLoading = &wire.Error{
-	Status: wire.Loading,
-	Text:   "VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes",
-}
+var ErrLoading = wire.NewError(wire.Loading,
+	"VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes")
 
 // maxRemembered is the maximum number of cached logins. Above it, a random one is removed; then that
 // client's next login needs a full password check.

@@ -502,3 +502,11 @@ func (c *Call) Random(n int) int {
 	hi, _ := bits.Mul64(z^z>>31, uint64(n))
 	return int(hi)
 }
+
+// ReplyIfError writes err as the reply unless it is nil, and reports whether it did.
+func (c *Call) ReplyIfError(err *resp.Error) bool {
+	if err != nil {
+		c.W.Error(err)
+	}
+	return err != nil
+}

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+var le = binary.LittleEndian
+
 // EncodingVersion is the version of the entry encoding that this package writes.
 const EncodingVersion = 1
 
@@ -85,12 +87,12 @@ func (s *Session) CreatedAt() int64 {
 
 func (s *Session) append(dst []byte) []byte {
 	dst = append(dst, s.ID[:]...)
-	dst = binary.LittleEndian.AppendUint64(dst, s.Seq)
+	dst = le.AppendUint64(dst, s.Seq)
 	if s.After == 0 {
-		return binary.LittleEndian.AppendUint64(dst, s.Acked)
+		return le.AppendUint64(dst, s.Acked)
 	}
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(s.Seq-s.Acked))
-	return binary.LittleEndian.AppendUint32(dst, uint32(s.Seq-s.After))
+	dst = le.AppendUint32(dst, uint32(s.Seq-s.Acked))
+	return le.AppendUint32(dst, uint32(s.Seq-s.After))
 }
 
 // encoding returns the version of an entry with s in its header.
@@ -128,7 +130,7 @@ func SetSession(entry []byte, s Session) []byte {
 // SetStamp sets the log time, in unix ms, with which the entry's ops check expiry.
 func SetStamp(entry []byte, stamp int64) {
 	entry[offFlags] &^= entryStepsBack | entryLeaps // from an earlier attempt to submit it
-	binary.LittleEndian.PutUint64(entry[offStamp:], uint64(stamp))
+	le.PutUint64(entry[offStamp:], uint64(stamp))
 }
 
 // StepBack is SetStamp for an entry that also sets the log time back to stamp, after a clock that
@@ -152,7 +154,7 @@ func Leaps(entry []byte) bool { return len(entry) >= HeaderBytes && entry[offFla
 
 // Stamp returns the entry's log time. The entry must hold a header.
 func Stamp(entry []byte) int64 {
-	stamp := int64(binary.LittleEndian.Uint64(entry[offStamp:]))
+	stamp := int64(le.Uint64(entry[offStamp:]))
 	if entry[offFlags]&entryRoom != 0 {
 		return stamp & (1<<stampBits - 1) // see SetRoom
 	}
@@ -161,11 +163,11 @@ func Stamp(entry []byte) int64 {
 
 // SetCount sets the number of ops that follow the header.
 func SetCount(entry []byte, n int) {
-	binary.LittleEndian.PutUint32(entry[offCount:], uint32(n))
+	le.PutUint32(entry[offCount:], uint32(n))
 }
 
 // Count returns the number of ops. The entry must hold a header.
-func Count(entry []byte) int { return int(binary.LittleEndian.Uint32(entry[offCount:])) }
+func Count(entry []byte) int { return int(le.Uint32(entry[offCount:])) }
 
 // SetProto sets the RESP version in which the commands of Spec.Do write their replies. Without it, it is 2.
 func SetProto(entry []byte, proto int) {
@@ -219,7 +221,7 @@ func EachOnce(entry []byte, each func(s Session, r *Result)) error {
 func SetValueLimit(entry []byte, limit int64) {
 	bytes := uint64(min(max(limit, 1), MaxValueBytes))
 	dropped := max(bits.Len64(bytes), limitShift) - limitShift
-	binary.LittleEndian.PutUint16(entry[offLimit:], packLimit(int64(bytes>>dropped<<dropped)))
+	le.PutUint16(entry[offLimit:], packLimit(int64(bytes>>dropped<<dropped)))
 }
 
 // maxLimit is the largest number that packLimit can store.
@@ -242,12 +244,12 @@ func unpackLimit(packed uint16) int64 {
 
 // ValueLimit returns the limit of SetValueLimit, in bytes. ok is false if the entry has none.
 func ValueLimit(entry []byte) (limit int64, ok bool) {
-	return valueLimit(entry), binary.LittleEndian.Uint16(entry[offLimit:]) != 0
+	return valueLimit(entry), le.Uint16(entry[offLimit:]) != 0
 }
 
 // valueLimit returns the limit that SetValueLimit has stored; a stored 0 means MaxValueBytes.
 func valueLimit(entry []byte) int64 {
-	packed := binary.LittleEndian.Uint16(entry[offLimit:])
+	packed := le.Uint16(entry[offLimit:])
 	if packed == 0 {
 		return MaxValueBytes
 	}
@@ -266,11 +268,11 @@ func EntrySession(entry []byte) (s Session, ok bool) {
 
 func (s *Session) decode(b []byte, hasAfter bool) {
 	copy(s.ID[:], b)
-	s.Seq = binary.LittleEndian.Uint64(b[16:])
-	s.Acked, s.After = binary.LittleEndian.Uint64(b[24:]), 0
+	s.Seq = le.Uint64(b[16:])
+	s.Acked, s.After = le.Uint64(b[24:]), 0
 	if hasAfter {
-		s.Acked = s.Seq - uint64(binary.LittleEndian.Uint32(b[24:]))
-		s.After = s.Seq - uint64(binary.LittleEndian.Uint32(b[28:]))
+		s.Acked = s.Seq - uint64(le.Uint32(b[24:]))
+		s.After = s.Seq - uint64(le.Uint32(b[28:]))
 	}
 }
 
@@ -311,7 +313,7 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 		}
 		ops = ops[:len(ops)-limitsBytes]
 	}
-	h.count = binary.LittleEndian.Uint32(entry[offCount:])
+	h.count = le.Uint32(entry[offCount:])
 	h.stamp = Stamp(entry)
 	h.valueLimit = valueLimit(entry)
 	h.proto = 2

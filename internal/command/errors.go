@@ -15,7 +15,7 @@ var (
 	ErrSyntax         = resp.Err("syntax error")
 	ErrNotInteger     = resp.Err("value is not an integer or out of range")
 	ErrOverflow       = resp.Err("increment or decrement would overflow")
-	ErrWrongType      = &resp.Error{Code: "WRONGTYPE", Text: "Operation against a key holding the wrong kind of value"}
+	ErrWrongType      = resp.NewError("WRONGTYPE", "Operation against a key holding the wrong kind of value")
 	ErrStringTooLarge = resp.Err("string exceeds maximum allowed size (proto-max-bulk-len)")
 )
 
@@ -104,7 +104,7 @@ func WriteFailure(w *resp.Writer, s wire.Status) {
 	case wire.TooLarge:
 		w.Error(ErrStringTooLarge)
 	default:
-		w.Error(&resp.Error{Code: s.RESPCode(), Text: s.Description()})
+		w.Error(resp.NewError(s.RESPCode(), s.Description()))
 	}
 }
 

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -32,13 +31,11 @@ var (
 	// ErrReplyLimit is for a reply above Limits.Reply.
 	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
 	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account has no room.
-	ErrBufferLimit = &resp.Error{
-		Code: "OOM", Text: "the command needs more memory than buffer-limit has left: use fewer elements at once",
-	}
+	ErrBufferLimit = resp.NewError("OOM",
+		"the command needs more memory than buffer-limit has left: use fewer elements at once")
 	// ErrGrowthLimit is for a command above Limits.Growth.
-	ErrGrowthLimit = &resp.Error{
-		Code: "OOM", Text: "command not allowed: its result does not fit into the memory that is left (memory-limit)",
-	}
+	ErrGrowthLimit = resp.NewError("OOM",
+		"command not allowed: its result does not fit into the memory that is left (memory-limit)")
 	// ErrWorkLimit is for a command above Limits.Work, and for those that follow it in its entry.
 	ErrWorkLimit = resp.Err(
 		"the request visits more elements than work-limit allows: divide it into smaller ones")
@@ -255,7 +252,7 @@ const limitsBytes = 8
 func AppendLimits(entry []byte, l Limits) []byte {
 	entry[offFlags] |= entryLimits
 	for _, limit := range [...]int64{l.Reply, l.Scratch, l.Work, l.Growth} {
-		entry = binary.LittleEndian.AppendUint16(entry, packLimit(limit))
+		entry = le.AppendUint16(entry, packLimit(limit))
 	}
 	return entry
 }
@@ -271,7 +268,7 @@ func limitsOf(entry []byte) Limits {
 		return Limits{}
 	}
 	field := func(i int) int64 {
-		return unpackLimit(binary.LittleEndian.Uint16(entry[len(entry)-limitsBytes+2*i:]))
+		return unpackLimit(le.Uint16(entry[len(entry)-limitsBytes+2*i:]))
 	}
 	return Limits{Reply: field(0), Scratch: field(1), Work: field(2), Growth: field(3)}
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
 	"math/bits"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -23,12 +22,12 @@ func packName(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
 		return packedName{
-			binary.LittleEndian.Uint64(name) | lowerCase, binary.LittleEndian.Uint64(name[n-8:]) | lowerCase,
+			le.Uint64(name) | lowerCase, le.Uint64(name[n-8:]) | lowerCase,
 		}
 	case n >= 4:
 		return packedName{
-			uint64(binary.LittleEndian.Uint32(name)) | lowerCase,
-			uint64(binary.LittleEndian.Uint32(name[n-4:])) | lowerCase,
+			uint64(le.Uint32(name)) | lowerCase,
+			uint64(le.Uint32(name[n-4:])) | lowerCase,
 		}
 	default:
 		// The first, middle and last byte are all bytes of such a short name.

@@ -147,7 +147,7 @@ func AppendPut(dst, key, value []byte, o PutOp) []byte {
 	dst = appendKey(dst, opPut, flags, key)
 	dst = appendExpiry(dst, o.ExpireAt)
 	if flags&IfVersion != 0 {
-		dst = binary.LittleEndian.AppendUint64(dst, o.IfVersion)
+		dst = le.AppendUint64(dst, o.IfVersion)
 	}
 	return AppendBytes(dst, value)
 }
@@ -156,7 +156,7 @@ func AppendPut(dst, key, value []byte, o PutOp) []byte {
 func AppendDelete(dst, key []byte, o DeleteOp) []byte {
 	dst = appendKey(dst, opDelete, o.Flags, key)
 	if o.Flags&IfVersion != 0 {
-		dst = binary.LittleEndian.AppendUint64(dst, o.IfVersion)
+		dst = le.AppendUint64(dst, o.IfVersion)
 	}
 	return dst
 }
@@ -177,7 +177,7 @@ func AppendAppend(dst, key, tail []byte) []byte {
 // the op removes the key.
 func AppendExpire(dst, key []byte, at int64, flags OpFlags) []byte {
 	dst = appendKey(dst, opExpire, flags, key)
-	return binary.LittleEndian.AppendUint64(dst, uint64(at))
+	return le.AppendUint64(dst, uint64(at))
 }
 
 // AppendPersist appends an op that removes the expiry of key. flags may contain ReturnOld.
@@ -217,7 +217,7 @@ func AppendClock(dst []byte) []byte { return append(dst, opClock, 0) }
 // op of the entry is executed, and the result of each is VersionMismatch.
 func AppendCheck(dst, key []byte, version uint64) []byte {
 	dst = appendKey(dst, opCheck, IfVersion, key)
-	return binary.LittleEndian.AppendUint64(dst, version)
+	return le.AppendUint64(dst, version)
 }
 
 // AppendCall appends an op that executes a command of Spec.Do.
@@ -239,7 +239,7 @@ func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 // now, in unix ms, which only on a standby may be after the entry's stamp. A script uses it, because its
 // commands have had their results before their entry gets a stamp.
 func AppendTime(dst []byte, now int64) []byte {
-	return binary.LittleEndian.AppendUint64(append(dst, opTime, 0), uint64(now))
+	return le.AppendUint64(append(dst, opTime, 0), uint64(now))
 }
 
 // AppendStore appends an op that replaces key by a value of any kind. value is what
@@ -288,11 +288,11 @@ func appendExpiry(dst []byte, at int64) []byte {
 	if at == 0 {
 		return dst
 	}
-	return binary.LittleEndian.AppendUint64(dst, uint64(at))
+	return le.AppendUint64(dst, uint64(at))
 }
 
 func appendNumber(dst []byte, n int64) []byte {
-	return binary.LittleEndian.AppendUint64(dst, uint64(n))
+	return le.AppendUint64(dst, uint64(n))
 }
 
 // AppendBytes appends b after its length, which is a uvarint. CutBytes reads it.
@@ -447,7 +447,7 @@ func cutUint(b []byte) (v uint64, rest []byte, ok bool) {
 	if len(b) < 8 {
 		return 0, nil, false
 	}
-	return binary.LittleEndian.Uint64(b), b[8:], true
+	return le.Uint64(b), b[8:], true
 }
 
 func cutInt(b []byte) (v int64, rest []byte, ok bool) {

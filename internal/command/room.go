@@ -1,9 +1,6 @@
 package command
 
-import (
-	"encoding/binary"
-	"math/bits"
-)
+import "math/bits"
 
 // Room limits what a group keeps for clients, beyond the group's own fixed limits. The leader
 // computes it from the memory of its node. It is part of the entry, so all replicas decide alike.
@@ -42,7 +39,7 @@ func SetRoom(entry []byte, r Room) {
 	if r.NoMoreChanges {
 		field |= noMoreChangesBit
 	}
-	binary.LittleEndian.PutUint64(entry[offStamp:], field)
+	le.PutUint64(entry[offStamp:], field)
 	entry[offSmallRoom], entry[offLargeRoom] = packRoom(r.Small), packRoom(r.Large)
 }
 
@@ -51,7 +48,7 @@ func RoomOf(entry []byte) Room {
 	if !HasRoom(entry) {
 		return Room{}
 	}
-	field := binary.LittleEndian.Uint64(entry[offStamp:])
+	field := le.Uint64(entry[offStamp:])
 	return Room{
 		Small: unpackRoom(entry[offSmallRoom]), Large: unpackRoom(entry[offLargeRoom]),
 		FewerSessions: field&fewerSessionsBit != 0, NoMoreChanges: field&noMoreChangesBit != 0,

@@ -29,6 +29,15 @@ const (
 	FlagNoMandatoryKeys
 )
 
+// The usual combinations of flags.
+const (
+	FastRead         = FlagReadOnly | FlagFast
+	FastWrite        = FlagWrite | FlagFast
+	GrowingWrite     = FlagWrite | FlagDenyOOM // a write that may need more memory
+	FastGrowingWrite = GrowingWrite | FlagFast
+	AlwaysServed     = FlagLoading | FlagStale // whatever the state of the data
+)
+
 // Kind determines which functions of Spec execute the command.
 type Kind uint8
 

@@ -1,10 +1,6 @@
 package command
 
-import (
-	"encoding/binary"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
-)
+import "github.com/prakashpandey/vegadb/internal/base/database"
 
 // Watch is a request to remember the changes of a key, or of all keys with a prefix.
 type Watch struct {
@@ -21,7 +17,7 @@ func AppendWatch(dst []byte, w Watch) []byte {
 		flags = watchPrefix
 	}
 	dst = appendKey(dst, opWatch, flags, []byte(w.Key))
-	return binary.LittleEndian.AppendUint64(dst, uint64(w.Until))
+	return le.AppendUint64(dst, uint64(w.Until))
 }
 
 // WatchOf returns the watch that an entry begins or extends.

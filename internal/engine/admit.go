@@ -14,37 +14,22 @@ import (
 
 // The errors of this file are shared, so never change them.
 var (
-	errMemoryLimit = &wire.Error{
-		Status: wire.MemoryLimit,
-		Text:   "the memory limit is reached; delete entries or raise memory-limit",
-	}
+	errMemoryLimit = wire.NewError(wire.MemoryLimit,
+		"the memory limit is reached; delete entries or raise memory-limit")
 	// A proxy passes this text to its RESP client, which may look for the words of Redis.
-	errCommandMemoryLimit = &wire.Error{Status: wire.MemoryLimit, Text: request.ErrOutOfMemory.Text}
+	errCommandMemoryLimit = wire.NewError(wire.MemoryLimit, request.ErrOutOfMemory.Text)
 
-	errNotDurable = &wire.Error{
-		Status: wire.Unsupported,
-		Text:   "an in-memory node cannot provide the requested durability",
-	}
-	errClusterDurability = &wire.Error{
-		Status: wire.Unsupported,
-		Text:   "in a cluster, a write cannot request more durability than the fsync setting provides",
-	}
-	errSequence = &wire.Error{
-		Status: wire.InvalidArgument,
-		Text:   "the sequence numbers of a session start at 1 and must be above the acknowledged ones",
-	}
-	errPredecessor = &wire.Error{
-		Status: wire.InvalidArgument,
-		Text:   "only a COMMAND with keys and a session can have a predecessor, which must be an earlier write",
-	}
-	errOrphan = &wire.Error{
-		Status: wire.Busy,
-		Text:   "the predecessor was not executed, so this write was not either",
-	}
-	errSessionAhead = &wire.Error{
-		Status: wire.SessionExpired,
-		Text:   "the session's start time is in the future: use the time in the server's hello",
-	}
+	errNotDurable = wire.NewError(wire.Unsupported,
+		"an in-memory node cannot provide the requested durability")
+	errClusterDurability = wire.NewError(wire.Unsupported,
+		"in a cluster, a write cannot request more durability than the fsync setting provides")
+	errSequence = wire.NewError(wire.InvalidArgument,
+		"the sequence numbers of a session start at 1 and must be above the acknowledged ones")
+	errPredecessor = wire.NewError(wire.InvalidArgument,
+		"only a COMMAND with keys and a session can have a predecessor, which must be an earlier write")
+	errOrphan       = wire.NewError(wire.Busy, "the predecessor was not executed, so this write was not either")
+	errSessionAhead = wire.NewError(wire.SessionExpired,
+		"the session's start time is in the future: use the time in the server's hello")
 )
 
 // Admit implements request.Backend.

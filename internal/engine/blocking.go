@@ -173,10 +173,8 @@ type awaitName struct {
 	sequence uint64
 }
 
-var errNoAwait = &wire.Error{
-	Status: wire.InvalidArgument,
-	Text:   "only commands such as BLPOP can wait, and the request needs a deadline",
-}
+var errNoAwait = wire.NewError(wire.InvalidArgument,
+	"only commands such as BLPOP can wait, and the request needs a deadline")
 
 // keepTime returns how long an element is kept for a client that was told of it. An await without a
 // name cannot be withdrawn, so its client may have left long ago.

@@ -274,7 +274,7 @@ func (e *Engine) checkOpSize(op *request.Op) error {
 	if err == nil {
 		return nil
 	}
-	return &wire.Error{Status: wire.TooLarge, Text: request.RESPError(err).Text}
+	return wire.NewError(wire.TooLarge, request.RESPError(err).Text)
 }
 
 // restores reports whether a native write is a PUT of a dumped value, which the command RESTORE executes.

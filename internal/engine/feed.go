@@ -32,12 +32,10 @@ const (
 
 // The errors of this file are shared, so never change them.
 var (
-	errCompacted = &wire.Error{
-		Status: wire.Compacted,
-		Text: "the changes since this place are not known any more, or were never watched: " +
-			"read the keys again, and begin a new watch",
-	}
-	errFeedRoom = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another watch"}
+	errCompacted = wire.NewError(wire.Compacted,
+		"the changes since this place are not known any more, or were never watched: "+
+			"read the keys again, and begin a new watch")
+	errFeedRoom = wire.NewError(wire.Busy, "buffer-limit has no room for another watch")
 )
 
 type feedCounters struct {

@@ -18,10 +18,8 @@ import (
 // them may answer. But only the leader knows that there are no more, so only the leader waits.
 
 // errAhead is shared, so never change it.
-var errAhead = &wire.Error{
-	Status: wire.Compacted,
-	Text:   "the position is ahead of the partition's log: it is from another cluster, or writes were lost",
-}
+var errAhead = wire.NewError(wire.Compacted,
+	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
 
 // historyReader answers one request.
 type historyReader struct {
@@ -61,7 +59,7 @@ func (h *historyReader) reply() ([]byte, error) {
 	e := h.engine
 	piece, err := h.piece()
 	if gap, ok := errors.AsType[*history.GapError](err); ok {
-		err = &wire.Error{Status: wire.Compacted, Text: gap.Error()}
+		err = wire.NewError(wire.Compacted, gap.Error())
 	}
 	if err != nil {
 		return nil, err

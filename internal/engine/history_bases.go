@@ -18,7 +18,7 @@ const (
 )
 
 // errNoBase is shared, so never change it.
-var errNoBase = &wire.Error{Status: wire.Compacted, Text: "this node does not have the base"}
+var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
 
 // inventory returns this node's history.Inventory as JSON.
 func (h *historyReader) inventory() ([]byte, error) {

@@ -127,10 +127,7 @@ func (rd *pendingRead) postpone(r *request.Request) {
 }
 
 // errCursor refuses an invalid scan cursor. Never change it.
-var errCursor = &wire.Error{
-	Status: wire.InvalidArgument,
-	Text:   "the cursor names a partition that does not exist",
-}
+var errCursor = wire.NewError(wire.InvalidArgument, "the cursor names a partition that does not exist")
 
 // findPartitions adds a permit for each partition that the request reads.
 func (rd *pendingRead) findPartitions(r *request.Request) error {

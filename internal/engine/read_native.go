@@ -11,10 +11,8 @@ import (
 )
 
 // errWrongType refuses a read of a value that the native protocol cannot show. Never change it.
-var errWrongType = &wire.Error{
-	Status: wire.WrongType,
-	Text:   "the value is not a byte string: use the Redis commands of its type",
-}
+var errWrongType = wire.NewError(wire.WrongType,
+	"the value is not a byte string: use the Redis commands of its type")
 
 // get executes a native GET, and returns the key's partition.
 func (rd *reader) get(r *request.Request, client request.Client) *node.Partition {

@@ -14,17 +14,13 @@ import (
 
 // The errors of a native SCAN. They are shared, so never change them.
 var (
-	errScanFrame = &wire.Error{
-		Status: wire.TooLarge,
-		Text: "the entries at this cursor exceed the maximum frame size: raise max-value-bytes and " +
-			"output-limit of the server, or scan only the keys and get the values one by one",
-	}
+	errScanFrame = wire.NewError(wire.TooLarge,
+		"the entries at this cursor exceed the maximum frame size: raise max-value-bytes and "+
+			"output-limit of the server, or scan only the keys and get the values one by one")
 	// Without this error, a copy of the data would silently lack the entry.
-	errScanType = &wire.Error{
-		Status: wire.WrongType,
-		Text: "a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys " +
-			"and use the Redis commands of the value's type",
-	}
+	errScanType = wire.NewError(wire.WrongType,
+		"a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys "+
+			"and use the Redis commands of the value's type")
 )
 
 // page is the reply to a native SCAN while it is built.

@@ -45,7 +45,7 @@ func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, erro
 	if r.Node != "" {
 		id, err := ring.ParseNodeID(r.Node)
 		if err != nil {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
+			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 		node = id
 	}
@@ -109,7 +109,7 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	if r.Key != "" {
 		op, err := settingOp(r.Key, r.Value)
 		if err != nil {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
+			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 		if err := a.claimArchive(ctx, r); err != nil {
 			return nil, err
@@ -171,11 +171,9 @@ func checkDuration(value string) error {
 func (a *admin) token() ([]byte, error) {
 	secret := a.o.Secret
 	if secret == nil {
-		return nil, &wire.Error{
-			Status: wire.Unsupported,
-			Text: "this node has no cluster secret: start it with --cluster-secret-file, " +
-				"or, if peers use certificates, give the new node a certificate",
-		}
+		return nil, wire.NewError(wire.Unsupported,
+			"this node has no cluster secret: start it with --cluster-secret-file, "+
+				"or, if peers use certificates, give the new node a certificate")
 	}
 	return json.Marshal(wire.AdminTokenReply{Token: hex.EncodeToString(secret)})
 }
@@ -188,10 +186,7 @@ type transferRequest struct {
 
 func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) ([]byte, error) {
 	if partition >= len(a.present()) {
-		return nil, &wire.Error{
-			Status: wire.InvalidArgument,
-			Text:   fmt.Sprintf("there are partitions 0 to %d", len(a.present())-1),
-		}
+		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(a.present())-1)
 	}
 	if leader, _ := a.leaders.get(groupID(partition)); leader == node {
 		return json.Marshal(wire.AdminReply{Epoch: a.meta.view.Load().Epoch})
@@ -207,21 +202,18 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 		_, err = a.transport.CallNode(ctx, node, callPinLeader, body)
 	}
 	if err != nil {
-		return nil, &wire.Error{
-			Status: wire.Unavailable,
-			Text:   fmt.Sprintf("the node %v does not answer: %v", node, err),
-		}
+		return nil, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
 	}
 	var to *NotLeaderError
 	switch err := a.leaderOf(a.partitions[partition]); {
 	case err == nil:
 		err = a.handleTransfer(body)
 		if err != nil {
-			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
+			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 	case errors.As(err, &to):
 		if _, err := a.transport.CallNode(ctx, to.Leader, callTransfer, body); err != nil {
-			return nil, &wire.Error{Status: wire.Unavailable, Text: err.Error()}
+			return nil, wire.NewError(wire.Unavailable, err.Error())
 		}
 	default:
 		return nil, err
@@ -236,10 +228,8 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return nil, &wire.Error{
-				Status: wire.Unavailable,
-				Text:   "the leadership was not transferred in time: does the node have a replica that is up to date?",
-			}
+			return nil, wire.NewError(wire.Unavailable,
+				"the leadership was not transferred in time: does the node have a replica that is up to date?")
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

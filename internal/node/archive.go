@@ -47,10 +47,10 @@ func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
 		return nil
 	}
 	if a.o.Archiver == nil {
-		return &wire.Error{Status: wire.Unsupported, Text: "archive: this node cannot keep one"}
+		return wire.NewError(wire.Unsupported, "archive: this node cannot keep one")
 	}
 	if err := a.o.Archiver.Claim(ctx, r.Value); err != nil {
-		return &wire.Error{Status: wire.InvalidArgument, Text: "archive: " + err.Error()}
+		return wire.NewError(wire.InvalidArgument, "archive: "+err.Error())
 	}
 	return nil
 }

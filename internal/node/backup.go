@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"sync"
@@ -27,10 +26,8 @@ const backupMemory = 128 << 20
 
 // Errors of backups.
 var (
-	ErrBackupMemory = &wire.Error{
-		Status: wire.Unsupported,
-		Text:   "this in-memory node cannot copy such a large partition: use vega-client dump",
-	}
+	ErrBackupMemory = wire.NewError(wire.Unsupported,
+		"this in-memory node cannot copy such a large partition: use vega-client dump")
 )
 
 // backups has the open backups of a node.
@@ -168,7 +165,7 @@ func (b *backups) newToken() (uint64, error) {
 	if _, err := io.ReadFull(b.files.opts.Rand, random[:]); err != nil {
 		return 0, fmt.Errorf("create the token of a backup: %w", err)
 	}
-	return binary.LittleEndian.Uint64(random[:]) | 1<<63, nil
+	return le.Uint64(random[:]) | 1<<63, nil
 }
 
 // ReadBackup reads bytes from offset off of a partition's file into buf. It waits until the file is written,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"log/slog"
@@ -199,7 +198,7 @@ func (n *Node) openCluster() error {
 	if _, err := io.ReadFull(n.opts.Rand, boot[:]); err != nil {
 		return fmt.Errorf("draw a number for this start: %w", err)
 	}
-	n.clusterParts = newClusterParts(n, binary.LittleEndian.Uint64(boot[:])|1)
+	n.clusterParts = newClusterParts(n, le.Uint64(boot[:])|1)
 	c := n.cluster
 	t, err := transport.New(transport.Options{
 		Cluster:       n.dir.Cluster,

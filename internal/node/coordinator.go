@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
@@ -157,9 +156,9 @@ func (t *Transactions) checkClock(p *Partition, head coordinator.PrepareHead) er
 	case head.Owner == coordinator.Urgent:
 		return nil
 	case max(ahead, -ahead) > monoclock.Tolerance:
-		return &wire.Error{Status: wire.InvalidArgument, Text: fmt.Sprintf(
+		return wire.Errorf(wire.InvalidArgument,
 			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
-			t.addressOfLeader(0), t.n.cluster.addr, p.Number, max(ahead, -ahead)/1000)}
+			t.addressOfLeader(0), t.n.cluster.addr, p.Number, max(ahead, -ahead)/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return ErrCheckFailed
 	}
@@ -189,7 +188,7 @@ func WireError(err error) *wire.Error {
 	status, text, ok := StatusOf(err)
 	switch {
 	case ok:
-		return &wire.Error{Status: status, Text: text}
+		return wire.NewError(status, text)
 	case errors.Is(err, ErrCheckFailed):
 		status = wire.VersionMismatch
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, errLease):
@@ -197,7 +196,7 @@ func WireError(err error) *wire.Error {
 	default:
 		status = wire.Internal
 	}
-	return &wire.Error{Status: status, Text: err.Error()}
+	return wire.NewError(status, err.Error())
 }
 
 // coordinatorNode implements coordinator.Node.

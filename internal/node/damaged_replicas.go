@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -125,8 +124,8 @@ func (c *cluster) broadcastDamaged() {
 	frame := []byte{kindDamaged}
 	for _, group := range groups {
 		if damaged := c.lost.damagedIn(group); damaged != nil {
-			frame = binary.LittleEndian.AppendUint32(frame, group)
-			frame = binary.LittleEndian.AppendUint64(frame, damaged.hard.Replica)
+			frame = le.AppendUint32(frame, group)
+			frame = le.AppendUint64(frame, damaged.hard.Replica)
 		}
 	}
 	for i := range view.Members {
@@ -143,7 +142,7 @@ func (c *cluster) receiveDamaged(from ring.NodeID, b []byte) {
 	}
 	replicas := make(map[uint32]uint64, len(b)/damagedBytes)
 	for ; len(b) > 0; b = b[damagedBytes:] {
-		replicas[binary.LittleEndian.Uint32(b)] = binary.LittleEndian.Uint64(b[4:])
+		replicas[le.Uint32(b)] = le.Uint64(b[4:])
 	}
 	c.peers.setDamaged(from, replicas)
 	c.worker.maintainSoon.Store(true)

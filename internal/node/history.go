@@ -15,10 +15,8 @@ import (
 // The history of committed changes. Package recorder keeps it, and this file connects that with the node.
 
 // ErrNoHistory is the error of a node that records no history. Never change it.
-var ErrNoHistory = &wire.Error{
-	Status: wire.Unsupported,
-	Text:   "this node keeps no history: it needs a data directory, and a setting history other than 0",
-}
+var ErrNoHistory = wire.NewError(wire.Unsupported,
+	"this node keeps no history: it needs a data directory, and a setting history other than 0")
 
 // openHistory starts to record, before the log is replayed.
 func (n *Node) openHistory() (err error) {

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+var le = binary.LittleEndian
+
 // leaders stores the last known leader of each group. Each node broadcasts the groups that it
 // leads, and the highest term counts. A wrong entry only costs a redirect.
 type leaders struct {
@@ -127,22 +129,22 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 	if c.noReplyRoom {
 		flags |= repliesFull
 	}
-	frame := binary.LittleEndian.AppendUint16([]byte{kindLeaders}, flags)
-	frame = binary.LittleEndian.AppendUint64(frame, c.leaders.sequence)
+	frame := le.AppendUint16([]byte{kindLeaders}, flags)
+	frame = le.AppendUint64(frame, c.leaders.sequence)
 	addr := c.o.AdvertisePeer[:min(len(c.o.AdvertisePeer), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
 	c.worker.host.Groups(func(group uint32) {
 		if st, ok := c.worker.host.Status(group); ok && st.Leads {
-			frame = binary.LittleEndian.AppendUint32(frame, group)
-			frame = binary.LittleEndian.AppendUint64(frame, st.Term)
+			frame = le.AppendUint32(frame, group)
+			frame = le.AppendUint64(frame, st.Term)
 		}
 	})
 	// A partition that has not become a Raft group yet has no term.
 	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
 		target := view.Placements[i].Target
 		if len(target) == 1 && target[0].Node == c.self && p.mode.Load() == modeSolo {
-			frame = binary.LittleEndian.AppendUint32(frame, groupID(i))
-			frame = binary.LittleEndian.AppendUint64(frame, 0)
+			frame = le.AppendUint32(frame, groupID(i))
+			frame = le.AppendUint64(frame, 0)
 		}
 	}
 	return frame
@@ -166,7 +168,7 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 	if !ok {
 		return false
 	}
-	flags, sequence := binary.LittleEndian.Uint16(b), binary.LittleEndian.Uint64(b[2:])
+	flags, sequence := le.Uint16(b), le.Uint64(b[2:])
 	if !c.peers.setNewerFlags(from, sequence, flags) {
 		return false
 	}
@@ -176,7 +178,7 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 	}
 	changed := false
 	for b = b[leadersAddrAt+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
-		group, term := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:])
+		group, term := le.Uint32(b), le.Uint64(b[4:])
 		changed = c.leaders.set(group, term, from) || changed
 	}
 	if changed {

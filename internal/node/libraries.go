@@ -72,7 +72,7 @@ func (n *Node) SetLibraries(
 		result, err = n.meta.proposeAs(ctx, id, op)
 	}
 	if err != nil {
-		return &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
+		return wire.NewError(wire.UnknownOutcome, err.Error())
 	}
 	if result.Code != meta.OK && !replayed && n.meta.view.Load().Standby() {
 		return ErrReadOnly
@@ -129,7 +129,7 @@ func libraryError(r meta.Result) error {
 	case meta.Stale:
 		return ErrLibrariesChanged
 	}
-	return &wire.Error{Status: wire.InvalidArgument, Text: r.Text}
+	return wire.NewError(wire.InvalidArgument, r.Text)
 }
 
 // localLibraries are the function libraries of an in-memory node, which has no meta group.

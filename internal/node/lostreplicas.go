@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,11 +35,7 @@ func (l *lostReplicas) damagedIn(group uint32) *damagedReplica {
 func (l *lostReplicas) damagedGroups() (groups []uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for group := range l.damaged {
-		groups = append(groups, group)
-	}
-	slices.Sort(groups)
-	return groups
+	return slices.Sorted(maps.Keys(l.damaged))
 }
 
 // setDamaged records the damaged replica of a group; nil: there is none any more.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -63,7 +62,7 @@ func (m *metaReplica) snapshotState() (replica.State, []byte) {
 		return replica.State{}, nil
 	}
 	group := m.group.AppendState(nil)
-	b := binary.LittleEndian.AppendUint32(nil, uint32(len(group)))
+	b := le.AppendUint32(nil, uint32(len(group)))
 	b = append(b, group...)
 	state := m.group.State()
 	state.Stamp = m.stamp
@@ -75,10 +74,10 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 	if at.Index == 0 {
 		return nil
 	}
-	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
+	if len(b) < 4 || uint64(le.Uint32(b)) > uint64(len(b)-4) {
 		return errors.New("the state of the meta group is incomplete")
 	}
-	n := binary.LittleEndian.Uint32(b)
+	n := le.Uint32(b)
 	group, err := replica.RestoreGroup(nil, 0, at, b[4:4+n])
 	if err != nil {
 		return err
@@ -140,7 +139,7 @@ func (m *metaReplica) Apply(index, term uint64, entry []byte, _ command.Sink) er
 		m.mu.Unlock()
 		return errors.New("an entry before the first state")
 	}
-	m.stamp = max(m.stamp, int64(binary.LittleEndian.Uint64(entry)))
+	m.stamp = max(m.stamp, int64(le.Uint64(entry)))
 	result, err := m.state.Apply(index, m.stamp, entry[metaStampBytes:])
 	if err != nil {
 		m.mu.Unlock()
@@ -219,7 +218,7 @@ func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.
 		case <-again.C:
 			// Propose it again from time to time, because a forwarded proposal can be lost. The id makes
 			// sure that it counts only once.
-			entry := binary.LittleEndian.AppendUint64(nil, uint64(m.now()))
+			entry := le.AppendUint64(nil, uint64(m.now()))
 			entry = append(entry, b...)
 			m.worker.do(func() { m.worker.driver.ProposeMeta(entry) })
 			again.Reset(time.Second)

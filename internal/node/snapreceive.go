@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -47,10 +46,10 @@ func (t *snapshotReceiver) receive(
 	if len(header) != snapHeaderBytes {
 		return fmt.Errorf("a snapshot with a header of %d bytes", len(header))
 	}
-	group := binary.LittleEndian.Uint32(header)
-	to := binary.LittleEndian.Uint64(header[4:])
-	sender := binary.LittleEndian.Uint64(header[12:])
-	term := binary.LittleEndian.Uint64(header[20:])
+	group := le.Uint32(header)
+	to := le.Uint64(header[4:])
+	sender := le.Uint64(header[12:])
+	term := le.Uint64(header[20:])
 	if term == offerTerm {
 		return t.adopt(ctx, group, to, size, body)
 	}
@@ -171,10 +170,10 @@ func (t *snapshotReceiver) unwantedError(group uint32, to uint64) error {
 func configurationOf(group uint32, m snapshot.Meta) (*replica.Configuration, error) {
 	state := m.State
 	if group == 0 {
-		if len(state) < 4 || uint64(binary.LittleEndian.Uint32(state)) > uint64(len(state)-4) {
+		if len(state) < 4 || uint64(le.Uint32(state)) > uint64(len(state)-4) {
 			return nil, errors.New("the state of the meta group is incomplete")
 		}
-		state = state[4 : 4+binary.LittleEndian.Uint32(state)]
+		state = state[4 : 4+le.Uint32(state)]
 	}
 	g, err := replica.RestoreGroup(nil, group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
 	if err != nil {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -73,10 +72,10 @@ func (t *snapshotSender) send(ctx context.Context, s replica.SendSnapshot) error
 		return err
 	}
 	defer f.Close()
-	header := binary.LittleEndian.AppendUint32(nil, s.Group)
-	header = binary.LittleEndian.AppendUint64(header, s.To)
-	header = binary.LittleEndian.AppendUint64(header, s.From)
-	header = binary.LittleEndian.AppendUint64(header, s.Term)
+	header := le.AppendUint32(nil, s.Group)
+	header = le.AppendUint64(header, s.To)
+	header = le.AppendUint64(header, s.From)
+	header = le.AppendUint64(header, s.Term)
 	t.logger.Debug("sending a snapshot", "group", s.Group, "index", index, "to", s.Node, "bytes", size)
 	at := &sendProgress{began: time.Now(), to: s.Node, total: size}
 	t.progress.Store(s.Group, at)

@@ -32,11 +32,9 @@ const standbyMarginMs = monoclock.Tolerance + 5000
 // The errors of this file are shared, so never change them.
 var (
 	// ErrReadOnly refuses the write of a client.
-	ErrReadOnly = &wire.Error{
-		Status: wire.ReadOnly,
-		Text:   "You can't write against a read only replica: this cluster is a standby.",
-	}
-	errNoStandby = &wire.Error{Status: wire.Unsupported, Text: "only a standby takes replayed writes"}
+	ErrReadOnly = wire.NewError(wire.ReadOnly,
+		"You can't write against a read only replica: this cluster is a standby.")
+	errNoStandby = wire.NewError(wire.Unsupported, "only a standby takes replayed writes")
 )
 
 // standby is the node's view of the setting meta.SettingStandby.

@@ -18,10 +18,8 @@ type UserStore struct {
 // UserStore returns the store of a node with Options.Cluster.
 func (n *Node) UserStore() UserStore { return UserStore{n.cluster, n.files} }
 
-var errUsersUnconfirmed = &wire.Error{
-	Status: wire.Unavailable,
-	Text:   "no majority of the nodes confirms the present users; nothing was changed",
-}
+var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
+	"no majority of the nodes confirms the present users; nothing was changed")
 
 // SyncUsers is a linearizable read of the meta group.
 func (s UserStore) SyncUsers(ctx context.Context) error {
@@ -38,7 +36,7 @@ func (s UserStore) SwapUsers(ctx context.Context, seen uint64, document string) 
 	defer cancel()
 	result, err := s.cluster.meta.propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
 	if err != nil {
-		return false, &wire.Error{Status: wire.UnknownOutcome, Text: "the users may still change: " + err.Error()}
+		return false, wire.NewError(wire.UnknownOutcome, "the users may still change: "+err.Error())
 	}
 	s.cluster.publishUsers()
 	switch result.Code {

@@ -27,10 +27,8 @@ const (
 )
 
 // errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.
-var errSplitting = &wire.Error{
-	Status: wire.Unavailable,
-	Text:   "a partition is being split, and nothing was executed; try again",
-}
+var errSplitting = wire.NewError(wire.Unavailable,
+	"a partition is being split, and nothing was executed; try again")
 
 // commitWhole commits a batch in all partitions, and repeats it after passing errors until ctx ends. This node is
 // the coordinator. body returns the part of a partition. done is called after a vote of no, and reports whether
@@ -43,7 +41,7 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 		switch {
 		case isSilent:
 			patience = min(2*patience, lastPatience)
-			err = &wire.Error{Status: wire.Unavailable, Text: silent.Error()}
+			err = wire.NewError(wire.Unavailable, silent.Error())
 		case errors.Is(err, coordinator.ErrMoved):
 			err = errSplitting
 		case !errors.Is(err, coordinator.ErrConflict):
@@ -108,7 +106,7 @@ type changeResult struct {
 }
 
 // errExpiredSession refuses a write that may be a retry. Never change it.
-var errExpiredSession = &wire.Error{Status: wire.SessionExpired, Text: "the session is too old to recognize a retry"}
+var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too old to recognize a retry")
 
 // changeDatabases lets the coordinator execute a change. Partition 0 stores its session, so the change takes effect
 // once, although it is repeated after the end of a coordinator. by is nil if the client has no session.
@@ -166,7 +164,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	if result.Status == wire.OK {
 		return nil
 	}
-	return &wire.Error{Status: result.Status, Text: result.Text}
+	return wire.NewError(result.Status, result.Text)
 }
 
 // handleChange answers callChangeDatabases.

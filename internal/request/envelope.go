@@ -25,15 +25,11 @@ import (
 //	VEGA AS rules 2 ops 10.0.0.7:50112 EVAL "return redis.call('FLUSHALL')" 0      a user with all rights
 
 var (
-	errNotRestricted = &resp.Error{
-		Code: "ERR",
-		Text: "VEGA AS needs RULES, a number of words, these words, and a script or VEGA EXEC",
-	}
-	errNotTransaction = &resp.Error{
-		Code: "ERR",
-		Text: "a transaction needs the number of keys, each with its version or *, " +
-			"and commands, each after the number of its arguments",
-	}
+	errNotRestricted = resp.Err(
+		"VEGA AS needs RULES, a number of words, these words, and a script or VEGA EXEC")
+	errNotTransaction = resp.Err(
+		"a transaction needs the number of keys, each with its version or *, " +
+			"and commands, each after the number of its arguments")
 )
 
 const anyVersion = "*"

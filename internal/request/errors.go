@@ -18,34 +18,28 @@ var (
 	// ErrNotYet is an error of Admit: the request must wait for the connection's earlier ones.
 	ErrNotYet = errors.New("earlier requests are pending")
 	// ErrBusy is an error of Execute: the request may be repeated in a moment. A native client gets it.
-	ErrBusy = &wire.Error{
-		Status: wire.Busy,
-		Text:   "the log's queue is full, memory is being freed, or a key is reserved; try again in a moment",
-	}
+	ErrBusy = wire.NewError(wire.Busy,
+		"the log's queue is full, memory is being freed, or a key is reserved; try again in a moment")
 )
 
 // Errors with the texts of Redis.
 var (
-	ErrOutOfMemory = &resp.Error{Code: "OOM", Text: "command not allowed when used memory > 'maxmemory'."}
+	ErrOutOfMemory = resp.NewError("OOM", "command not allowed when used memory > 'maxmemory'.")
 	ErrSyntax      = command.ErrSyntax
 	ErrNotInteger  = command.ErrNotInteger
-	ErrNoScript    = &resp.Error{Code: "NOSCRIPT", Text: "No matching script. Please use EVAL."}
+	ErrNoScript    = resp.NewError("NOSCRIPT", "No matching script. Please use EVAL.")
 	ErrNotInMulti  = resp.Err("Command not allowed inside a transaction")
-	ErrCrossSlot   = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot"}
+	ErrCrossSlot   = resp.NewError("CROSSSLOT", "Keys in request don't hash to the same slot")
 )
 
 // Other errors of RESP commands.
 var (
-	ErrShutdown = &resp.Error{Code: "SHUTDOWN", Text: "the server is shutting down"}
-	ErrTryAgain = &resp.Error{
-		Code: "TRYAGAIN",
-		Text: "The partition's leader is changing, or its address is not known yet: try again in a moment",
-	}
-	ErrBusyScript = &resp.Error{
-		Code: "BUSY",
-		Text: "a script has been running for too long, and this command has to wait for it. " +
-			"SCRIPT KILL or FUNCTION KILL ends it.",
-	}
+	ErrShutdown = resp.NewError("SHUTDOWN", "the server is shutting down")
+	ErrTryAgain = resp.NewError("TRYAGAIN",
+		"The partition's leader is changing, or its address is not known yet: try again in a moment")
+	ErrBusyScript = resp.NewError("BUSY",
+		"a script has been running for too long, and this command has to wait for it. "+
+			"SCRIPT KILL or FUNCTION KILL ends it.")
 )
 
 // Errors with a status of the native protocol.
@@ -151,7 +145,7 @@ func RESPError(err error) *resp.Error {
 	if status == wire.NotLeader {
 		return ErrTryAgain
 	}
-	return &resp.Error{Code: status.RESPCode(), Text: text}
+	return resp.NewError(status.RESPCode(), text)
 }
 
 // WriteError writes any error as a RESP error.

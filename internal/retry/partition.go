@@ -116,13 +116,7 @@ func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	if n := anyWell(nodes, random, health); n != nil {
 		return n
 	}
-	at := int(below(random, uint64(len(nodes))))
-	for i := range nodes {
-		if n := nodes[(at+i)%len(nodes)]; n != nil {
-			return n
-		}
-	}
-	return nil
+	return anyWell(nodes, random, func(*N) Health { return Well }) // whatever its health
 }
 
 // Redirect records that a node has redirected the client to another leader, named. named is nil if the node

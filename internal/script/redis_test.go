@@ -6,9 +6,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -134,7 +136,7 @@ var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 func TestExpressions_GiveTheResultsOfRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
 
 func (b *bench) compareExpressions(t *testing.T) {
-	for _, name := range sortedKeys(kinds) {
+	for _, name := range slices.Sorted(maps.Keys(kinds)) {
 		t.Run(name, func(t *testing.T) {
 			property.Check(t, func(t *rapid.T) {
 				expression := kinds[name](gen{t})

@@ -3,7 +3,9 @@ package script
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -104,7 +106,7 @@ type field struct {
 
 func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *lua.LTable {
 	t := vm.state.CreateTable(0, len(functions)+len(more))
-	for _, name := range sortedKeys(functions) { // pairs follows the order of insertion
+	for _, name := range slices.Sorted(maps.Keys(functions)) { // pairs follows the order of insertion
 		t.RawSetString(name, functions[name])
 	}
 	for _, f := range more {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -148,20 +149,14 @@ func frontRows() []*SettingOf[Router] {
 	for _, name := range names {
 		s := Lookup(name)
 		row := &SettingOf[Router]{
-			Name: s.Name, Redis: s.Redis, Group: s.Group, Help: s.Help, Detail: s.Detail, Example: s.Example,
-			bind: func(r *Router) value { return s.bind(&r.Front) },
+			Name: s.Name, Redis: s.Redis, Group: s.Group,
+			Help:    cmp.Or(helps[name], s.Help),
+			Detail:  cmp.Or(details[name], s.Detail),
+			Example: cmp.Or(examples[name], s.Example),
+			bind:    func(r *Router) value { return s.bind(&r.Front) },
 		}
 		if row.Group == groupData {
 			row.Group = groupLimits
-		}
-		if text, ok := helps[name]; ok {
-			row.Help = text
-		}
-		if text, ok := details[name]; ok {
-			row.Detail = text
-		}
-		if text, ok := examples[name]; ok {
-			row.Example = text
 		}
 		rows = append(rows, row)
 	}

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"maps"
 	"math/rand"
 )
 
@@ -58,9 +59,7 @@ func (c *crash) survivors(d *memDir) map[string]any {
 	s, ok := c.dirs[d]
 	if !ok {
 		s = make(map[string]any, len(d.durable))
-		for name, child := range d.durable {
-			s[name] = child
-		}
+		maps.Copy(s, d.durable)
 		c.dirs[d] = s
 	}
 	return s

@@ -1,6 +1,9 @@
 package vfs
 
-import "sort"
+import (
+	"maps"
+	"slices"
+)
 
 // memDir is a directory. A child is a *memDir or a *memNode.
 type memDir struct {
@@ -84,10 +87,5 @@ func (c *dirChange) makeDurable(entries func(*memDir) map[string]any) {
 }
 
 func sortedKeys(entries map[string]any) []string {
-	names := make([]string, 0, len(entries))
-	for name := range entries {
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	return names
+	return slices.Sorted(maps.Keys(entries))
 }

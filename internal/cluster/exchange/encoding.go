@@ -42,7 +42,7 @@ func (w *Writer) String(s string) {
 type Reader struct{ varint.Reader }
 
 // ErrDamaged is the error of a Reader. Never change it.
-var ErrDamaged = &wire.Error{Status: wire.Internal, Text: "a message between nodes is damaged"}
+var ErrDamaged = wire.NewError(wire.Internal, "a message between nodes is damaged")
 
 // NewReader returns a Reader. The slices that it returns are views into body.
 func NewReader(body []byte) *Reader { return &Reader{varint.Reader{Unread: body}} }

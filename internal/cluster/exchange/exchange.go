@@ -234,7 +234,7 @@ func (x *Exchange) Receive(from ring.NodeID, frame []byte) {
 		case status == wire.OK:
 			c.deliver(bytes.Clone(body), nil)
 		default:
-			c.deliver(nil, &wire.Error{Status: status, Text: string(body)})
+			c.deliver(nil, wire.NewError(status, string(body)))
 		}
 		return
 	}

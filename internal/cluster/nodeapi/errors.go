@@ -13,13 +13,9 @@ var ErrNotClustered = errors.New("this node has no peer address, so it is not pa
 var ErrNotPersistent = errors.New("an in-memory node cannot write snapshots")
 
 // ErrBackupBusy refuses a backup while too many others are open. Never change it.
-var ErrBackupBusy = &wire.Error{
-	Status: wire.Busy,
-	Text:   "too many backups at the same time: try again when one of them has ended",
-}
+var ErrBackupBusy = wire.NewError(wire.Busy,
+	"too many backups at the same time: try again when one of them has ended")
 
 // ErrBackupGone is the error for a token that is not open. Never change it.
-var ErrBackupGone = &wire.Error{
-	Status: wire.NotFound,
-	Text:   "this backup is not open: it has ended, or was closed after a time without reads",
-}
+var ErrBackupGone = wire.NewError(wire.NotFound,
+	"this backup is not open: it has ended, or was closed after a time without reads")

@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+var le = binary.LittleEndian
+
 // Sizes of the fixed parts, in bytes.
 const (
 	idBytes     = len(ring.NodeID{})
@@ -20,8 +22,8 @@ var ErrCutOff = errors.New("a message of the relay is cut off")
 
 // Append appends the encoding of r.
 func (r *Report) Append(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, r.Cursor.Source)
-	dst = binary.LittleEndian.AppendUint64(dst, r.Cursor.Version)
+	dst = le.AppendUint64(dst, r.Cursor.Source)
+	dst = le.AppendUint64(dst, r.Cursor.Version)
 	return append(dst, r.State...)
 }
 
@@ -30,22 +32,22 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(b) < reportBytes {
 		return Report{}, ErrCutOff
 	}
-	return Report{Cursor{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}, b[reportBytes:]}, nil
+	return Report{Cursor{le.Uint64(b), le.Uint64(b[8:])}, b[reportBytes:]}, nil
 }
 
 // Append appends the encoding of u.
 func (u *Update) Append(dst []byte) []byte {
 	for _, number := range [...]uint64{u.Source, u.From, u.To} {
-		dst = binary.LittleEndian.AppendUint64(dst, number)
+		dst = le.AppendUint64(dst, number)
 	}
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(u.Silent)))
+	dst = le.AppendUint32(dst, uint32(len(u.Silent)))
 	for _, node := range u.Silent {
 		dst = append(dst, node[:]...)
 	}
 	for _, e := range u.Entries {
 		dst = append(dst, e.Node[:]...)
-		dst = binary.LittleEndian.AppendUint64(dst, e.Boot)
-		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.State)))
+		dst = le.AppendUint64(dst, e.Boot)
+		dst = le.AppendUint32(dst, uint32(len(e.State)))
 		dst = append(dst, e.State...)
 	}
 	return dst
@@ -56,7 +58,6 @@ func DecodeUpdate(b []byte) (Update, error) {
 	if len(b) < updateBytes {
 		return Update{}, ErrCutOff
 	}
-	le := binary.LittleEndian
 	u := Update{Source: le.Uint64(b), From: le.Uint64(b[8:]), To: le.Uint64(b[16:])}
 	silent := le.Uint32(b[24:])
 	b = b[updateBytes:]

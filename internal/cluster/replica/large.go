@@ -47,7 +47,7 @@ func (r *Raft) sendLarge(node ring.NodeID, m *raftpb.Message, fx *Effects) {
 		Entries: []*raftpb.Entry{{Type: e.Type, Term: e.Term, Index: e.Index}},
 	})
 	head = binary.AppendUvarint(head[:len(head)-1], uint64(len(e.GetData()))) // in place of the length 0
-	binary.LittleEndian.PutUint32(head, uint32(len(head)-4+len(e.GetData())))
+	le.PutUint32(head, uint32(len(head)-4+len(e.GetData())))
 	fx.Large = append(fx.Large, LargeMessage{node, len(fx.out(node)), head, e.GetData()})
 }
 

@@ -68,7 +68,7 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 			dst = append(dst, e.Data...)
 		}
 	}
-	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	le.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
 }
 
@@ -85,7 +85,7 @@ func DecodeMessages(frame []byte, f func(*Message)) error {
 		if len(frame) < 4 {
 			return fmt.Errorf("%w: cut off", ErrMessage)
 		}
-		n := binary.LittleEndian.Uint32(frame)
+		n := le.Uint32(frame)
 		if uint64(n) > uint64(len(frame)-4) {
 			return fmt.Errorf("%w: a message of %d bytes, %d are left", ErrMessage, n, len(frame)-4)
 		}
@@ -257,7 +257,7 @@ func (d *decoder) entries() []*raftpb.Entry {
 // and are all urgent or all not, but at least one message. b was made by AppendMessage.
 func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	for n < len(b) {
-		size := 4 + int(binary.LittleEndian.Uint32(b[n:]))
+		size := 4 + int(le.Uint32(b[n:]))
 		next := isUrgent(b[n+4 : n+size])
 		if n > 0 && (n+size > limit || next != urgent) {
 			break
@@ -286,7 +286,7 @@ func isUrgent(b []byte) bool {
 // that confirms reads.
 func OnlyHeartbeats(frame []byte) bool {
 	for len(frame) > 4 {
-		size := uint64(binary.LittleEndian.Uint32(frame))
+		size := uint64(le.Uint32(frame))
 		if size > uint64(len(frame)-4) || !isHeartbeat(frame[4:4+size]) {
 			return false
 		}

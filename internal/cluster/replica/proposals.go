@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -219,10 +218,10 @@ func (r *Raft) proposeQueued() {
 	}
 }
 
-func stampAt(entry []byte, at int) int64 { return int64(binary.LittleEndian.Uint64(entry[at:])) }
+func stampAt(entry []byte, at int) int64 { return int64(le.Uint64(entry[at:])) }
 
 func setStampAt(entry []byte, at int, stamp int64) {
-	binary.LittleEndian.PutUint64(entry[at:], uint64(stamp))
+	le.PutUint64(entry[at:], uint64(stamp))
 }
 
 // cmpZero returns v, or otherwise if v is 0.

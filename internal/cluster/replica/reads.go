@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -100,7 +99,7 @@ func (r *Raft) startReads() {
 	r.host.counters.ReadRounds++
 	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.unassigned})
 	q.unassigned, q.lease = nil, false
-	r.rn.ReadIndex(binary.LittleEndian.AppendUint64(nil, q.next))
+	r.rn.ReadIndex(le.AppendUint64(nil, q.next))
 }
 
 // commitUnknown reports whether this replica leads but does not know the commit index yet. It knows it when an
@@ -113,7 +112,7 @@ func (r *Raft) raftConfirmed(s *raft.ReadState) {
 	if len(s.RequestCtx) != 8 {
 		return
 	}
-	context := binary.LittleEndian.Uint64(s.RequestCtx)
+	context := le.Uint64(s.RequestCtx)
 	for len(q.rounds) > 0 && q.rounds[0].context < context {
 		q.unassigned = append(q.rounds[0].readers, q.unassigned...)
 		q.rounds = q.rounds[1:]

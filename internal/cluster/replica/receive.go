@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -76,14 +75,14 @@ func (r *Raft) recordReadContext(m *raftpb.Message) {
 	if m.GetTerm() != r.askedTerm {
 		r.askedTerm, r.askedUpTo = m.GetTerm(), 0
 	}
-	r.askedUpTo = max(r.askedUpTo, binary.LittleEndian.Uint64(m.GetContext()))
+	r.askedUpTo = max(r.askedUpTo, le.Uint64(m.GetContext()))
 }
 
 // isOwnReadContext reports whether an answer confirms only reads that this leader has asked about.
 // Before a restart, the same replica may have asked about more reads, or in another order.
 func (r *Raft) isOwnReadContext(m *raftpb.Message) bool {
 	return len(m.GetContext()) != 8 ||
-		m.GetTerm() == r.askedTerm && binary.LittleEndian.Uint64(m.GetContext()) <= r.askedUpTo
+		m.GetTerm() == r.askedTerm && le.Uint64(m.GetContext()) <= r.askedUpTo
 }
 
 // overwrites reports whether the message would replace entries of this log with other ones.

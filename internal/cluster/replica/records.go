@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+var le = binary.LittleEndian
+
 // The types of log records. They are part of the log's format: a number never changes its meaning. The
 // first three are entries of a group's log and have an index. The others describe the replica and have
 // index 0.
@@ -63,9 +65,9 @@ const hardStateBytes = 24
 // StateRecord returns the record of a hard state.
 func StateRecord(group uint32, h HardState) wal.Record {
 	b := make([]byte, 0, hardStateBytes)
-	b = binary.LittleEndian.AppendUint64(b, h.Replica)
-	b = binary.LittleEndian.AppendUint64(b, h.Vote)
-	b = binary.LittleEndian.AppendUint64(b, h.Commit)
+	b = le.AppendUint64(b, h.Replica)
+	b = le.AppendUint64(b, h.Vote)
+	b = le.AppendUint64(b, h.Commit)
 	return wal.Record{Group: group, Type: RecordState, Term: h.Term, Payload: b}
 }
 
@@ -75,10 +77,10 @@ func decodeHardState(rec *wal.Record) (HardState, error) {
 			rec.Group, len(rec.Payload), hardStateBytes)
 	}
 	return HardState{
-		Replica: binary.LittleEndian.Uint64(rec.Payload),
+		Replica: le.Uint64(rec.Payload),
 		Term:    rec.Term,
-		Vote:    binary.LittleEndian.Uint64(rec.Payload[8:]),
-		Commit:  binary.LittleEndian.Uint64(rec.Payload[16:]),
+		Vote:    le.Uint64(rec.Payload[8:]),
+		Commit:  le.Uint64(rec.Payload[16:]),
 	}, nil
 }
 
@@ -92,13 +94,13 @@ func ResetRecord(group uint32, index, term uint64) wal.Record {
 		Group:   group,
 		Type:    RecordReset,
 		Term:    term,
-		Payload: binary.LittleEndian.AppendUint64(nil, index),
+		Payload: le.AppendUint64(nil, index),
 	}
 }
 
 // GoneRecord returns the record of a removed replica.
 func GoneRecord(group uint32, replica uint64) wal.Record {
-	return wal.Record{Group: group, Type: RecordGone, Payload: binary.LittleEndian.AppendUint64(nil, replica)}
+	return wal.Record{Group: group, Type: RecordGone, Payload: le.AppendUint64(nil, replica)}
 }
 
 func decodeNumber(rec *wal.Record) (uint64, error) {
@@ -106,7 +108,7 @@ func decodeNumber(rec *wal.Record) (uint64, error) {
 		return 0, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
 			rec.Group, rec.Type, len(rec.Payload), resetBytes)
 	}
-	return binary.LittleEndian.Uint64(rec.Payload), nil
+	return le.Uint64(rec.Payload), nil
 }
 
 // Origin is the content of a RecordFork.
@@ -122,9 +124,9 @@ const originBytes = 20
 
 // ForkRecord returns the first record of a replica that begins without a snapshot.
 func ForkRecord(group uint32, o Origin) wal.Record {
-	b := binary.LittleEndian.AppendUint32(make([]byte, 0, originBytes), o.Parent)
-	b = binary.LittleEndian.AppendUint64(b, o.Index)
-	b = binary.LittleEndian.AppendUint64(b, o.Replica)
+	b := le.AppendUint32(make([]byte, 0, originBytes), o.Parent)
+	b = le.AppendUint64(b, o.Index)
+	b = le.AppendUint64(b, o.Replica)
 	return wal.Record{Group: group, Type: RecordFork, Term: o.Term, Payload: b}
 }
 
@@ -135,9 +137,9 @@ func DecodeOrigin(rec *wal.Record) (Origin, error) {
 			rec.Group, rec.Type, len(rec.Payload), originBytes)
 	}
 	return Origin{
-		Parent:  binary.LittleEndian.Uint32(rec.Payload),
+		Parent:  le.Uint32(rec.Payload),
 		Term:    rec.Term,
-		Index:   binary.LittleEndian.Uint64(rec.Payload[4:]),
-		Replica: binary.LittleEndian.Uint64(rec.Payload[12:]),
+		Index:   le.Uint64(rec.Payload[4:]),
+		Replica: le.Uint64(rec.Payload[12:]),
 	}, nil
 }

@@ -62,7 +62,7 @@ func appendRound(dst []byte, seq uint64, answer bool, entries []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, 0, kind)
 	dst = binary.AppendUvarint(dst, seq)
 	dst = append(dst, entries...)
-	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	le.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
 }
 

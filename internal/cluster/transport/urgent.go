@@ -4,10 +4,10 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -62,10 +62,7 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 			t.log.Warn("no connection for urgent frames to a peer; they go with the others meanwhile",
 				"peer", p.node, "addr", addr, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff.Jitter(t.limits.PauseMax, rand.Uint64())):
-		}
+		timeutil.Sleep(ctx, backoff.Jitter(t.limits.PauseMax, rand.Uint64()))
 	}
 }
 

@@ -5,14 +5,14 @@ import (
 )
 
 func aclCommands() []*command.Spec {
-	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	const perUser = "O(N), N being the number of users"
 	return []*command.Spec{{
 		Name: "acl", Arity: -2, Group: "server", Since: "6.0.0", Complexity: "Depends on the subcommand",
 		Summary: "Commands about users and their rights.",
 		Subs: []*command.Spec{
 			{
-				Name: "whoami", Arity: 2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale,
+				Name: "whoami", Arity: 2, Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(1)",
 				Summary: "Returns the connection's user.",
 			},
@@ -23,7 +23,7 @@ func aclCommands() []*command.Spec {
 			{Name: "getuser", Arity: 3, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
 				Syntax: "username", Summary: "Describes a user by its rules."},
 			{
-				Name: "cat", Arity: -2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale,
+				Name: "cat", Arity: -2, Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[category]",
 				Summary: "Lists the categories of commands, or the commands of one.",
 			},
@@ -38,7 +38,7 @@ func aclCommands() []*command.Spec {
 				Summary: "Returns the last logins and commands that were refused.",
 			},
 			{
-				Name: "genpass", Arity: -2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale,
+				Name: "genpass", Arity: -2, Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(1)", Syntax: "[bits:integer]",
 				Summary: "Returns a random password.",
 			},
@@ -47,17 +47,17 @@ func aclCommands() []*command.Spec {
 			{
 				Name: "setuser", Arity: -3, Flags: admin, Since: "6.0.0",
 				Complexity: "O(1)", Syntax: "username [rule...]",
-				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+				Tips:    tipsAllNodesSucceed,
 				Summary: "Creates or changes a user of the whole cluster.",
 			},
 			{
 				Name: "save", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
-				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+				Tips:    tipsAllNodesSucceed,
 				Summary: "Writes the users into the users file, if it is an ACL file. Changes are stored without it.",
 			},
 			{
 				Name: "deluser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username...",
-				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+				Tips:    tipsAllNodesSucceed,
 				Summary: "Removes users from the whole cluster.",
 			},
 			command.HelpSubcommand("6.0.0"),

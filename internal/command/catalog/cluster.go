@@ -5,7 +5,7 @@ import (
 )
 
 func clusterCommands() []*command.Spec {
-	const flags = command.FlagLoading | command.FlagStale | command.FlagFast
+	const flags = command.AlwaysServed | command.FlagFast
 	specs := []*command.Spec{
 		{
 			Name: "cluster", Arity: -2, Since: "3.0.0", Complexity: "Depends on the subcommand",
@@ -38,7 +38,7 @@ func clusterCommands() []*command.Spec {
 
 func clusterSubcommands() []*command.Spec {
 	const flags = command.FlagStale
-	unsteady := []string{"nondeterministic_output"}
+	unsteady := tipsAnyOutput
 	return []*command.Spec{
 		{
 			Name: "keyslot", Arity: 3, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the length of the key",
@@ -68,7 +68,7 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "myshardid", Arity: 2, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    tipsAnyOutput,
 			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
 		},
 		{

@@ -5,7 +5,7 @@ import (
 )
 
 // beforeLogin are the flags of commands that are allowed before authentication and while loading.
-const beforeLogin = command.FlagNoScript | command.FlagLoading | command.FlagStale |
+const beforeLogin = command.FlagNoScript | command.AlwaysServed |
 	command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 func connectionCommands() []*command.Spec {
@@ -14,10 +14,10 @@ func connectionCommands() []*command.Spec {
 			Name: "ping", Arity: -1, Flags: command.FlagFast,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
 			Summary: "Returns PONG, or the given message.",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+			Tips:    tipsAllShardsSucceed,
 		},
 		{
-			Name: "echo", Arity: 2, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Name: "echo", Arity: 2, Flags: command.AlwaysServed | command.FlagFast,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
 			Summary: "Returns the given message.",
 		},
@@ -33,7 +33,7 @@ func connectionCommands() []*command.Spec {
 			Summary: "Chooses the protocol version, authenticates, and describes the server.",
 		},
 		{
-			Name: "select", Arity: 2, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Name: "select", Arity: 2, Flags: command.AlwaysServed | command.FlagFast,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
 			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
 		},
@@ -53,10 +53,10 @@ func connectionCommands() []*command.Spec {
 			Subs:    clientSubcommands(),
 		},
 		{
-			Name: "command", Arity: -1, Flags: command.FlagLoading | command.FlagStale, Categories: "connection",
+			Name: "command", Arity: -1, Flags: command.AlwaysServed, Categories: "connection",
 			Since: "2.8.13", Complexity: "O(N), N being the number of commands",
 			Summary: "Describes all commands.",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    tipsAnyOrder,
 			Subs:    commandSubcommands(),
 		},
 	}
@@ -84,7 +84,7 @@ func clientFilters() (syntax string) {
 }
 
 func clientSubcommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const flags = command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
 			Name: "id", Arity: 2, Flags: flags, Since: "5.0.0", Complexity: "O(1)",
@@ -93,14 +93,14 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "info", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Describes the connection.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    tipsAnyOutput,
 		},
 		{
 			Name: "list", Arity: -2, Flags: flags | command.FlagAdmin,
 			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  clientFilters(),
 			Summary: "Describes all connections, or those that meet all conditions.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    tipsAnyOutput,
 		},
 		{
 			Name: "getname", Arity: 2, Flags: flags, Since: "2.6.9", Complexity: "O(1)",
@@ -108,12 +108,12 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "setname", Arity: 3, Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 			Summary: "Sets the connection's name.",
 		},
 		{
 			Name: "setinfo", Arity: 4, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 			Syntax:  "attr:(LIB-NAME libname | LIB-VER libver)",
 			Summary: "Sets the name or version of the client library.",
 		},
@@ -186,7 +186,7 @@ func clientSubcommands() []*command.Spec {
 }
 
 func commandSubcommands() []*command.Spec {
-	const flags = command.FlagLoading | command.FlagStale
+	const flags = command.AlwaysServed
 	return []*command.Spec{
 		{
 			Name: "count", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)",
@@ -196,7 +196,7 @@ func commandSubcommands() []*command.Spec {
 			Name: "docs", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Documents commands.",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    tipsAnyOrder,
 		},
 		{
 			Name: "getkeys", Arity: -3, Flags: flags, Since: "2.8.13",
@@ -212,13 +212,13 @@ func commandSubcommands() []*command.Spec {
 			Name: "info", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Returns the documentation of commands.",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    tipsAnyOrder,
 		},
 		{
 			Name: "list", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
 			Summary: "Lists the names of commands.",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    tipsAnyOrder,
 		},
 		command.HelpSubcommand("5.0.0"),
 	}

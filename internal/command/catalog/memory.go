@@ -30,7 +30,7 @@ func memoryCommands() []*command.Spec {
 			},
 			{
 				Name: "purge", Arity: 2, Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap",
-				Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+				Tips:    tipsAllShardsSucceed,
 				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
 			},
 			command.HelpSubcommand("4.0.0"),

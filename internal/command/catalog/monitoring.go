@@ -4,12 +4,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// The Tips that several commands share.
+var (
+	tipsAllNodesSucceed  = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
+	tipsAllShardsSucceed = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
+	tipsAnyOutput        = []string{"nondeterministic_output"}
+	tipsAnyOrder         = []string{"nondeterministic_output_order"}
+)
+
 // monitoringCommands show administrators and their tools what the server does.
 func monitoringCommands() []*command.Spec {
-	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	specs := []*command.Spec{
 		{
-			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale |
+			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.AlwaysServed |
 				command.FlagFast, Categories: "admin dangerous", Since: "2.8.12", Complexity: "O(1)",
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
@@ -35,7 +43,7 @@ func monitoringCommands() []*command.Spec {
 				},
 				{
 					Name: "reset", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)",
-					Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+					Tips:    tipsAllNodesSucceed,
 					Summary: "Forgets the slow commands.",
 				},
 				command.HelpSubcommand("6.2.0"),
@@ -77,7 +85,7 @@ func commandLogSubcommands(flags command.Flags) []*command.Spec {
 		{
 			Name: "reset", Arity: 3, Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
 			Summary: "Empties a log.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 		},
 		command.HelpSubcommand("8.1.0"),
 	}

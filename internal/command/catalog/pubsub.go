@@ -9,8 +9,8 @@ import (
 // pubsubCommands are the commands of publish and subscribe. Channels are no keys: see
 // Spec.ChannelsOf.
 func pubsubCommands() []*command.Spec {
-	const flags = command.FlagPubSub | command.FlagNoScript | command.FlagLoading | command.FlagStale
-	const publishes = command.FlagPubSub | command.FlagLoading | command.FlagStale | command.FlagFast
+	const flags = command.FlagPubSub | command.FlagNoScript | command.AlwaysServed
+	const publishes = command.FlagPubSub | command.AlwaysServed | command.FlagFast
 	help := command.HelpSubcommand("6.2.0")
 	help.Categories = "-pubsub"
 	subscribe := func(name, since, syntax, complexity, summary string) *command.Spec {

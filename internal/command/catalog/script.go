@@ -75,7 +75,7 @@ func scriptSubcommands() []*command.Spec {
 		{
 			Name: "flush", Arity: -2, Flags: command.FlagNoScript,
 			Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Removes all scripts from the server.",
 		},
@@ -88,7 +88,7 @@ func scriptSubcommands() []*command.Spec {
 		{
 			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale,
 			Since: "2.6.0", Complexity: "O(N), N being the length of the script",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 			Syntax:  "script",
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
@@ -107,7 +107,7 @@ func functionSubcommands() []*command.Spec {
 		{
 			Name: "delete", Arity: 3, Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+			Tips:    tipsAllShardsSucceed,
 			Syntax:  "library-name",
 			Summary: "Deletes a library with its functions.",
 		},
@@ -119,7 +119,7 @@ func functionSubcommands() []*command.Spec {
 		{
 			Name: "flush", Arity: -2, Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+			Tips:    tipsAllShardsSucceed,
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Deletes all libraries.",
 		},
@@ -132,15 +132,15 @@ func functionSubcommands() []*command.Spec {
 		{
 			Name: "list", Arity: -2, Kind: command.KindEngine, Flags: command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    tipsAnyOrder,
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Returns the libraries with their functions.",
 		},
 		{
 			Name: "load", Arity: -3, Kind: command.KindEngine,
-			Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript,
+			Flags: command.GrowingWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+			Tips:    tipsAllShardsSucceed,
 			Syntax:  "[REPLACE] function-code",
 			Summary: "Adds a library and returns its name.",
 		},

@@ -6,7 +6,7 @@ import (
 
 // sentinelCommands let clients for Redis Sentinel find the server.
 func sentinelCommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const flags = command.FlagNoScript | command.AlwaysServed
 	const perNode = "O(N), N being the number of nodes"
 	ofMaster := func(name, since, complexity, summary string) *command.Spec {
 		return &command.Spec{

@@ -8,7 +8,7 @@ func serverCommands() []*command.Spec {
 	everyKey := "O(N), N being the number of keys in the database"
 	specs := []*command.Spec{
 		{
-			Name: "dbsize", Arity: 1, Flags: command.FlagReadOnly | command.FlagFast,
+			Name: "dbsize", Arity: 1, Flags: command.FastRead,
 			Categories: "keyspace", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the number of keys in the selected database.",
 			Tips:    []string{"request_policy:all_shards", "response_policy:agg_sum"},
@@ -18,14 +18,14 @@ func serverCommands() []*command.Spec {
 			Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
 			Syntax:  "flush-type:[ASYNC | SYNC]",
 			Summary: "Removes the keys of all databases, in a cluster those of all nodes.",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+			Tips:    tipsAllShardsSucceed,
 		},
 		{
 			Name: "flushdb", Like: "flushall",
 			Summary: "Removes all keys of the selected database.",
 		},
 		{
-			Name: "swapdb", Arity: 3, Flags: command.FlagWrite | command.FlagFast,
+			Name: "swapdb", Arity: 3, Flags: command.FastWrite,
 			Categories: "keyspace dangerous", Since: "4.0.0", Complexity: "O(1)",
 			Syntax:  "index1:integer index2:integer",
 			Summary: "Exchanges the keys of two databases. A cluster needs to have a single partition.",
@@ -55,13 +55,13 @@ func serverCommands() []*command.Spec {
 		},
 		{
 			Name: "replconf", Arity: -1, Since: "3.0.0", Complexity: "O(1)",
-			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale |
+			Flags: command.FlagAdmin | command.FlagNoScript | command.AlwaysServed |
 				command.FlagAllowBusy,
 			Syntax:  "[setting:(option value)]...",
 			Summary: "Sets the options of SYNC.",
 		},
 		{
-			Name: "lolwut", Arity: -1, Flags: command.FlagReadOnly | command.FlagFast,
+			Name: "lolwut", Arity: -1, Flags: command.FastRead,
 			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
 			Summary: "Returns the version of VegaDB.",
 		},
@@ -76,19 +76,19 @@ func serverCommands() []*command.Spec {
 					Since:      "4.0.0",
 					Complexity: "O(1)",
 					Summary:    "Names the module ReJSON, whose commands are built in.",
-					Tips:       []string{"nondeterministic_output_order"},
+					Tips:       tipsAnyOrder,
 				},
 				command.HelpSubcommand("5.0.0"),
 			},
 		},
 		{
-			Name: "lastsave", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Name: "lastsave", Arity: 1, Flags: command.AlwaysServed | command.FlagFast,
 			Categories: "admin dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the time of the newest snapshot, in unix seconds.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "info", Arity: -1, Flags: command.FlagLoading | command.FlagStale,
+			Name: "info", Arity: -1, Flags: command.AlwaysServed,
 			Categories: "dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[section...]",
 			Summary: "Describes the server and its state.",
@@ -100,14 +100,14 @@ func serverCommands() []*command.Spec {
 			Subs:    configSubcommands(),
 		},
 		{
-			Name: "time", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Name: "time", Arity: 1, Flags: command.AlwaysServed | command.FlagFast,
 			Since: "2.6.0", Complexity: "O(1)",
 			Summary: "Returns the server's time.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    tipsAnyOutput,
 		},
 		{
 			Name: "shutdown", Arity: -1, Flags: command.FlagAdmin | command.FlagNoScript |
-				command.FlagLoading | command.FlagStale | command.FlagNoMulti | command.FlagAllowBusy,
+				command.AlwaysServed | command.FlagNoMulti | command.FlagAllowBusy,
 			Since: "1.0.0", Complexity: "O(1); with SAVE as a snapshot takes",
 			Syntax:  "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]",
 			Summary: "Stops the server after finishing running commands and flushing the log.",
@@ -117,7 +117,7 @@ func serverCommands() []*command.Spec {
 }
 
 func configSubcommands() []*command.Spec {
-	const flags = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const flags = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
 			Name: "get", Arity: -3, Flags: flags, Since: "2.0.0", Complexity: "O(N), N being the number of settings",
@@ -129,17 +129,17 @@ func configSubcommands() []*command.Spec {
 			Complexity: "O(N), N being the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Summary:    "Changes settings that can be changed while the server runs.",
-			Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:       tipsAllNodesSucceed,
 		},
 		{
 			Name: "rewrite", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",
 			Summary: "Writes the present settings into the configuration file with which the server was started.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 		},
 		{
 			Name: "resetstat", Arity: 2, Flags: flags, Since: "2.0.0", Complexity: "O(1)",
 			Summary: "Resets the counters of INFO to zero.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Tips:    tipsAllNodesSucceed,
 		},
 		command.HelpSubcommand("5.0.0"),
 	}

@@ -6,14 +6,14 @@ import (
 
 // transactionCommands are the commands around a transaction.
 func transactionCommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagFast
+	const flags = command.FlagNoScript | command.AlwaysServed | command.FlagFast
 	specs := []*command.Spec{
 		{
 			Name: "multi", Arity: 1, Flags: flags | command.FlagAllowBusy, Since: "1.2.0", Complexity: "O(1)",
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
-			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale |
+			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.AlwaysServed |
 				command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},

@@ -10,7 +10,7 @@ import (
 
 // vegaCommands are the commands that Redis does not have.
 func vegaCommands() []*command.Spec {
-	const flags = command.FlagLoading | command.FlagStale | command.FlagFast
+	const flags = command.AlwaysServed | command.FlagFast
 	return []*command.Spec{{
 		Name: "vega", Arity: -2, Group: "vegadb", Since: "7.2.0", Complexity: "Depends on the subcommand",
 		Summary: "Commands for features that only VegaDB has.",
@@ -24,7 +24,7 @@ func vegaCommands() []*command.Spec {
 			{
 				Name: "info", Arity: 2, Flags: flags, Categories: "connection",
 				Since: "7.2.0", Complexity: "O(N), N being the number of partitions",
-				Tips:    []string{"nondeterministic_output"},
+				Tips:    tipsAnyOutput,
 				Summary: "Describes the node's partitions in the cluster, and this connection.",
 			},
 			{
@@ -49,7 +49,7 @@ func vegaCommands() []*command.Spec {
 					"nothing is changed, and the reply is the error of that command.",
 			},
 			{
-				Name: "version", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast,
+				Name: "version", Arity: -3, Flags: command.FastRead,
 				FirstKey: 2, LastKey: -1, KeyStep: 1, KeyFlags: "RO", Since: "7.2.0",
 				Complexity: "O(N), N being the number of keys", Syntax: "key...", Do: doVersion,
 				Merge: command.MergeArray,

@@ -140,7 +140,4 @@ const RetryDelay = time.Millisecond
 
 // ErrPermitEnded is the error if a permit has ended before the value could be returned, and the node
 // knows no other leader. Never change it.
-var ErrPermitEnded = &wire.Error{
-	Status: wire.Unavailable,
-	Text:   "the read could not be confirmed in time; try again",
-}
+var ErrPermitEnded = wire.NewError(wire.Unavailable, "the read could not be confirmed in time; try again")

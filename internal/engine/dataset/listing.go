@@ -27,11 +27,9 @@ type Listing struct {
 	gap    bool
 }
 
-var errGap = &resp.Error{
-	Code: "CLUSTERDOWN",
-	Text: "The leaders of some partitions are unknown, and their keys would be missing: " +
-		"try again in a moment, or read from replicas (READONLY)",
-}
+var errGap = resp.NewError("CLUSTERDOWN",
+	"The leaders of some partitions are unknown, and their keys would be missing: "+
+		"try again in a moment, or read from replicas (READONLY)")
 
 // NewListing returns a Listing. The arguments are explained at its fields.
 func (d *Dataset) NewListing(clustered, fromReplicas, strict bool) *Listing {

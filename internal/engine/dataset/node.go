@@ -85,7 +85,7 @@ type leadership interface {
 }
 
 // ErrShuttingDown is request.ErrShutdown with a status. Never change it.
-var ErrShuttingDown = &wire.Error{Status: wire.ShuttingDown, Text: request.ErrShutdown.Text}
+var ErrShuttingDown = wire.NewError(wire.ShuttingDown, request.ErrShutdown.Text)
 
 // ClientError converts an error of the node to one that package request can show to a client. slot
 // is that of the request's keys, or request.NoSlot. Other errors, and nil, stay as they are.
@@ -101,7 +101,7 @@ func ClientError(err error, slot uint16) error {
 		return request.ErrBusy
 	}
 	if status, text, ok := node.StatusOf(err); ok {
-		return &wire.Error{Status: status, Text: text}
+		return wire.NewError(status, text)
 	}
 	return err
 }

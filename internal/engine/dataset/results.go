@@ -29,7 +29,7 @@ func (m *Merged) Add(r *command.Result) {
 func (m *Merged) Write(w *resp.Writer, spec *command.Spec) {
 	switch {
 	case m.failure != wire.OK:
-		request.WriteError(w, &wire.Error{Status: m.failure, Text: m.failure.Description()})
+		request.WriteError(w, wire.NewError(m.failure, m.failure.Description()))
 	case spec.Merge == command.MergeSum:
 		w.Int(m.sum)
 	default:

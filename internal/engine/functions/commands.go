@@ -135,7 +135,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	}
 	switch {
 	case f.replays && !f.admin:
-		return &resp.Error{Code: "NOPERM", Text: "only an administrator may write to a standby"}
+		return resp.NewError("NOPERM", "only an administrator may write to a standby")
 	case len(args) > 4:
 		return functionArguments(args)
 	case policy != "append" && policy != "flush" && policy != "replace":

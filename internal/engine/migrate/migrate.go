@@ -52,10 +52,8 @@ const (
 	migrateTries = 16       // how often a key is copied again, because it was changed meanwhile
 )
 
-var errMigrateChanged = &resp.Error{
-	Code: "TRYAGAIN",
-	Text: "other clients change the keys all the time: they are still here, and the target may have older values",
-}
+var errMigrateChanged = resp.NewError("TRYAGAIN",
+	"other clients change the keys all the time: they are still here, and the target may have older values")
 
 // New checks the arguments of MIGRATE, which must stay unchanged.
 func New(c request.Command, n network.Network, step Step) (*Migration, error) {
@@ -155,7 +153,7 @@ func (m *Migration) move(ctx context.Context, keys []migrant) (found bool, err e
 // ErrorOf returns the error of an error reply.
 func ErrorOf(reply []byte) error {
 	code, text, _ := bytes.Cut(bytes.TrimSpace(bytes.TrimPrefix(reply, []byte("-"))), []byte(" "))
-	return &resp.Error{Code: string(code), Text: string(text)}
+	return resp.NewError(string(code), string(text))
 }
 
 // fetch reads the first keys, and returns their number.

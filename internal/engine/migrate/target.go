@@ -26,9 +26,9 @@ type target struct {
 
 // Redis's errors.
 var (
-	errMigrateConnect = &resp.Error{Code: "IOERR", Text: "error or timeout connecting to the client"}
-	errMigrateWrite   = &resp.Error{Code: "IOERR", Text: "error or timeout writing to target instance"}
-	errMigrateRead    = &resp.Error{Code: "IOERR", Text: "error or timeout reading to target instance"}
+	errMigrateConnect = resp.NewError("IOERR", "error or timeout connecting to the client")
+	errMigrateWrite   = resp.NewError("IOERR", "error or timeout writing to target instance")
+	errMigrateRead    = resp.NewError("IOERR", "error or timeout reading to target instance")
 )
 
 // Read gives the target the whole timeout for every piece.

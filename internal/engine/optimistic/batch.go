@@ -49,7 +49,7 @@ var (
 	// errRunAgain ends an attempt whose jobs run again at once.
 	errRunAgain = errors.New("the jobs run again")
 
-	errTooManyConflicts = &resp.Error{Code: "TRYAGAIN", Text: "other clients change the script's keys too often"}
+	errTooManyConflicts = resp.NewError("TRYAGAIN", "other clients change the script's keys too often")
 )
 
 // batch is the work of a lane's goroutine in one workspace.

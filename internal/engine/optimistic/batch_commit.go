@@ -17,16 +17,12 @@ import (
 
 // The errors of this file are shared, so never change them.
 var (
-	errJoinedMeanwhile = &resp.Error{
-		Code: "TRYAGAIN",
-		Text: "the node has just joined a cluster, and the transaction was not executed: send it again",
-	}
+	errJoinedMeanwhile = resp.NewError("TRYAGAIN",
+		"the node has just joined a cluster, and the transaction was not executed: send it again")
 	// errSplitMeanwhile lets the client send a job again. Its keys may be in the new partition, and
 	// would look like keys of two partitions.
-	errSplitMeanwhile = &wire.Error{
-		Status: wire.Unavailable,
-		Text:   "the partition has just been split, and nothing was executed; try again",
-	}
+	errSplitMeanwhile = wire.NewError(wire.Unavailable,
+		"the partition has just been split, and nothing was executed; try again")
 )
 
 // commit makes the writes of the jobs take effect. It returns errConflict if another client has

@@ -366,7 +366,7 @@ func (j *job) sessionBehind(earlier []*job) command.Session {
 // answerWith answers a job with the outcome that a partition has stored for its idempotency key.
 func (j *job) answerWith(r *command.Result) {
 	if r.Status != wire.OK {
-		j.fail(&wire.Error{Status: r.Status, Text: r.Status.Description()})
+		j.fail(wire.NewError(r.Status, r.Status.Description()))
 		return
 	}
 	j.w.Buf = append(j.w.Buf[:0], r.Bytes...)

@@ -18,7 +18,7 @@ import (
 // nodes, and most of them have only harmless scripts.
 const killAfter = 100 * time.Millisecond
 
-var errNotBusy = &resp.Error{Code: "NOTBUSY", Text: "No scripts in execution right now."}
+var errNotBusy = resp.NewError("NOTBUSY", "No scripts in execution right now.")
 
 // Scripts has the running scripts of an engine, so that SCRIPT KILL, a shutdown or a client that needs their
 // memory can end them. It is safe for concurrent use.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -241,10 +242,7 @@ func (s *Service) keepLease(ctx context.Context, name leaseName, l *lease, r *le
 	defer l.release()
 	answer(l.answer, l.err)
 	if err == nil {
-		select {
-		case <-time.After(min(r.duration, reserve.Longest)):
-		case <-ctx.Done():
-		}
+		timeutil.Sleep(ctx, min(r.duration, reserve.Longest))
 	}
 }
 

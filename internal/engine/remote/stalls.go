@@ -70,7 +70,7 @@ func (c *Client) stall(partition int, patience time.Duration) *Pause {
 	defer c.mu.Unlock()
 	if c.stalls[partition] == nil {
 		text := (&coordinator.UnavailableError{Partition: partition}).Error()
-		p := &Pause{failure: &wire.Error{Status: wire.Unavailable, Text: text}}
+		p := &Pause{failure: wire.NewError(wire.Unavailable, text)}
 		c.stalls[partition] = p
 		c.data.Background.Go(func() { c.probe(partition, p, patience) })
 	}

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -216,7 +217,7 @@ func (in *inspection) feed(dir string) error {
 		}
 		return nil
 	})
-	for _, group := range sortedGroups(strays) {
+	for _, group := range slices.Sorted(maps.Keys(strays)) {
 		in.add(Finding{Severity: SevDamaged, File: dir, Group: group,
 			What: fmt.Sprintf("%d records of group %d, which a directory of %d partitions does not have",
 				strays[group], group, in.manifest.Partitions),

@@ -1,11 +1,9 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -194,13 +192,4 @@ func (in *inspection) lowerFloors(fs vfs.FS) error {
 // moveAside returns the step that moves a file to damaged/.
 func (in *inspection) moveAside(path string) step {
 	return func(fs vfs.FS) error { return keepAside(fs, in.dir, path) }
-}
-
-func sortedGroups[V any](m map[uint32]V) []uint32 {
-	ids := make([]uint32, 0, len(m))
-	for id := range m {
-		ids = append(ids, id)
-	}
-	slices.SortFunc(ids, cmp.Compare[uint32])
-	return ids
 }

@@ -89,7 +89,7 @@ func (d *decoder) u8() uint8 {
 
 func (d *decoder) u64() uint64 {
 	if b := d.take(8); len(b) > 0 {
-		return binary.LittleEndian.Uint64(b)
+		return le.Uint64(b)
 	}
 	return 0
 }

@@ -1,7 +1,6 @@
 package rdb
 
 import (
-	"encoding/binary"
 	"errors"
 	"hash/crc64"
 	"math/bits"
@@ -27,7 +26,7 @@ var longSums = func() (t [8]crc64.Table) {
 // checksum continues a checksum, which begins with 0.
 func checksum(sum uint64, b []byte) uint64 {
 	for ; len(b) >= 8; b = b[8:] {
-		sum ^= binary.LittleEndian.Uint64(b)
+		sum ^= le.Uint64(b)
 		sum = longSums[7][byte(sum)] ^ longSums[6][byte(sum>>8)] ^
 			longSums[5][byte(sum>>16)] ^ longSums[4][byte(sum>>24)] ^
 			longSums[3][byte(sum>>32)] ^ longSums[2][byte(sum>>40)] ^ longSums[1][byte(sum>>48)] ^ longSums[0][sum>>56]
@@ -73,8 +72,8 @@ func versionOf(code uint8) uint16 {
 
 // Seal adds the version of the format and the checksum to a value with its type, which Reader has returned.
 func Seal(raw []byte, version uint16) []byte {
-	raw = binary.LittleEndian.AppendUint16(raw, version)
-	return binary.LittleEndian.AppendUint64(raw, checksum(0, raw))
+	raw = le.AppendUint16(raw, version)
+	return le.AppendUint64(raw, checksum(0, raw))
 }
 
 // Restore decodes a payload of DUMP. Its strings may be views of the payload.
@@ -109,7 +108,7 @@ var ErrTooManyParts = errors.New("the value has too many elements")
 // compressed payload can have millions, and each needs memory.
 func (r *Restorer) RestoreAtMost(payload []byte, parts int) (*Value, error) {
 	n := len(payload) - trailerBytes
-	if n < 2 || checksum(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
+	if n < 2 || checksum(0, payload[:n+2]) != le.Uint64(payload[n+2:]) {
 		return nil, ErrChecksum
 	}
 	return r.decode(payload[0], payload[1:n], parts)
@@ -148,7 +147,7 @@ func DumpLibraries(sources [][]byte) []byte {
 // RestoreLibraries decodes a payload of FUNCTION DUMP.
 func RestoreLibraries(payload []byte) (sources [][]byte, err error) {
 	n := len(payload) - trailerBytes
-	if n < 0 || checksum(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
+	if n < 0 || checksum(0, payload[:n+2]) != le.Uint64(payload[n+2:]) {
 		return nil, ErrChecksum
 	}
 	for d := (&decoder{b: payload[:n]}); len(d.b) > 0; {

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -300,7 +299,7 @@ func (r *Reader) between(code uint8) error {
 		r.ExpireAt = int64(d.u64())
 	case opExpirySecond:
 		if b := d.take(4); len(b) > 0 {
-			r.ExpireAt = int64(int32(binary.LittleEndian.Uint32(b))) * 1000
+			r.ExpireAt = int64(int32(le.Uint32(b))) * 1000
 		}
 	case opIdle:
 		d.length()

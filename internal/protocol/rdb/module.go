@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"slices"
 	"strings"
@@ -115,9 +114,9 @@ func (m *ModuleValue) append(dst []byte) []byte {
 		case ItemSigned, ItemUnsigned:
 			dst = appendLength(dst, item.Number)
 		case ItemFloat:
-			dst = binary.LittleEndian.AppendUint32(dst, uint32(item.Number))
+			dst = le.AppendUint32(dst, uint32(item.Number))
 		case ItemDouble:
-			dst = binary.LittleEndian.AppendUint64(dst, item.Number)
+			dst = le.AppendUint64(dst, item.Number)
 		case ItemText:
 			dst = appendText(dst, item.Text)
 		}

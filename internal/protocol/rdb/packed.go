@@ -5,6 +5,8 @@ import (
 	"strconv"
 )
 
+var le = binary.LittleEndian
+
 // Small collections in one string.
 //
 //	integers   width u32 | number u32 | integers of this width, little-endian
@@ -22,7 +24,7 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 		d.fail(errBad)
 		return nil
 	}
-	width, n := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	width, n := le.Uint32(b), le.Uint32(b[4:])
 	if b = b[8:]; width != 2 && width != 4 && width != 8 || uint64(n)*uint64(width) != uint64(len(b)) {
 		d.fail(errBad)
 		return nil
@@ -52,7 +54,7 @@ type listpack struct {
 }
 
 func (d *decoder) listpack(b []byte) listpack {
-	if len(b) < 7 || uint64(binary.LittleEndian.Uint32(b)) != uint64(len(b)) {
+	if len(b) < 7 || uint64(le.Uint32(b)) != uint64(len(b)) {
 		d.fail(errBad)
 		return listpack{d, nil}
 	}
@@ -126,7 +128,7 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 	case first < 0xf0 && len(b) > 1:
 		head, length = 2, first&0x0f<<8|int(b[1])
 	case first == 0xf0 && len(b) >= 5:
-		head, length = 5, int(binary.LittleEndian.Uint32(b[1:]))
+		head, length = 5, int(le.Uint32(b[1:]))
 	case first >= 0xf1 && first <= 0xf3:
 		width = first - 0xf1 + 2
 	case first == 0xf4:
@@ -245,9 +247,9 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 		dst = appendBack(dst, len(dst)-at)
 	}
 	dst = append(dst, 0xff)
-	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start))
+	le.PutUint32(dst[start:], uint32(len(dst)-start))
 	// The greatest number means: count them.
-	binary.LittleEndian.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1)))
+	le.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1)))
 	return dst
 }
 
@@ -258,13 +260,13 @@ func appendPackedInt(dst []byte, n int64) []byte {
 	case n >= -1<<12 && n < 1<<12:
 		return append(dst, 0xc0|byte(n>>8)&0x1f, byte(n))
 	case n >= -1<<15 && n < 1<<15:
-		return binary.LittleEndian.AppendUint16(append(dst, 0xf1), uint16(n))
+		return le.AppendUint16(append(dst, 0xf1), uint16(n))
 	case n >= -1<<23 && n < 1<<23:
 		return append(dst, 0xf2, byte(n), byte(n>>8), byte(n>>16))
 	case n >= -1<<31 && n < 1<<31:
-		return binary.LittleEndian.AppendUint32(append(dst, 0xf3), uint32(n))
+		return le.AppendUint32(append(dst, 0xf3), uint32(n))
 	}
-	return binary.LittleEndian.AppendUint64(append(dst, 0xf4), uint64(n))
+	return le.AppendUint64(append(dst, 0xf4), uint64(n))
 }
 
 func appendPackedText(dst, p []byte) []byte {
@@ -274,7 +276,7 @@ func appendPackedText(dst, p []byte) []byte {
 	case n < 4096:
 		dst = append(dst, 0xe0|byte(n>>8), byte(n))
 	default:
-		dst = binary.LittleEndian.AppendUint32(append(dst, 0xf0), uint32(n))
+		dst = le.AppendUint32(append(dst, 0xf0), uint32(n))
 	}
 	return append(dst, p...)
 }

@@ -305,13 +305,13 @@ func (g *Group) append(dst []byte, code uint8) []byte {
 	owned := map[int][]StreamID{} // by consumer
 	for _, p := range g.Pending {
 		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
-		dst = appendLength(binary.LittleEndian.AppendUint64(appendID(dst, p.ID), uint64(p.Delivered)), p.Count)
+		dst = appendLength(le.AppendUint64(appendID(dst, p.ID), uint64(p.Delivered)), p.Count)
 	}
 	dst = appendLength(dst, uint64(len(g.Consumers)))
 	for i, c := range g.Consumers {
-		dst = binary.LittleEndian.AppendUint64(appendText(dst, c.Name), uint64(c.Seen))
+		dst = le.AppendUint64(appendText(dst, c.Name), uint64(c.Seen))
 		if code >= codeStream3 {
-			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Active))
+			dst = le.AppendUint64(dst, uint64(c.Active))
 		}
 		dst = appendLength(dst, uint64(len(owned[i])))
 		for _, id := range owned[i] {

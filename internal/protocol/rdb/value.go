@@ -1,7 +1,6 @@
 package rdb
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -320,7 +319,7 @@ func (v *Value) append(dst []byte) []byte {
 	}
 	code := [...]uint8{List: codeList, Set: codeSet, Sorted: codeSorted, Hash: codeHash}[v.Type]
 	if first != 0 {
-		dst = binary.LittleEndian.AppendUint64(append(dst, codeHashTimes), uint64(first))
+		dst = le.AppendUint64(append(dst, codeHashTimes), uint64(first))
 	} else {
 		dst = append(dst, code)
 	}
@@ -339,7 +338,7 @@ func (v *Value) append(dst []byte) []byte {
 		}
 		switch v.Type {
 		case Sorted:
-			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(e.Score))
+			dst = le.AppendUint64(dst, math.Float64bits(e.Score))
 		case List, Hash:
 			dst = appendText(dst, e.Value)
 		}
@@ -356,7 +355,7 @@ func (v *Value) appendForValkey(dst []byte) []byte {
 		if at == 0 {
 			at = -1
 		}
-		dst = binary.LittleEndian.AppendUint64(appendText(appendText(dst, e.Key), e.Value), uint64(at))
+		dst = le.AppendUint64(appendText(appendText(dst, e.Key), e.Value), uint64(at))
 	}
 	return dst
 }

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"bufio"
-	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -116,7 +115,7 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 		b, w.database = appendLength(append(b, opDatabase), uint64(database)), database
 	}
 	if expireAt != 0 {
-		b = binary.LittleEndian.AppendUint64(append(b, opExpiryMs), uint64(expireAt))
+		b = le.AppendUint64(append(b, opExpiryMs), uint64(expireAt))
 	}
 	b = appendText(append(b, payload[0]), key)
 	w.buf = b
@@ -144,7 +143,7 @@ func (w *Writer) AddLibraries(payload []byte) error {
 func (w *Writer) Close() error {
 	w.write([]byte{opEnd})
 	if w.err == nil {
-		_, w.err = w.w.Write(binary.LittleEndian.AppendUint64(nil, w.sum))
+		_, w.err = w.w.Write(le.AppendUint64(nil, w.sum))
 	}
 	if w.err == nil {
 		w.err = w.w.Flush()

@@ -16,6 +16,9 @@ func Errorf(code, format string, args ...any) *Error {
 	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
+// NewError returns an error with a code and a text.
+func NewError(code, text string) *Error { return &Error{Code: code, Text: text} }
+
 // Err returns an error with the general code ERR.
 func Err(text string) *Error { return &Error{Code: "ERR", Text: text} }
 

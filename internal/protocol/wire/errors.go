@@ -14,6 +14,9 @@ type Error struct {
 
 func (e *Error) Error() string { return "wire: " + e.Text }
 
+// NewError returns an error with a status and a text.
+func NewError(status Status, text string) *Error { return &Error{status, text} }
+
 // Errorf returns an error with a status and a formatted text.
 func Errorf(status Status, format string, args ...any) *Error {
 	return &Error{status, fmt.Sprintf(format, args...)}

@@ -131,7 +131,7 @@ func withStatus(err error) error {
 	if !ok {
 		return err
 	}
-	return &statusError{err, &wire.Error{Status: status, Text: text}}
+	return &statusError{err, wire.NewError(status, text)}
 }
 
 type statusError struct {

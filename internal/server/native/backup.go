@@ -19,10 +19,10 @@ const (
 	backupsPerSession = 4
 )
 
-var errNoPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no partition with this number"}
+var errNoPartition = wire.NewError(wire.InvalidArgument, "there is no partition with this number")
 
 // errNotHereYet lets the client try again, because a recent split may have created the partition.
-var errNotHereYet = &wire.Error{Status: wire.Unavailable, Text: "this node does not know the partition yet"}
+var errNotHereYet = wire.NewError(wire.Unavailable, "this node does not know the partition yet")
 
 // serveBackup handles a BACKUP request on its own goroutine, because it writes a partition to disk and
 // limits the speed of reading.

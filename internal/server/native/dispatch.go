@@ -88,8 +88,8 @@ func (s *frontEnd) executeFrame(frame []byte) {
 
 // Errors of requests. They are shared, so never change them.
 var (
-	errNotReady = &wire.Error{Status: wire.Loading, Text: "the node is loading its data"}
-	errOpDenied = &wire.Error{Status: wire.PermissionDenied, Text: "the user's rules do not allow this operation"}
+	errNotReady = wire.NewError(wire.Loading, "the node is loading its data")
+	errOpDenied = wire.NewError(wire.PermissionDenied, "the user's rules do not allow this operation")
 )
 
 // admitHeader checks the header of a request before its body is decoded.
@@ -153,7 +153,7 @@ func (s *Service) errAskANode() error {
 			"this operation is about a single node: connect to the node's data port %d, not to its proxy port",
 			s.Addr.Load().Port())
 	}
-	return &wire.Error{Status: wire.Unsupported, Text: text}
+	return wire.NewError(wire.Unsupported, text)
 }
 
 // async answers the present request on a goroutine of its own. work appends the body of the reply.

@@ -33,7 +33,7 @@ func (s *frontEnd) readHello(data []byte) int {
 		return 0
 	}
 	if hello.Negotiate() == 0 {
-		s.refuseHello(&wire.Error{Status: wire.UnsupportedVersion, Text: "this server speaks protocol version 1"})
+		s.refuseHello(wire.NewError(wire.UnsupportedVersion, "this server speaks protocol version 1"))
 		s.conn.Fail(metrics.ClosedProtocolError, errors.New("unknown protocol version"))
 		return took
 	}
@@ -75,7 +75,7 @@ func (s *frontEnd) sendHello(reply *wire.ServerHello) {
 // checkPassword checks the password on its own goroutine, because that takes too long for an event loop.
 func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 	if hello.Auth != wire.AuthPassword {
-		err := &wire.Error{Status: wire.Unauthenticated, Text: "this server requires a user name and a password"}
+		err := wire.NewError(wire.Unauthenticated, "this server requires a user name and a password")
 		if s.conn.Login.Early {
 			err = auth.ErrLoading
 		}
@@ -113,11 +113,9 @@ const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureSlo
 
 // errOldClient is for clients that compute the partition of a key. They would send keys to the
 // wrong nodes, and mix up the log indexes of partitions.
-var errOldClient = &wire.Error{
-	Status: wire.UnsupportedVersion,
-	Text: "partitions of this cluster were split, which this client does not understand: " +
-		"upgrade it, or connect to a proxy port",
-}
+var errOldClient = wire.NewError(wire.UnsupportedVersion,
+	"partitions of this cluster were split, which this client does not understand: "+
+		"upgrade it, or connect to a proxy port")
 
 // understands reports whether the client finds the right partitions with a topology. With a single
 // node, it does not matter.

@@ -104,7 +104,7 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 	if denial, ok := err.(*auth.Denial); ok {
 		s.conn.Login.NoteDenial(denial, session.AtTopLevel)
 		status, text := request.StatusOf(denial)
-		err = &wire.Error{Status: status, Text: text}
+		err = wire.NewError(status, text)
 	}
 	if own, ok := errors.AsType[*resp.Error](err); ok && id.command { // it is the command's reply
 		var reply request.Reply

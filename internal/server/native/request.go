@@ -13,11 +13,9 @@ import (
 
 // Errors of COMMAND. They are shared, so never change them.
 var (
-	errNotKeyed = &wire.Error{Status: wire.Unsupported, Text: "only commands with keys can be sent this way"}
-	errNotRead  = &wire.Error{
-		Status: wire.InvalidArgument,
-		Text:   "the command can write, but the request says that it only reads",
-	}
+	errNotKeyed = wire.NewError(wire.Unsupported, "only commands with keys can be sent this way")
+	errNotRead  = wire.NewError(wire.InvalidArgument,
+		"the command can write, but the request says that it only reads")
 )
 
 // newRequest returns the Request of a frame, without contents.

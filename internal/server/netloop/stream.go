@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -159,10 +161,7 @@ func (d *Streams) Stop(ctx context.Context) error {
 // each calls f for every connection.
 func (d *Streams) each(f func(*streamConn)) {
 	d.mu.Lock()
-	all := make([]*streamConn, 0, len(d.conns))
-	for l := range d.conns {
-		all = append(all, l)
-	}
+	all := slices.Collect(maps.Keys(d.conns))
 	d.mu.Unlock()
 	for _, l := range all {
 		f(l)

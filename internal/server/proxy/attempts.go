@@ -227,8 +227,8 @@ func (p *part) giveUp(err *wire.Error) {
 
 // Errors of parts. Never change them.
 var (
-	errLate       = &wire.Error{Status: wire.Timeout, Text: wire.Timeout.Description()}
-	errUnanswered = &wire.Error{Status: wire.UnknownOutcome, Text: wire.UnknownText("the cluster has not answered")}
+	errLate       = wire.NewError(wire.Timeout, wire.Timeout.Description())
+	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster has not answered"))
 )
 
 // retry passes the part to a worker.

@@ -118,10 +118,7 @@ func (b *dividedBatch) complete(f *forward) {
 }
 
 // errShareReply is the error if a node sends an invalid reply. Never change it.
-var errShareReply = &wire.Error{
-	Status: wire.Internal,
-	Text:   "a node sent an invalid reply to a part of the batch",
-}
+var errShareReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
 
 // decode stores the results of a share's items.
 func (b *dividedBatch) decode(s *share, body []byte) error {

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNotConnected refuses requests until the cluster has answered. Never change it.
-var ErrNotConnected = &wire.Error{Status: wire.Unavailable, Text: "the cluster has not been reached yet"}
+var ErrNotConnected = wire.NewError(wire.Unavailable, "the cluster has not been reached yet")
 
 // noStableLeader replaces a redirection that is still there after all retries of the client.
 func noStableLeader(partition int, req *wire.Request) error {
@@ -22,7 +22,7 @@ func noStableLeader(partition int, req *wire.Request) error {
 	case partition == AnyPartition:
 		name = "the partition"
 	}
-	return &wire.Error{Status: wire.Unavailable, Text: name + " has no stable leader; nothing was executed, try again"}
+	return wire.NewError(wire.Unavailable, name+" has no stable leader; nothing was executed, try again")
 }
 
 // Job is a request to the cluster. Run sends it and waits for the reply.

@@ -160,10 +160,8 @@ func (c *Conn) Admit(r *request.Request) error {
 }
 
 // errTooManyRequests refuses a native request while max-requests are in progress. Never change it.
-var errTooManyRequests = &wire.Error{
-	Status: wire.Busy,
-	Text:   "as many requests as max-requests allows wait for the cluster; try again in a moment",
-}
+var errTooManyRequests = wire.NewError(wire.Busy,
+	"as many requests as max-requests allows wait for the cluster; try again in a moment")
 
 // Execute implements request.Backend.
 func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
@@ -330,9 +328,9 @@ func clientError(err error, forRESP bool) error {
 	}
 	status, text := StatusOf(err)
 	if forRESP {
-		return &resp.Error{Code: status.RESPCode(), Text: text}
+		return resp.NewError(status.RESPCode(), text)
 	}
-	return &wire.Error{Status: status, Text: text}
+	return wire.NewError(status, text)
 }
 
 // WriteError writes an error of this package for a RESP client.

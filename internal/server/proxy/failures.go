@@ -12,10 +12,8 @@ import (
 // the fourth could still be executed after them. Each would also wait for the whole request-timeout again.
 
 // errSkipped is the reply to a command that follows a failed one with the same key. Never change it.
-var errSkipped = &wire.Error{
-	Status: wire.Unavailable,
-	Text:   "an earlier command of this pipeline has failed, so this one was not executed",
-}
+var errSkipped = wire.NewError(wire.Unavailable,
+	"an earlier command of this pipeline has failed, so this one was not executed")
 
 // failedKeys has the hashes of the keys whose writes have failed while more input was unread. That
 // input was sent before the client could know of the failure.

@@ -228,12 +228,12 @@ func (p *part) failure() error {
 	case text == "":
 		text = p.reply.Status.Description()
 	}
-	return &wire.Error{Status: p.reply.Status, Text: text}
+	return wire.NewError(p.reply.Status, text)
 }
 
 var (
-	errEmptyReply = &resp.Error{Code: "ERR", Text: "the node's reply was empty"}
-	errMoving     = &resp.Error{Code: "TRYAGAIN", Text: "the key's partition is moving; nothing was executed"}
+	errEmptyReply = resp.Err("the node's reply was empty")
+	errMoving     = resp.NewError("TRYAGAIN", "the key's partition is moving; nothing was executed")
 )
 
 // replyInRESP returns the reply to a COMMAND, or its failure as an error reply.

@@ -25,7 +25,7 @@ func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error
 	var reply wire.Response
 	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply, false)
 	if err == nil && reply.Status != wire.OK {
-		err = &wire.Error{Status: reply.Status, Text: string(reply.Body)}
+		err = wire.NewError(reply.Status, string(reply.Body))
 	}
 	return reply.Body, err
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -146,10 +147,7 @@ func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int)
 		}
 		r.hub.proxied.invalidateAll()
 		started()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollBackoff):
-		}
+		timeutil.Sleep(ctx, pollBackoff)
 	}
 }
 
@@ -171,7 +169,7 @@ func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Even
 		return wire.Events{}, err
 	}
 	if reply.Status != wire.OK {
-		return wire.Events{}, &wire.Error{Status: reply.Status, Text: string(reply.Body)}
+		return wire.Events{}, wire.NewError(reply.Status, string(reply.Body))
 	}
 	return wire.DecodeEvents(reply.Body)
 }

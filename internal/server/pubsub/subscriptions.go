@@ -25,11 +25,9 @@ const (
 var (
 	errTooManySubscriptions = resp.Errorf("ERR",
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
-	errNoRoom = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions"}
-	errRouter = &resp.Error{
-		Code: "ERR",
-		Text: "a router has subscribers only for invalidations and keyspace events: subscribe at a node",
-	}
+	errNoRoom = resp.NewError("OOM", "buffer-limit has no room for more subscriptions")
+	errRouter = resp.Err(
+		"a router has subscribers only for invalidations and keyspace events: subscribe at a node")
 )
 
 // subscriptions are the channels and patterns of a client.

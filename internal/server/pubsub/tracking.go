@@ -17,7 +17,7 @@ const (
 	prefixOverhead = 24
 )
 
-func refusal(text string) *resp.Error { return &resp.Error{Code: "ERR", Text: text} }
+func refusal(text string) *resp.Error { return resp.Err(text) }
 
 // Redis's errors. They are shared, so never change them.
 var (

@@ -18,15 +18,15 @@ func aclHandlers() map[string]handler {
 	listing := func(text func(*auth.User) string) handler {
 		return func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			users := s.shared.Users.All()
-			s.conn.Out.Array(len(users))
+			s.out.Array(len(users))
 			for _, u := range users {
-				s.conn.Out.BulkString(text(u))
+				s.out.BulkString(text(u))
 			}
 		}
 	}
 	return map[string]handler{
 		"acl|whoami": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.conn.Out.BulkString(cmp.Or(s.conn.Login.User, &auth.User{}).Name) // nil: removed during its EXEC
+			s.out.BulkString(cmp.Or(s.conn.Login.User, &auth.User{}).Name) // nil: removed during its EXEC
 		},
 		"acl|users":   listing(func(u *auth.User) string { return u.Name }),
 		"acl|list":    listing((*auth.User).Line),
@@ -49,7 +49,7 @@ func errACLArguments(args [][]byte) *resp.Error {
 // handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
 // selectors only if the user is limited to databases.
 func handleACLGetUser(s *frontEnd, _ *command.Spec, args [][]byte) {
-	u, w := s.shared.Users.Find(string(args[2])), &s.conn.Out
+	u, w := s.shared.Users.Find(string(args[2])), s.out
 	if u == nil {
 		w.Null()
 		return
@@ -90,65 +90,65 @@ func writeRules(w *resp.Writer, name string, rules ...string) {
 
 func handleACLCat(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) > 3 {
-		s.conn.Out.Error(errACLArguments(args))
+		s.out.Error(errACLArguments(args))
 		return
 	}
 	names := s.shared.Table.Categories()
 	if len(args) > 2 {
 		var known bool
 		if names, known = s.shared.Table.NamesInCategory(strings.ToLower(string(args[2]))); !known {
-			s.conn.Out.Errorf("ERR", "Unknown category '%s'", args[2])
+			s.out.Errorf("ERR", "Unknown category '%s'", args[2])
 			return
 		}
 	}
-	s.conn.Out.Strings(names)
+	s.out.Strings(names)
 }
 
 func handleACLDryRun(s *frontEnd, _ *command.Spec, args [][]byte) {
 	u := s.shared.Users.Find(string(args[2]))
 	if u == nil {
-		s.conn.Out.Errorf("ERR", "User '%s' not found", args[2])
+		s.out.Errorf("ERR", "User '%s' not found", args[2])
 		return
 	}
 	asked := slices.Clone(args[3:])
 	spec, err := s.shared.Table.Resolve(asked)
 	switch known := s.shared.Table.Lookup(asked[0]); {
 	case known == nil, len(known.Subs) > 0 && len(asked) > 1 && known.Sub(asked[1]) == nil:
-		s.conn.Out.Errorf("ERR", "Command '%s' not found", asked[0])
+		s.out.Errorf("ERR", "Command '%s' not found", asked[0])
 		return
 	case err != nil:
-		request.WriteError(&s.conn.Out, err)
+		request.WriteError(s.out, err)
 		return
 	}
 	keyspace := request.Keyspace{Database: s.Database}
 	keyspace.StoreKeys(spec, asked)
 	if denial, ok := errors.AsType[*auth.Denial](u.Permit(spec, asked, s.Database)); ok {
-		s.conn.Out.BulkString(denial.Explain())
+		s.out.BulkString(denial.Explain())
 		return
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 func handleACLGenPass(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) > 3 {
-		s.conn.Out.Error(errACLArguments(args))
+		s.out.Error(errACLArguments(args))
 		return
 	}
 	bits := int64(256)
 	if len(args) > 2 {
 		n, ok := resp.ParseInt(args[2])
 		if !ok {
-			s.conn.Out.Error(request.ErrNotInteger)
+			s.out.Error(request.ErrNotInteger)
 			return
 		}
 		bits = n
 	}
 	if bits <= 0 || bits > 4096 {
-		s.conn.Out.Errorf("ERR",
+		s.out.Errorf("ERR",
 			"ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}
 	random := make([]byte, (bits+7)/8)
 	rand.Read(random) // never fails: see its documentation
-	s.conn.Out.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
+	s.out.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
 }

@@ -26,12 +26,12 @@ func handleACLSetUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 	})
 }
 
-var errDefaultUser = &resp.Error{Code: "ERR", Text: "The 'default' user cannot be removed"}
+var errDefaultUser = resp.Err("The 'default' user cannot be removed")
 
 func handleACLDelUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 	names := asStrings(args[2:])
 	if slices.Contains(names, auth.DefaultName) {
-		s.conn.Out.Error(errDefaultUser)
+		s.out.Error(errDefaultUser)
 		return
 	}
 	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
@@ -55,12 +55,12 @@ func handleACLSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
 	})
 }
 
-var errRequirePassInExec = &resp.Error{Code: "ERR", Text: "requirepass cannot be set inside a transaction"}
+var errRequirePassInExec = resp.Err("requirepass cannot be set inside a transaction")
 
 // setRequirePass executes a CONFIG SET with requirepass, which is also the password of the user default.
 func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	if s.withinExec {
-		s.conn.Out.Error(errRequirePassInExec)
+		s.out.Error(errRequirePassInExec)
 		return
 	}
 	toAll := s.conn.UsesProxy()

@@ -36,30 +36,30 @@ func handleACLLog(s *frontEnd, _ *command.Spec, args [][]byte) {
 	count := int64(10)
 	switch {
 	case len(args) > 3:
-		s.conn.Out.Error(errACLArguments(args))
+		s.out.Error(errACLArguments(args))
 		return
 	case len(args) == 3 && resp.EqualFold(args[2], "reset"):
 		s.shared.Refusals.Reset()
-		s.conn.Out.OK()
+		s.out.OK()
 		return
 	case len(args) == 3:
 		n, ok := resp.ParseInt(args[2])
 		if !ok {
-			s.conn.Out.Error(request.ErrNotInteger)
+			s.out.Error(request.ErrNotInteger)
 			return
 		}
 		count = max(n, 0)
 	}
 	shown := s.shared.Refusals.Newest(count)
-	s.conn.Out.Array(len(shown))
+	s.out.Array(len(shown))
 	for _, r := range shown {
-		s.conn.Out.Pairs(
+		s.out.Pairs(
 			"count", r.Count,
 			"reason", r.Reason,
 			"context", r.Context,
 			"object", r.Object,
 			"username", r.User,
-			"age-seconds", func() { s.conn.Out.Double(float64(max(s.conn.Now-r.Latest, 0)) / 1000) },
+			"age-seconds", func() { s.out.Double(float64(max(s.conn.Now-r.Latest, 0)) / 1000) },
 			"client-info", r.Client,
 			"entry-id", r.ID,
 			"timestamp-created", r.First,

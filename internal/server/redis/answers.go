@@ -68,14 +68,14 @@ func newAnswers(table *command.Table) []answer {
 // handleQuestion is the handler of the commands that have only an answer.
 func handleQuestion(s *frontEnd, spec *command.Spec, args [][]byte) {
 	// The reply to COMMAND grows by kilobytes with each name in the request.
-	request.BeginLimit(&s.conn.Out, &s.limit, s.shared.Live.Current().OutputLimit, s.conn.Client())
+	request.BeginLimit(s.out, &s.limit, s.shared.Live.Current().OutputLimit, s.conn.Client())
 	q := question{
 		Command: request.Command{Spec: spec, Args: args},
 		user:    s.conn.Login.User,
 		now:     s.shared.Options.Clock(),
 	}
-	s.service.answers[spec.ID](s.service, &s.conn.Out, q)
-	request.EndLimit(&s.conn.Out, &s.limit)
+	s.service.answers[spec.ID](s.service, s.out, q)
+	request.EndLimit(s.out, &s.limit)
 }
 
 func answerCommand(s *Service, w *resp.Writer, q question) {

@@ -52,15 +52,11 @@ const (
 )
 
 var (
-	errUnblocked    = &resp.Error{Code: "UNBLOCKED", Text: "client unblocked via CLIENT UNBLOCK"}
-	errNoLongerHere = &resp.Error{
-		Code: "UNBLOCKED",
-		Text: "force unblock from blocking operation, instance state changed (master -> replica?)",
-	}
-	errStopsBlocking = &resp.Error{
-		Code: "UNBLOCKED",
-		Text: "force unblock from blocking operation, the server is shutting down",
-	}
+	errUnblocked    = resp.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
+	errNoLongerHere = resp.NewError("UNBLOCKED",
+		"force unblock from blocking operation, instance state changed (master -> replica?)")
+	errStopsBlocking = resp.NewError("UNBLOCKED",
+		"force unblock from blocking operation, the server is shutting down")
 )
 
 // block executes an admitted command that can wait. It returns false if this request must not wait.
@@ -211,7 +207,7 @@ func (b *blocked) attempt() (again bool) {
 		s.conn.Request.Tracker = tracked
 		s.conn.RequestReusable = false
 	}
-	s.scratch = resp.Writer{Proto: s.conn.Out.Proto}
+	s.scratch = resp.Writer{Proto: s.out.Proto}
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
 	if pending == nil {
 		return b.takeReply(&s.conn.Reply)

@@ -63,7 +63,7 @@ func broadcastHandlers() map[string]handler {
 
 func handleBroadcast(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if c := broadcastOf(spec); !s.conn.UsesProxy() && !(c.kills && s.conn.Clustered) {
-		s.service.Broadcast(s.shared.Ctx, &s.conn.Out, s.conn.Login.User, spec, args, false)
+		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, spec, args, false)
 		return
 	}
 	own, user := request.CloneArgs(args), s.conn.Login.User

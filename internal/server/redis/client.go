@@ -18,7 +18,7 @@ import (
 func finishNaming(s *frontEnd, err *resp.Error) {
 	s.conn.NoteNames(s.names.LibName, s.names.Name)
 	s.publishInfo()
-	writeOKOr(&s.conn.Out, err)
+	writeOKOr(s.out, err)
 }
 
 // publishInfo updates the client's data for CLIENT LIST, when something of it has changed.
@@ -80,7 +80,7 @@ func clientScope(s *frontEnd) clients.Scope {
 
 func handleClientList(s *frontEnd, _ *command.Spec, args [][]byte) {
 	s.publishWork()
-	clients.WriteList(&s.conn.Out, args, clientScope(s), func() (all []clients.Entry) {
+	clients.WriteList(s.out, args, clientScope(s), func() (all []clients.Entry) {
 		for _, o := range s.shared.Sessions.Open() {
 			if !o.Disconnecting.Load() { // its driver is about to close it
 				all = append(all, Describe(o))
@@ -96,7 +96,7 @@ func handleClientUnblock(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) > 3 {
 		switch {
 		case len(args) > 4, !resp.EqualFold(args[3], "timeout") && !resp.EqualFold(args[3], "error"):
-			s.conn.Out.Error(errUnblockReason)
+			s.out.Error(errUnblockReason)
 			return
 		case resp.EqualFold(args[3], "error"):
 			event = eventUnblocked
@@ -104,7 +104,7 @@ func handleClientUnblock(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 	id, ok := resp.ParseInt(args[2])
 	if !ok {
-		s.conn.Out.Error(request.ErrNotInteger)
+		s.out.Error(request.ErrNotInteger)
 		return
 	}
 	n := int64(0)
@@ -113,10 +113,10 @@ func handleClientUnblock(s *frontEnd, _ *command.Spec, args [][]byte) {
 			n = 1
 		}
 	}
-	s.conn.Out.Int(n)
+	s.out.Int(n)
 }
 
-var errUnblockReason = &resp.Error{Code: "ERR", Text: "CLIENT UNBLOCK reason should be TIMEOUT or ERROR"}
+var errUnblockReason = resp.Err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 
 // clientNames holds the names that a client has set for itself and its library.
 type clientNames struct{ Name, LibName, LibVersion string }

@@ -17,10 +17,10 @@ import (
 // clients to free memory, and reads change nothing but one bit for each key.
 func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if !resp.EqualFold(args[2], "on") && !resp.EqualFold(args[2], "off") {
-		s.conn.Out.Error(request.ErrSyntax)
+		s.out.Error(request.ErrSyntax)
 		return
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // handleClientCapa records the capabilities of a client for CLIENT LIST, and ignores unknown ones. Valkey
@@ -30,16 +30,16 @@ func handleClientCapa(s *frontEnd, _ *command.Spec, args [][]byte) {
 		s.followsRedirects = s.followsRedirects || resp.EqualFold(capability, "redirect")
 	}
 	s.publishInfo()
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // handleImportSource answers as Valkey does without import-mode, which VegaDB cannot turn on.
 func handleImportSource(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if !resp.EqualFold(args[2], "off") {
-		s.conn.Out.Errorf("ERR", "Server is not in import mode")
+		s.out.Errorf("ERR", "Server is not in import mode")
 		return
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 func handleClientPause(s *frontEnd, _ *command.Spec, args [][]byte) {
@@ -47,14 +47,14 @@ func handleClientPause(s *frontEnd, _ *command.Spec, args [][]byte) {
 	all := len(args) == 3 || resp.EqualFold(args[3], "all")
 	switch {
 	case len(args) > 4:
-		s.conn.Out.Error(request.ErrSyntax)
+		s.out.Error(request.ErrSyntax)
 	case !all && !resp.EqualFold(args[3], "write"):
-		s.conn.Out.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
+		s.out.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
 	case err != nil:
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 	default:
 		s.service.Hooks.pause(d, all)
-		s.conn.Out.OK()
+		s.out.OK()
 	}
 }
 
@@ -65,7 +65,7 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 	old := len(args) == 3 // CLIENT KILL 127.0.0.1:4000
 	filter, err := clients.ParseKill(args[2:], clientScope(s))
 	if err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
 	killed, suicide := int64(0), false
@@ -83,11 +83,11 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 	switch {
 	case !old:
-		s.conn.Out.Int(killed)
+		s.out.Int(killed)
 	case killed == 0:
-		s.conn.Out.Errorf("ERR", "No such client")
+		s.out.Errorf("ERR", "No such client")
 	default:
-		s.conn.Out.OK()
+		s.out.OK()
 	}
 	if suicide {
 		s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
@@ -107,7 +107,7 @@ func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
 	switch strings.ToLower(string(args[2])) {
 	case "on":
 		s.silence, s.conn.Muted = silenceNone, false
-		s.conn.Out.OK()
+		s.out.OK()
 	case "off":
 		s.silence, s.conn.Muted = silenceAll, true
 	case "skip":
@@ -115,7 +115,7 @@ func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
 			s.silence = silenceNext
 		}
 	default:
-		s.conn.Out.Error(request.ErrSyntax)
+		s.out.Error(request.ErrSyntax)
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 	before := s.silence
 	s.conn.Muted = spec == nil || spec.Group != "pubsub" || !strings.HasSuffix(spec.Name, "subscribe")
 	// otherwise earlier replies may be added, and this one has a pending reply
-	mark := len(s.conn.Out.Buf)
+	mark := len(s.out.Buf)
 	alone := s.conn.Queue.Head == nil
 	if before == silenceNext {
 		s.silence = silenceNone
@@ -135,21 +135,21 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 	case s.conn.Postponed: // it will be executed later
 		s.silence = before
 	case s.conn.Muted && alone:
-		s.conn.Out.Buf = s.conn.Out.Buf[:mark]
+		s.out.Buf = s.out.Buf[:mark]
 	}
 	s.conn.Muted = false
 }
 
 // errNoDebugger refuses SCRIPT DEBUG YES.
-var errNoDebugger = &resp.Error{Code: "ERR", Text: "there is no debugger for scripts"}
+var errNoDebugger = resp.Err("there is no debugger for scripts")
 
 func handleScriptDebug(s *frontEnd, _ *command.Spec, args [][]byte) {
 	switch strings.ToLower(string(args[2])) {
 	case "no":
-		s.conn.Out.OK()
+		s.out.OK()
 	case "yes", "sync":
-		s.conn.Out.Error(errNoDebugger)
+		s.out.Error(errNoDebugger)
 	default:
-		s.conn.Out.Errorf("ERR", "Use SCRIPT DEBUG YES/SYNC/NO")
+		s.out.Errorf("ERR", "Use SCRIPT DEBUG YES/SYNC/NO")
 	}
 }

@@ -9,12 +9,12 @@ import (
 // (see clusterMode).
 func clusterHandlers() map[string]handler {
 	handlers := map[string]handler{
-		"asking":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.OK() },
-		"readonly":        func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.conn.Out.OK() },
-		"readwrite":       func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.conn.Out.OK() },
+		"asking":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.OK() },
+		"readonly":        func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.out.OK() },
+		"readwrite":       func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.out.OK() },
 		"cluster|keyslot": handleQuestion,
 		"cluster|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.conn.Out.BulkString(s.service.MyRedisID())
+			s.out.BulkString(s.service.MyRedisID())
 		},
 		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
 		"cluster|info":            fromView(clusterView.WriteInfo),
@@ -32,7 +32,7 @@ func clusterHandlers() map[string]handler {
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, spec *command.Spec, args [][]byte) {
 			if !s.clusterMode() && s.shared.HasNode() { // a router answers cluster clients as the only node
-				s.conn.Out.Errorf("ERR", "This instance has cluster support disabled")
+				s.out.Errorf("ERR", "This instance has cluster support disabled")
 				return
 			}
 			h(s, spec, args)
@@ -54,14 +54,14 @@ func viewOf(s *frontEnd) clusterView {
 
 // fromView returns the handler for a subcommand without arguments.
 func fromView(write func(clusterView, *resp.Writer)) handler {
-	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), &s.conn.Out) }
+	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), s.out) }
 }
 
 func handleClusterSlots(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.conn.NoteSlotsRead()
-	viewOf(s).WriteSlots(&s.conn.Out)
+	viewOf(s).WriteSlots(s.out)
 }
 
 func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {
-	viewOf(s).WriteReplicas(&s.conn.Out, args[2])
+	viewOf(s).WriteReplicas(s.out, args[2])
 }

@@ -20,14 +20,14 @@ func commandLogHandlers() map[string]handler {
 		},
 	} {
 		handlers["slowlog|"+name] = func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			execute(&s.conn.Out, &s.shared.SlowLog.CommandLog, args[2:])
+			execute(s.out, &s.shared.SlowLog.CommandLog, args[2:])
 		}
 		handlers["commandlog|"+name] = func(s *frontEnd, _ *command.Spec, args [][]byte) {
 			last := len(args) - 1
 			if log := s.service.commandLog(args[last]); log != nil {
-				execute(&s.conn.Out, log, args[2:last])
+				execute(s.out, log, args[2:last])
 			} else {
-				s.conn.Out.Errorf("ERR", "type should be one of the following: slow, large-request, large-reply")
+				s.out.Errorf("ERR", "type should be one of the following: slow, large-request, large-reply")
 			}
 		}
 	}

@@ -16,7 +16,7 @@ func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
 		handleBroadcast(s, spec, args)
 		return
 	}
-	writeSettings(&s.conn.Out, s.shared.Options.Parameters(matchSettings(args)))
+	writeSettings(s.out, s.shared.Options.Parameters(matchSettings(args)))
 }
 
 func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
@@ -35,10 +35,10 @@ func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
 	}
 	switch {
 	case err != nil || !s.conn.UsesProxy():
-		writeOKOr(&s.conn.Out, err)
+		writeOKOr(s.out, err)
 	case s.withinExec:
 		s.service.sender.SendLater(pairs)
-		s.conn.Out.OK()
+		s.out.OK()
 	default:
 		srv := s.service
 		s.async(spec, func(ctx context.Context, w *resp.Writer) { writeOKOr(w, srv.sender.Send(ctx, pairs)) }, nil)

@@ -15,7 +15,7 @@ const configFailed = "CONFIG SET failed (possibly related to argument '%s') - %s
 // parseSettings returns the arguments of CONFIG SET, with the names in lower case.
 func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	if len(args)%2 != 0 {
-		return nil, resp.Errorf("ERR", "wrong number of arguments for 'config|set' command")
+		return nil, resp.Err("wrong number of arguments for 'config|set' command")
 	}
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})

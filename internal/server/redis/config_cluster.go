@@ -14,7 +14,7 @@ import (
 var (
 	errRouterSettings = resp.Errorf("ERR",
 		"the settings of a router can only be changed at its start: see vega-router --help")
-	errRequirePassForwarded = resp.Errorf("ERR", "requirepass can only be set by a Redis client of a node")
+	errRequirePassForwarded = resp.Err("requirepass can only be set by a Redis client of a node")
 )
 
 // acceptSettings changes the settings of this node. A router only checks that nodes could change them.

@@ -176,7 +176,7 @@ func (x *settingsSender) sendError(err error) *resp.Error {
 // errorOfReply returns the error in a reply, such as "-ERR text\r\n".
 func errorOfReply(reply []byte) *resp.Error {
 	code, text, _ := strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
-	return &resp.Error{Code: code, Text: text}
+	return resp.NewError(code, text)
 }
 
 // proxyError returns an error of package proxy as its clients get it.

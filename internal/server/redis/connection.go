@@ -15,26 +15,26 @@ import (
 // handlePing answers in the form of a message while a RESP2 client listens to channels, because it
 // expects nothing else then.
 func handlePing(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if !s.subscribed() || s.conn.Out.Proto > 2 {
-		writePing(&s.conn.Out, spec, args)
+	if !s.subscribed() || s.out.Proto > 2 {
+		writePing(s.out, spec, args)
 		return
 	}
 	var message []byte
 	if len(args) > 1 {
 		message = args[1]
 	}
-	s.conn.Out.List("pong", message)
+	s.out.List("pong", message)
 }
 
 func handleQuit(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	s.conn.Out.OK()
+	s.out.OK()
 	s.conn.Fail(metrics.ClosedByPeer, nil)
 }
 
 // handleReset sets the connection back to its initial state.
 func handleReset(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	resetPubSub(s)
-	s.conn.Out.Proto = 2
+	s.out.Proto = 2
 	s.names.Name = "" // the library's name stays, as in Redis
 	s.Database = 0
 	s.reads = readLevel{}
@@ -43,16 +43,16 @@ func handleReset(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	stopMonitor(s)
 	s.conn.Login.Reset()
 	s.publishInfo()
-	s.conn.Out.Simple("RESET")
+	s.out.Simple("RESET")
 }
 
 func handleAuth(s *frontEnd, spec *command.Spec, args [][]byte) {
 	name, password, err := parseAuth(args)
 	switch {
 	case err != nil:
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 	case len(args) == 2 && s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name) != nil:
-		s.conn.Out.Error(errNoPassword)
+		s.out.Error(errNoPassword)
 	default:
 		authenticate(s, spec, name, password, (*resp.Writer).OK)
 	}
@@ -64,7 +64,7 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 	user := s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name)
 	if user != nil {
 		s.conn.Login.LogIn(user)
-		success(&s.conn.Out)
+		success(s.out)
 		return
 	}
 	s.publishWork() // for the entry in ACL LOG
@@ -87,14 +87,14 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 
 // handleHello sets the protocol version. It can also log the user in and set the connection's name.
 func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
-	h, err := parseHello(args, s.conn.Out.Proto)
+	h, err := parseHello(args, s.out.Proto)
 	if err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
 	newName := string(h.Name) // the arguments are no longer valid after the login
 	finish := func(w *resp.Writer) {
-		s.conn.Out.Proto, w.Proto = h.Proto, h.Proto
+		s.out.Proto, w.Proto = h.Proto, h.Proto
 		if h.Name != nil {
 			s.names.Name = newName
 		}
@@ -105,11 +105,11 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 	case h.User != nil:
 		authenticate(s, spec, string(h.User), string(h.Password), finish)
 	case s.conn.Login.User == nil && s.conn.Login.Early:
-		s.conn.Out.Error(errNoUsers)
+		s.out.Error(errNoUsers)
 	case s.conn.Login.User == nil:
-		s.conn.Out.Error(errHelloNoAuth)
+		s.out.Error(errHelloNoAuth)
 	default:
-		finish(&s.conn.Out)
+		finish(s.out)
 	}
 }
 
@@ -153,7 +153,7 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 	if len(args) > 1 {
 		v, ok := resp.ParseInt(args[1])
 		if !ok {
-			return h, resp.Errorf("ERR", "Protocol version is not an integer or out of range")
+			return h, resp.Err("Protocol version is not an integer or out of range")
 		}
 		if v != 2 && v != 3 {
 			return h, resp.Errorf("NOPROTO", "unsupported protocol version")
@@ -232,24 +232,17 @@ func loginError(err error) *resp.Error {
 
 // Errors of RESP commands, with the texts of Redis. They are shared, so never change them.
 var (
-	errNoUsers       = &resp.Error{Code: "LOADING", Text: auth.ErrLoading.Text}
-	errNoAuth        = &resp.Error{Code: "NOAUTH", Text: "Authentication required."}
-	errWrongPassword = &resp.Error{Code: "WRONGPASS", Text: "invalid username-password pair or user is disabled."}
+	errNoUsers       = resp.NewError("LOADING", auth.ErrLoading.Text)
+	errNoAuth        = resp.NewError("NOAUTH", "Authentication required.")
+	errWrongPassword = resp.NewError("WRONGPASS", "invalid username-password pair or user is disabled.")
 	// errHelloNoAuth is the reply to a HELLO without the necessary AUTH.
-	errHelloNoAuth = &resp.Error{
-		Code: "NOAUTH",
-		Text: "HELLO must be called with the client already authenticated, " +
-			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to " +
-			"authenticate the client and select the RESP protocol version at the same time",
-	}
+	errHelloNoAuth = resp.NewError("NOAUTH",
+		"HELLO must be called with the client already authenticated, "+
+			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to "+
+			"authenticate the client and select the RESP protocol version at the same time")
 
-	errNoPassword = &resp.Error{
-		Code: "ERR",
-		Text: "AUTH <password> called without any password configured for the default user. " +
-			"Are you sure your configuration is correct?",
-	}
-	errClientName = &resp.Error{
-		Code: "ERR",
-		Text: "Client names cannot contain spaces, newlines or special characters.",
-	}
+	errNoPassword = resp.Err(
+		"AUTH <password> called without any password configured for the default user. " +
+			"Are you sure your configuration is correct?")
+	errClientName = resp.Err("Client names cannot contain spaces, newlines or special characters.")
 )

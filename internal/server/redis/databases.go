@@ -6,20 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-var errClusteredDatabase = &resp.Error{Code: "ERR", Text: "SELECT is not allowed in cluster mode"}
+var errClusteredDatabase = resp.Err("SELECT is not allowed in cluster mode")
 
 func handleMove(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if s.clusterMode() {
-		s.conn.Out.Errorf("ERR", "MOVE is not allowed in cluster mode")
+		s.out.Errorf("ERR", "MOVE is not allowed in cluster mode")
 		return
 	}
 	_, invalid := request.RewriteMove(s.shared.Table, args) // dispatch has rewritten every valid MOVE
-	s.conn.Out.Error(invalid)
+	s.out.Error(invalid)
 }
 
 func handleSwap(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if s.clusterMode() {
-		s.conn.Out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
+		s.out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
 		return
 	}
 	handleOnBackend(s, spec, args)
@@ -28,11 +28,11 @@ func handleSwap(s *frontEnd, spec *command.Spec, args [][]byte) {
 func handleSelect(s *frontEnd, _ *command.Spec, args [][]byte) {
 	db, err := parseSelect(s, args)
 	if err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
 	s.selectDatabase(db)
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // parseSelect parses the arguments of SELECT.

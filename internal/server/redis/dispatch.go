@@ -229,7 +229,7 @@ func (s *frontEnd) serveNow(spec *command.Spec, args [][]byte) {
 }
 
 // errLoading refuses commands until the node has its data. Never change it.
-var errLoading = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the dataset in memory"}
+var errLoading = resp.NewError("LOADING", "VegaDB is loading the dataset in memory")
 
 // mayRefuse reports whether refuse can return an error at all.
 func (s *frontEnd) mayRefuse() bool {

@@ -33,8 +33,9 @@ const (
 	unsentPoll = 2 * time.Millisecond
 )
 
-var errReplica = &resp.Error{Code: "ERR", Text: "SYNC is only for redis-cli --rdb of version 6.2 or later: " +
-	"vega-client lead serves replicas"}
+var errReplica = resp.Err(
+	"SYNC is only for redis-cli --rdb of version 6.2 or later: " +
+		"vega-client lead serves replicas")
 
 // download is the state of one connection. Only the session's goroutine may use it.
 type download struct {

@@ -13,6 +13,7 @@ import (
 // frontEnd parses and executes the RESP commands of one connection. It implements session.FrontEnd.
 type frontEnd struct {
 	conn    *session.Session
+	out     *resp.Writer // &conn.Out
 	shared  *session.Shared
 	service *Service
 	parser  resp.Parser
@@ -73,7 +74,7 @@ func (s *frontEnd) Memory() (parser, transaction int) {
 
 func (s *frontEnd) WriteFinalError(err error) {
 	if unread, ok := errors.AsType[*session.OutputError](err); ok {
-		err = &resp.Error{Code: "ERR", Text: unread.Error()}
+		err = resp.Err(unread.Error())
 	}
 	request.WriteError(s.writer(), err)
 	s.conn.Drain()

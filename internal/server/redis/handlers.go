@@ -38,7 +38,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 	}
 	if !hasNode {
 		for name, refusal := range nodeCommands() {
-			named[name] = func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Error(refusal) }
+			named[name] = func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Error(refusal) }
 		}
 	}
 	h := make(handlers, table.MaxID()+1)
@@ -53,7 +53,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 			h[id] = named[name]
 			delete(named, name)
 		case spec.Parent != nil && spec.Name == "help":
-			h[id] = func(s *frontEnd, spec *command.Spec, _ [][]byte) { catalog.WriteHelp(&s.conn.Out, spec.Parent) }
+			h[id] = func(s *frontEnd, spec *command.Spec, _ [][]byte) { catalog.WriteHelp(s.out, spec.Parent) }
 		case answers[id] != nil:
 			h[id] = handleQuestion
 		case len(spec.Subs) > 0: // Resolve returns one of them, or an error
@@ -82,24 +82,24 @@ func basicHandlers() map[string]handler {
 		// CLIENT and MONITOR
 		"client|setname": func(s *frontEnd, _ *command.Spec, args [][]byte) { finishNaming(s, s.names.SetName(args)) },
 		"client|setinfo": func(s *frontEnd, _ *command.Spec, args [][]byte) { finishNaming(s, s.names.SetInfo(args)) },
-		"client|getname": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.names.WriteName(&s.conn.Out) },
-		"client|id":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Int(int64(s.conn.ID)) },
+		"client|getname": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.names.WriteName(s.out) },
+		"client|id":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Int(int64(s.conn.ID)) },
 		"client|info": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.publishWork()
-			clients.WriteInfo(&s.conn.Out, Describe(s.conn), s.shared.NowMs())
+			clients.WriteInfo(s.out, Describe(s.conn), s.shared.NowMs())
 		},
 		"client|list":     handleClientList,
 		"client|unblock":  handleClientUnblock,
 		"client|tracking": handleTracking,
 		"client|caching": func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			writeOKOr(&s.conn.Out, s.tracker.Choose(args[2]))
+			writeOKOr(s.out, s.tracker.Choose(args[2]))
 		},
-		"client|trackinginfo": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.tracker.WriteInfo(&s.conn.Out) },
-		"client|getredir":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Int(s.tracker.Redirect()) },
+		"client|trackinginfo": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.tracker.WriteInfo(s.out) },
+		"client|getredir":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Int(s.tracker.Redirect()) },
 		"client|kill":         handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
 		"client|unpause": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.service.Hooks.unpause()
-			s.conn.Out.OK()
+			s.out.OK()
 		},
 		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
 		"client|capa": handleClientCapa, "client|import-source": handleImportSource,
@@ -113,15 +113,15 @@ func basicHandlers() map[string]handler {
 		"config|rewrite": handleConfigRewrite,
 		"bgrewriteaof":   handleRewrite,
 		"lolwut": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.conn.Out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
+			s.out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
 		},
 		"module|list": handleModuleList,
 		"config|resetstat": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.shared.Counters.Reset()
-			s.conn.Out.OK()
+			s.out.OK()
 		},
 		"shutdown": handleShutdown,
-		"replconf": func(s *frontEnd, _ *command.Spec, args [][]byte) { s.download.Configure(&s.conn.Out, args) },
+		"replconf": func(s *frontEnd, _ *command.Spec, args [][]byte) { s.download.Configure(s.out, args) },
 		"sync":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.download.Begin(s.conn) },
 
 		// Channels
@@ -149,7 +149,7 @@ func basicHandlers() map[string]handler {
 
 // nodeCommands returns the commands that need a node, with the errors of a process without one.
 func nodeCommands() map[string]*resp.Error {
-	askANode := &resp.Error{Code: "ERR", Text: "a router does not support this command: connect to a node"}
+	askANode := resp.Err("a router does not support this command: connect to a node")
 	return map[string]*resp.Error{
 		"save": askANode, "bgsave": askANode, "bgrewriteaof": askANode, "lastsave": askANode,
 		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode, "acl|load": askANode,

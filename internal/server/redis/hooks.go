@@ -119,7 +119,7 @@ func handleMonitor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 		x.update()
 		x.mu.Unlock()
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // stopMonitor ends MONITOR.
@@ -193,7 +193,7 @@ func (m *monitor) deliver() {
 	case !s.conn.Login.LoadUser().May(auth.Monitor):
 		stopMonitor(s)
 	default:
-		s.conn.Out.Buf = append(s.conn.Out.Buf, lines...)
+		s.out.Buf = append(s.out.Buf, lines...)
 		written = len(lines)
 	}
 	s.conn.Messages.Dequeue(len(lines))

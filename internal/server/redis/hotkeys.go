@@ -15,23 +15,23 @@ func hotKeysHandlers() map[string]handler {
 		"start": startHotKeys,
 		"stop": func(s *frontEnd, _ [][]byte, now time.Time) {
 			if s.service.hotKeys.Stop(now) {
-				s.conn.Out.OK()
+				s.out.OK()
 			} else {
-				s.conn.Out.Null()
+				s.out.Null()
 			}
 		},
 		"reset": func(s *frontEnd, _ [][]byte, now time.Time) {
 			if s.service.hotKeys.Reset(now) {
-				s.conn.Out.OK()
+				s.out.OK()
 			} else {
-				s.conn.Out.Errorf("ERR", "hotkey tracking session in progress, stop tracking first")
+				s.out.Errorf("ERR", "hotkey tracking session in progress, stop tracking first")
 			}
 		},
 		"get": func(s *frontEnd, _ [][]byte, now time.Time) {
 			if profile, ok := s.service.hotKeys.Profile(now); ok {
-				hotkeys.WriteProfile(&s.conn.Out, &profile)
+				hotkeys.WriteProfile(s.out, &profile)
 			} else {
-				s.conn.Out.Null()
+				s.out.Null()
 			}
 		},
 	} {
@@ -46,7 +46,7 @@ func hotKeysHandlers() map[string]handler {
 func startHotKeys(s *frontEnd, args [][]byte, now time.Time) {
 	o, err := hotkeys.ParseStart(args, s.clusterMode())
 	if err == nil && !s.service.hotKeys.Start(o, now) {
-		err = resp.Errorf("ERR", "hotkey tracking session already in progress")
+		err = resp.Err("hotkey tracking session already in progress")
 	}
-	writeOKOr(&s.conn.Out, err)
+	writeOKOr(s.out, err)
 }

@@ -64,7 +64,7 @@ func handleInfo(s *frontEnd, spec *command.Spec, args [][]byte) {
 	withSizes := asksForKeySizes(args) && s.shared.Engine != nil && s.shared.Local.Ready()
 	ofCluster := s.conn.UsesProxy() && wantedSections(args).include(infoSection{Name: "Keyspace"})
 	if s.withinExec || !withSizes && !ofCluster {
-		writeInfo(&s.conn.Out, args, view, infoSections(s.service))
+		writeInfo(s.out, args, view, infoSections(s.service))
 		return
 	}
 	own := request.CloneArgs(args)

@@ -19,10 +19,10 @@ import (
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	each := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)
-	last, mark := s.conn.Queue.Tail, len(s.conn.Out.Buf)
+	last, mark := s.conn.Queue.Tail, len(s.out.Buf)
 	began := time.Now()
 	s.serve(spec, args)
-	took, replyBytes := time.Since(began), len(s.conn.Out.Buf)-mark
+	took, replyBytes := time.Since(began), len(s.out.Buf)-mark
 	if s.conn.Postponed {
 		return // it is served again
 	}

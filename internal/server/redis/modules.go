@@ -13,8 +13,8 @@ const (
 )
 
 func handleModuleList(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	s.conn.Out.Array(1)
-	s.conn.Out.Pairs("name", jsonModule, "ver", jsonModuleVersion, "path", "", "args", []string{})
+	s.out.Array(1)
+	s.out.Pairs("name", jsonModule, "ver", jsonModuleVersion, "path", "", "args", []string{})
 }
 
 func infoModules(_ infoView, b *infoText) {

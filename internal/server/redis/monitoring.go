@@ -18,7 +18,7 @@ import (
 func monitoringHandlers() map[string]handler {
 	return map[string]handler{
 		"role": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.conn.Out.List("master", s.service.logOffset(), []string{})
+			s.out.List("master", s.service.logOffset(), []string{})
 		},
 		"wait":              handleWait,
 		"waitaof":           handleWaitAOF,
@@ -52,8 +52,8 @@ func (s *Service) acknowledgedReplicas() int64 {
 }
 
 var (
-	errTimeout         = &resp.Error{Code: "ERR", Text: "timeout is not an integer or out of range"}
-	errNegativeTimeout = &resp.Error{Code: "ERR", Text: "timeout is negative"}
+	errTimeout         = resp.Err("timeout is not an integer or out of range")
+	errNegativeTimeout = resp.Err("timeout is negative")
 )
 
 // parseTimeout parses milliseconds.
@@ -63,7 +63,7 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 	case !ok:
 		return 0, errTimeout
 	case ms > 1<<62:
-		return 0, resp.Errorf("ERR", "timeout is out of range")
+		return 0, resp.Err("timeout is out of range")
 	case ms < 0:
 		return 0, errNegativeTimeout
 	}
@@ -73,14 +73,14 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 
 func handleWait(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if _, ok := resp.ParseInt(args[1]); !ok {
-		s.conn.Out.Error(request.ErrNotInteger)
+		s.out.Error(request.ErrNotInteger)
 		return
 	}
 	if _, err := parseTimeout(args[2]); err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
-	s.conn.Out.Int(s.service.acknowledgedReplicas())
+	s.out.Int(s.service.acknowledgedReplicas())
 }
 
 func handleWaitAOF(s *frontEnd, spec *command.Spec, args [][]byte) {
@@ -90,23 +90,23 @@ func handleWaitAOF(s *frontEnd, spec *command.Spec, args [][]byte) {
 	policy := s.shared.Local.DurabilityName()
 	switch {
 	case !ok1 || !ok2:
-		s.conn.Out.Error(request.ErrNotInteger)
+		s.out.Error(request.ErrNotInteger)
 	case local < 0 || local > 1:
-		s.conn.Out.Errorf("ERR", "value is out of range, value must between 0 and 1")
+		s.out.Errorf("ERR", "value is out of range, value must between 0 and 1")
 	case replicas < 0:
-		s.conn.Out.Errorf("ERR", "value is out of range, must be positive")
+		s.out.Errorf("ERR", "value is out of range, must be positive")
 	case err != nil:
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 	case !s.shared.Local.Persistent():
 		if local > 0 {
-			s.conn.Out.Errorf("ERR", "WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+			s.out.Errorf("ERR", "WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 			return
 		}
-		s.conn.Out.List(0, 0)
+		s.out.List(0, 0)
 	case policy == "always":
-		s.conn.Out.List(1, s.service.acknowledgedReplicas())
+		s.out.List(1, s.service.acknowledgedReplicas())
 	case local == 0 || s.conn.InCluster():
-		s.conn.Out.List(0, 0) // nobody knows when the others have synced
+		s.out.List(0, 0) // nobody knows when the others have synced
 	default:
 		waitForDisk(s, spec, timeout)
 	}
@@ -155,12 +155,12 @@ func longest(all []metrics.LoggedCommand) (ms int64) {
 func handleLatencyLatest(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	all := s.service.latencies()
 	if len(all) == 0 {
-		s.conn.Out.Array(0)
+		s.out.Array(0)
 		return
 	}
 	last := &all[len(all)-1]
-	s.conn.Out.Array(1)
-	s.conn.Out.List(latencyEvent, last.At/1000, slowMs(*last), longest(all))
+	s.out.Array(1)
+	s.out.List(latencyEvent, last.At/1000, slowMs(*last), longest(all))
 }
 
 func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
@@ -168,9 +168,9 @@ func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if string(args[2]) == latencyEvent {
 		all = s.service.latencies()
 	}
-	s.conn.Out.Array(len(all))
+	s.out.Array(len(all))
 	for i := range all {
-		s.conn.Out.List(all[i].At/1000, slowMs(all[i]))
+		s.out.List(all[i].At/1000, slowMs(all[i]))
 	}
 }
 
@@ -179,21 +179,21 @@ func handleLatencyReset(s *frontEnd, _ *command.Spec, args [][]byte) {
 		slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent })
 	all := s.service.latencies()
 	if !named || len(all) == 0 {
-		s.conn.Out.Int(0)
+		s.out.Int(0)
 		return
 	}
 	s.shared.SlowLog.Forgotten.Store(all[len(all)-1].ID)
-	s.conn.Out.Int(1)
+	s.out.Int(1)
 }
 
 func handleLatencyDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	all := s.service.latencies()
 	if len(all) == 0 {
-		s.conn.Out.Verbatim("txt", "No command has taken 100 ms or more.")
+		s.out.Verbatim("txt", "No command has taken 100 ms or more.")
 		return
 	}
 	last := &all[len(all)-1]
-	s.conn.Out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+
+	s.out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+
 		". The longest took "+strconv.FormatInt(longest(all), 10)+" ms. The last one was "+last.Command+
 		" at "+time.UnixMilli(last.At).UTC().Format(time.RFC3339)+
 		". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.")
@@ -211,10 +211,10 @@ func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
 			all = append(all, c)
 		}
 	}
-	s.conn.Out.Map(len(all))
+	s.out.Map(len(all))
 	for _, c := range all {
-		s.conn.Out.BulkString(c.Name)
-		s.conn.Out.Pairs("calls", c.Calls, "histogram_usec", func() { writeHistogram(&s.conn.Out, c.Latency.Counts) })
+		s.out.BulkString(c.Name)
+		s.out.Pairs("calls", c.Calls, "histogram_usec", func() { writeHistogram(s.out, c.Latency.Counts) })
 	}
 }
 
@@ -237,7 +237,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	all, m := s.shared.Local.Stats(), s.service.memoryFigures()
 	st := all.Memory
-	s.conn.Out.Pairs(
+	s.out.Pairs(
 		"peak.allocated", m.peak,
 		"total.allocated", st.UsedBytes+m.heap,
 		"startup.allocated", 0,
@@ -266,7 +266,7 @@ func handleMemoryDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	default:
 		text += " of " + strconv.FormatInt(st.LimitBytes, 10) + " that memory-limit allows. Nothing needs to be done."
 	}
-	s.conn.Out.Verbatim("txt", text)
+	s.out.Verbatim("txt", text)
 }
 
 func handleMemoryPurge(s *frontEnd, spec *command.Spec, _ [][]byte) {

@@ -42,10 +42,10 @@ func subscribeHandler(kind pubsub.Kind) handler {
 		}
 		for _, name := range args[1:] {
 			if err := client.Subscribe(kind, name); err != nil {
-				request.WriteError(&s.conn.Out, err)
+				request.WriteError(s.out, err)
 				continue
 			}
-			client.Confirm(&s.conn.Out, spec.Name, kind, name)
+			client.Confirm(s.out, spec.Name, kind, name)
 		}
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
@@ -61,12 +61,12 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 		for _, name := range names {
 			client.Unsubscribe(kind, name)
 			if !s.withinExec { // otherwise the messages follow the reply to EXEC
-				client.WriteMessages(&s.conn.Out)
+				client.WriteMessages(s.out)
 			}
-			client.Confirm(&s.conn.Out, spec.Name, kind, name)
+			client.Confirm(s.out, spec.Name, kind, name)
 		}
 		if len(names) == 0 {
-			client.ConfirmNone(&s.conn.Out, spec.Name, kind)
+			client.ConfirmNone(s.out, spec.Name, kind)
 		}
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
@@ -86,7 +86,7 @@ func resetPubSub(s *frontEnd) {
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
 		if !s.conn.InCluster() {
-			s.conn.Out.Int(int64(s.shared.Hub.Publish(kind, args[1], args[2], s.conn.Gate.Until)))
+			s.out.Int(int64(s.shared.Hub.Publish(kind, args[1], args[2], s.conn.Gate.Until)))
 			return
 		}
 		channel, message := string(args[1]), append([]byte(nil), args[2]...)
@@ -192,10 +192,10 @@ func (u *subscriber) writeMessages() {
 	s := u.s
 	switch {
 	case s.programs > 0 || s.conn.Closing:
-	case s.conn.Out.Proto == 2 && !u.client.Subscribed():
+	case s.out.Proto == 2 && !u.client.Subscribed():
 		// A transaction has ended the subscriptions. The client would take a message for a reply.
 		u.client.WriteMessages(&resp.Writer{})
 	default:
-		u.client.WriteMessages(&s.conn.Out)
+		u.client.WriteMessages(s.out)
 	}
 }

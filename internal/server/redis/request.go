@@ -65,13 +65,13 @@ func (s *frontEnd) admitCommand(spec *command.Spec, args [][]byte) error {
 // submit executes the Request that the backend has just admitted. spec and args are the client's
 // command, which is repeated if the backend is busy. For finish, see replyNote.
 func (s *frontEnd) submit(spec *command.Spec, args [][]byte, finish func(start int)) {
-	r, out := &s.conn.Request, &s.conn.Out
+	r, out := &s.conn.Request, s.out
 	if s.tracked != nil {
 		r.Tracker = s.tracked
 		s.conn.RequestReusable = false
 	}
 	if s.conn.Queue.Head != nil {
-		s.scratch = resp.Writer{Proto: s.conn.Out.Proto}
+		s.scratch = resp.Writer{Proto: s.out.Proto}
 		out = &s.scratch
 	}
 	start := len(out.Buf)
@@ -119,7 +119,7 @@ func (s *frontEnd) enqueue(w *session.PendingReply, spec *command.Spec) {
 // handleOnBackend is the handler of commands that are about data, but have no keys. Example: SCAN.
 func handleOnBackend(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if err := s.admitCommand(spec, args); err != nil {
-		request.WriteError(&s.conn.Out, err)
+		request.WriteError(s.out, err)
 		return
 	}
 	s.submit(spec, args, nil)
@@ -130,23 +130,23 @@ func handleOnBackend(s *frontEnd, spec *command.Spec, args [][]byte) {
 func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
 	note := noteOf(w)
 	if w.Reply.Err != nil {
-		request.WriteError(&s.conn.Out, w.Reply.Err)
+		request.WriteError(s.out, w.Reply.Err)
 	}
 	if note.finish != nil {
 		note.finish(start)
 	}
-	failed = request.CountError(s.conn.Out.Buf[start:]) > 0
+	failed = request.CountError(s.out.Buf[start:]) > 0
 	if failed && w.Counts != nil {
-		s.conn.Meter.Counts.ErrorCodes.Count(s.conn.Out.Buf[start:])
+		s.conn.Meter.Counts.ErrorCodes.Count(s.out.Buf[start:])
 	}
-	if size := len(s.conn.Out.Buf) - start; size >= config.LargeBytes || w.SlowArgs != nil || note.use != nil {
+	if size := len(s.out.Buf) - start; size >= config.LargeBytes || w.SlowArgs != nil || note.use != nil {
 		measureDeferred(s, w, size)
 	}
 	if w.Muted {
-		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+		s.out.Buf = s.out.Buf[:start]
 	}
 	if note.tracked != nil {
-		note.tracked.Finish(&s.conn.Out, start)
+		note.tracked.Finish(s.out, start)
 	}
 	if note.spec != nil && runsProgram(note.spec) && s.programs > 0 {
 		s.programs--

@@ -15,9 +15,9 @@ func handleScriptLoad(s *frontEnd, spec *command.Spec, args [][]byte) {
 
 func handleScriptShow(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if loaded := s.shared.Scripts.Find(args[2]); loaded != nil {
-		s.conn.Out.BulkString(loaded.Source())
+		s.out.BulkString(loaded.Source())
 	} else {
-		s.conn.Out.Error(request.ErrNoScript)
+		s.out.Error(request.ErrNoScript)
 	}
 }
 

@@ -22,10 +22,10 @@ import (
 const switchChannel = "+switch-master"
 
 var (
-	errNoMaster  = &resp.Error{Code: "ERR", Text: "No such master with that name"}
-	errNoReplica = &resp.Error{Code: "NOGOODSLAVE", Text: "No suitable replica to promote"}
+	errNoMaster  = resp.Err("No such master with that name")
+	errNoReplica = resp.NewError("NOGOODSLAVE", "No suitable replica to promote")
 	// errNoSentinel is for tools that take every server for a sentinel if it answers SENTINEL MASTERS.
-	errNoSentinel = &resp.Error{Code: "ERR", Text: "unknown command 'sentinel': the setting sentinel-names is empty"}
+	errNoSentinel = resp.Err("unknown command 'sentinel': the setting sentinel-names is empty")
 )
 
 func sentinelHandlers() map[string]handler {
@@ -34,24 +34,24 @@ func sentinelHandlers() map[string]handler {
 		"sentinel|get-master-addr-by-name": handleMasterAddr,
 		"sentinel|masters": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			names := s.service.sentinelNames()
-			s.conn.Out.Array(len(names))
+			s.out.Array(len(names))
 			for _, name := range names {
 				writeMaster(s, name)
 			}
 		},
 		"sentinel|master":    ofMaster(writeMaster),
-		"sentinel|replicas":  ofMaster(func(s *frontEnd, _ string) { s.conn.Out.Array(0) }),
-		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.conn.Out.Array(0) }),
+		"sentinel|replicas":  ofMaster(func(s *frontEnd, _ string) { s.out.Array(0) }),
+		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.out.Array(0) }),
 		"sentinel|sentinels": ofMaster(func(s *frontEnd, _ string) { writeSentinels(s) }),
 		"sentinel|ckquorum":  ofMaster(func(s *frontEnd, _ string) { checkQuorum(s) }),
 		"sentinel|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.conn.Out.BulkString(s.service.MyRedisID())
+			s.out.BulkString(s.service.MyRedisID())
 		},
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, spec *command.Spec, args [][]byte) {
 			if len(s.service.sentinelNames()) == 0 {
-				s.conn.Out.Error(errNoSentinel)
+				s.out.Error(errNoSentinel)
 				return
 			}
 			h(s, spec, args)
@@ -66,7 +66,7 @@ func ofMaster(answer func(s *frontEnd, name string)) handler {
 		if name := string(args[2]); slices.Contains(s.service.sentinelNames(), name) {
 			answer(s, name)
 		} else {
-			s.conn.Out.Error(errNoMaster)
+			s.out.Error(errNoMaster)
 		}
 	}
 }
@@ -131,16 +131,16 @@ func (s *Service) publishSwitch(from, to string) {
 
 func handleMasterAddr(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if !slices.Contains(s.service.sentinelNames(), string(args[2])) {
-		s.conn.Out.NullArray()
+		s.out.NullArray()
 		return
 	}
-	s.conn.Out.List(s.masterAddr())
+	s.out.List(s.masterAddr())
 }
 
 func writeMaster(s *frontEnd, name string) {
 	host, port := s.masterAddr()
 	others := len(sentinels(s))
-	s.conn.Out.Pairs("name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(),
+	s.out.Pairs("name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(),
 		"flags", "master", "link-pending-commands", "0", "link-refcount", "1",
 		"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply",
 		"0", "down-after-milliseconds", "2000", "info-refresh", "0",
@@ -166,7 +166,7 @@ func sentinels(s *frontEnd) (others []wire.TopologyNode) {
 
 func writeSentinels(s *frontEnd) {
 	others := sentinels(s)
-	s.conn.Out.Array(len(others))
+	s.out.Array(len(others))
 	for _, n := range others {
 		host, port := request.SplitAddress(s.service.proxyOf(n.Address))
 		flags := "sentinel"
@@ -174,7 +174,7 @@ func writeSentinels(s *frontEnd) {
 			flags = "s_down,sentinel,disconnected"
 		}
 		id := redisNodeID(n.ID)
-		s.conn.Out.Pairs("name", id, "ip", host, "port", port, "runid", id,
+		s.out.Pairs("name", id, "ip", host, "port", port, "runid", id,
 			"flags", flags, "link-pending-commands", "0", "link-refcount", "1",
 			"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000",
 			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
@@ -188,11 +188,11 @@ func checkQuorum(s *frontEnd) {
 		usable += boolToInt(n.State != wire.StateDown)
 	}
 	if usable <= (len(others)+1)/2 {
-		s.conn.Out.Errorf("NOQUORUM",
+		s.out.Errorf("NOQUORUM",
 			"%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
 		return
 	}
-	s.conn.Out.Simple("OK " + strconv.Itoa(usable) +
+	s.out.Simple("OK " + strconv.Itoa(usable) +
 		" usable Sentinels. Quorum and failover authorization can be reached")
 }
 
@@ -200,12 +200,12 @@ func checkQuorum(s *frontEnd) {
 // leads. AnnounceMaster then tells the clients.
 func handleFailover(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if !slices.Contains(s.service.sentinelNames(), string(args[2])) {
-		s.conn.Out.Error(errNoMaster)
+		s.out.Error(errNoMaster)
 		return
 	}
 	t, _ := s.shared.Local.Topology()
 	if !s.shared.Local.Clustered() || len(t.Partitions) == 0 {
-		s.conn.Out.Error(errNoReplica)
+		s.out.Error(errNoReplica)
 		return
 	}
 	admin, first := s.shared.Local.Admin, t.Partitions[0]

@@ -32,35 +32,35 @@ func handleSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
 func handleRewrite(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if !s.shared.Local.Snapshots.Status().Running {
 		if _, err := s.shared.Local.Snapshots.Start(); err != nil {
-			request.WriteError(&s.conn.Out, err)
+			request.WriteError(s.out, err)
 			return
 		}
 	}
-	s.conn.Out.Simple("Background append only file rewriting started")
+	s.out.Simple("Background append only file rewriting started")
 }
 
 func handleBGSave(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) == 2 && resp.EqualFold(args[1], "cancel") {
 		if s.shared.Local.Snapshots.Cancel() {
-			s.conn.Out.Simple("Background saving cancelled")
+			s.out.Simple("Background saving cancelled")
 		} else {
-			s.conn.Out.Errorf("ERR", "Background saving is currently not in progress or scheduled")
+			s.out.Errorf("ERR", "Background saving is currently not in progress or scheduled")
 		}
 		return
 	}
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule") {
-		s.conn.Out.Error(request.ErrSyntax)
+		s.out.Error(request.ErrSyntax)
 		return
 	}
 	if s.shared.Local.Snapshots.Status().Running && len(args) == 1 {
-		s.conn.Out.Errorf("ERR", "Background save already in progress")
+		s.out.Errorf("ERR", "Background save already in progress")
 		return
 	}
 	if _, err := s.shared.Local.Snapshots.Start(); err != nil {
-		request.WriteError(&s.conn.Out, err)
+		request.WriteError(s.out, err)
 		return
 	}
-	s.conn.Out.Simple("Background saving started")
+	s.out.Simple("Background saving started")
 }
 
 // uptime returns how long the server has been running.

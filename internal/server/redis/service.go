@@ -44,7 +44,7 @@ func NewService(shared *session.Shared) *Service {
 
 // NewFrontEnd returns the front end for a new session.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
-	front := &frontEnd{conn: conn, shared: s.Shared, service: s}
+	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
 	front.setParserLimits()
 	return front
 }

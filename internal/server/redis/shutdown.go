@@ -22,13 +22,13 @@ func handleShutdown(s *frontEnd, spec *command.Spec, args [][]byte) {
 	for _, arg := range args[1:] {
 		name := strings.ToLower(string(arg))
 		if !slices.Contains([]string{"save", "nosave", "now", "force", "safe", "failover", "abort"}, name) {
-			s.conn.Out.Error(request.ErrSyntax)
+			s.out.Error(request.ErrSyntax)
 			return
 		}
 		options[name] = true
 	}
 	if err := s.service.refuseShutdown(options); err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
@@ -48,11 +48,11 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 	case options["abort"] && len(options) > 1, options["save"] && options["nosave"]:
 		return request.ErrSyntax
 	case options["abort"]:
-		return resp.Errorf("ERR", "No shutdown in progress.")
+		return resp.Err("No shutdown in progress.")
 	case options["failover"] && !s.clusterMode():
-		return resp.Errorf("ERR", "SHUTDOWN FAILOVER is only supported in cluster mode.")
+		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
 	case s.Options.Shutdown == nil:
-		return resp.Errorf("ERR", "this server is part of another program: only that program can stop it")
+		return resp.Err("this server is part of another program: only that program can stop it")
 	case options["safe"] && !options["force"] && s.Local.Clustered():
 		t, _ := s.Local.Topology()
 		self, _ := s.Identity()

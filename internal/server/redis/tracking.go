@@ -38,7 +38,7 @@ func handleTracking(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 	s.tracker = client.Tracker()
 	s.publishInfo()
-	writeOKOr(&s.conn.Out, err)
+	writeOKOr(s.out, err)
 }
 
 // redirectTarget returns a connection that may get this client's invalidations, or nil. They could
@@ -65,7 +65,7 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
-	start, alone := len(s.conn.Out.Buf), s.conn.Queue.Head == nil
+	start, alone := len(s.out.Buf), s.conn.Queue.Head == nil
 	s.serveNow(spec, args)
 	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {
 		tracker.ForgetChoice()
@@ -73,7 +73,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	switch {
 	case s.tracked == nil: // the pending reply of the reply has it
 	case alone && !s.conn.Muted && !s.conn.Postponed:
-		s.tracked.Finish(&s.conn.Out, start)
+		s.tracked.Finish(s.out, start)
 	default:
 		s.tracked.Finish(nil, 0)
 	}

@@ -56,12 +56,12 @@ const (
 )
 
 var (
-	errExecWithoutMulti    = &resp.Error{Code: "ERR", Text: "EXEC without MULTI"}
-	errDiscardWithoutMulti = &resp.Error{Code: "ERR", Text: "DISCARD without MULTI"}
-	errNestedMulti         = &resp.Error{Code: "ERR", Text: "MULTI calls can not be nested"}
-	errWatchInMulti        = &resp.Error{Code: "ERR", Text: "WATCH inside MULTI is not allowed"}
-	errExecAbort           = &resp.Error{Code: "EXECABORT", Text: "Transaction discarded because of previous errors."}
-	errTransactionTooLarge = &resp.Error{Code: "ERR", Text: "the transaction is too large: see max-query-bytes"}
+	errExecWithoutMulti    = resp.Err("EXEC without MULTI")
+	errDiscardWithoutMulti = resp.Err("DISCARD without MULTI")
+	errNestedMulti         = resp.Err("MULTI calls can not be nested")
+	errWatchInMulti        = resp.Err("WATCH inside MULTI is not allowed")
+	errExecAbort           = resp.NewError("EXECABORT", "Transaction discarded because of previous errors.")
+	errTransactionTooLarge = resp.Err("the transaction is too large: see max-query-bytes")
 	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
 )
 
@@ -186,36 +186,36 @@ func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
 
 func handleMulti(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if s.transaction.open {
-		s.conn.Out.Error(errNestedMulti)
+		s.out.Error(errNestedMulti)
 		return
 	}
 	s.transaction.open = true
 	s.transaction.database = s.Database
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 func handleDiscard(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if !s.transaction.open {
-		s.conn.Out.Error(errDiscardWithoutMulti)
+		s.out.Error(errDiscardWithoutMulti)
 		return
 	}
 	s.dropTransaction()
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 	t := &s.transaction
 	switch {
 	case !t.open:
-		s.conn.Out.Error(errExecWithoutMulti)
+		s.out.Error(errExecWithoutMulti)
 		return
 	case t.broken:
 		s.dropTransaction()
-		s.conn.Out.Error(errExecAbort)
+		s.out.Error(errExecAbort)
 		return
 	case t.lost || watchedKeysMoved(s):
 		s.dropTransaction()
-		s.conn.Out.NullArray()
+		s.out.NullArray()
 		return
 	}
 	s.conn.Memory.Request = t.cost() // a pending reply keeps this charge after the transaction has ended
@@ -247,8 +247,8 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 		finish = func(start int) { finishExec(s, ended, here, start) }
 	}
 	if len(r.Commands)+len(r.Checks) == 0 {
-		start := len(s.conn.Out.Buf)
-		s.conn.Out.Array(0)
+		start := len(s.out.Buf)
+		s.out.Array(0)
 		t.reset()
 		if finish != nil {
 			finish(start)
@@ -304,21 +304,21 @@ func refuseExec(s *frontEnd, err error) {
 	s.dropTransaction()
 	switch {
 	case redirects(refusal.Code) && watched:
-		s.conn.Out.NullArray()
+		s.out.NullArray()
 	case redirects(refusal.Code), refusal.Code == request.ErrCrossSlot.Code:
-		s.conn.Out.Error(refusal)
+		s.out.Error(refusal)
 	default:
-		s.conn.Out.Error(request.Aborted(refusal))
+		s.out.Error(request.Aborted(refusal))
 	}
 }
 
 // finishExec makes the reply of EXEC from that of the backend, which begins at start in the output.
 func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
-	reply := s.conn.Out.Buf[start:]
+	reply := s.out.Buf[start:]
 	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
-		s.conn.Out.Buf = s.conn.Out.Buf[:start]
-		s.conn.Out.NullArray()
-		reply = s.conn.Out.Buf[start:]
+		s.out.Buf = s.out.Buf[:start]
+		s.out.NullArray()
+		reply = s.out.Buf[start:]
 	}
 	if here == nil {
 		return
@@ -328,14 +328,14 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 		s.selectDatabase(t.database)
 		return
 	}
-	s.conn.Out.Buf = s.conn.Out.Buf[:start]
-	s.conn.Out.Array(len(t.queue))
+	s.out.Buf = s.out.Buf[:start]
+	s.out.Array(len(t.queue))
 	for i, c := range t.queue {
 		switch {
 		case here[i]:
 			executeInExec(s, c)
 		case len(replies) > 0:
-			s.conn.Out.Buf = append(s.conn.Out.Buf, replies[0]...)
+			s.out.Buf = append(s.out.Buf, replies[0]...)
 			replies = replies[1:]
 		}
 	}
@@ -343,10 +343,10 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 
 // executeInExec executes a command of a transaction that needs no data.
 func executeInExec(s *frontEnd, c request.Command) {
-	start := len(s.conn.Out.Buf)
+	start := len(s.out.Buf)
 	s.conn.Login.Audit(c.Spec, c.Args)
 	s.withinExec = true
 	s.service.commands.serve(s, c.Spec, c.Args)
 	s.withinExec = false
-	s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.conn.Out.Buf[start:]) > 0)
+	s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.out.Buf[start:]) > 0)
 }

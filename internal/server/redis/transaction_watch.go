@@ -17,10 +17,8 @@ import (
 // changed. The client then begins again with WATCH.
 
 // errWatchLost answers a command between WATCH and MULTI. Its code is one that no client retries.
-var errWatchLost = &resp.Error{
-	Code: "ERR",
-	Text: "the leader of the watched keys has changed, and nothing was executed: begin again with WATCH",
-}
+var errWatchLost = resp.Err(
+	"the leader of the watched keys has changed, and nothing was executed: begin again with WATCH")
 
 // redirects reports whether an error code makes cluster clients repeat a request by themselves.
 func redirects(code string) bool {
@@ -36,13 +34,13 @@ func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
 	}
 	switch {
 	case t.open:
-		s.conn.Out.Error(errWatchInMulti)
+		s.out.Error(errWatchInMulti)
 		return
 	case len(t.watched)+len(args) > maxWatchedKeys:
-		s.conn.Out.Error(errTooManyWatched)
+		s.out.Error(errTooManyWatched)
 		return
 	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes):
-		s.conn.Out.Error(errTransactionTooLarge)
+		s.out.Error(errTransactionTooLarge)
 		return
 	}
 	keys := request.CloneArgs(args[1:])
@@ -54,7 +52,7 @@ func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
 		Args: append([][]byte{[]byte("vega"), []byte("version")}, keys...),
 	}}
 	if err := admitWatch(s, r, spec, args); err != nil {
-		request.WriteError(&s.conn.Out, err)
+		request.WriteError(s.out, err)
 		return
 	}
 	slots, tracked := s.conn.Backend.Slots(), s.tracked
@@ -78,7 +76,7 @@ func admitWatch(s *frontEnd, r *request.Request, spec *command.Spec, args [][]by
 // finishWatch takes the versions from the backend's reply, which begins at start in the output.
 func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start int) {
 	t := &s.transaction
-	versions, ok := request.Elements(s.conn.Out.Buf[start:], len(keys))
+	versions, ok := request.Elements(s.out.Buf[start:], len(keys))
 	if !ok {
 		return // the error is the reply
 	}
@@ -94,15 +92,15 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 		}
 	}
 	t.bytes += size
-	s.conn.Out.Buf = s.conn.Out.Buf[:start]
-	s.conn.Out.OK()
+	s.out.Buf = s.out.Buf[:start]
+	s.out.OK()
 }
 
 func handleUnwatch(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if !s.withinExec {
 		s.transaction.reset()
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // watchedKeysMoved reports whether a split has given a watched key to another partition.
@@ -139,8 +137,8 @@ func (s *frontEnd) losesWatch(code string) bool {
 
 // replaceRedirection replaces a reply for which losesWatch is true. It begins at start in the output.
 func (s *frontEnd) replaceRedirection(start int) {
-	if s.losesWatch(request.ErrorCode(s.conn.Out.Buf[start:])) {
-		s.conn.Out.Buf = s.conn.Out.Buf[:start]
-		s.conn.Out.Error(errWatchLost)
+	if s.losesWatch(request.ErrorCode(s.out.Buf[start:])) {
+		s.out.Buf = s.out.Buf[:start]
+		s.out.Error(errWatchLost)
 	}
 }

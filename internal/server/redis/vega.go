@@ -13,16 +13,16 @@ import (
 
 func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) == 2 {
-		s.conn.Out.BulkString(s.readLevel().String())
+		s.out.BulkString(s.readLevel().String())
 		return
 	}
 	chosen, err := parseReadLevel(args)
 	if err != nil {
-		s.conn.Out.Error(err)
+		s.out.Error(err)
 		return
 	}
 	s.reads = chosen
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // readLevel returns the connection's consistency level.
@@ -58,7 +58,7 @@ func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if s.conn.UsesProxy() {
 		infoForwarding(infoView{Service: s.service}, &b)
 	}
-	s.conn.Out.Verbatim("txt", b.String())
+	s.out.Verbatim("txt", b.String())
 }
 
 // handleVegaProxy serves clients that reach only the data port, such as the shell on another machine.
@@ -66,7 +66,7 @@ func handleVegaProxy(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	if s.conn.Proxy == nil && s.shared.Options.Cluster != nil {
 		s.conn.AttachProxy()
 	}
-	s.conn.Out.OK()
+	s.out.OK()
 }
 
 // readLevel is the consistency level of a connection's reads.
@@ -117,12 +117,12 @@ func handleVegaTrace(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if len(args) == 3 {
 		var err error
 		if parent, err = otlp.ParseParent(string(args[2])); err != nil {
-			s.conn.Out.Error(&resp.Error{Code: "ERR", Text: err.Error()})
+			s.out.Error(resp.Err(err.Error()))
 			return
 		}
 	}
 	s.conn.Meter.EndBatch() // what came before belongs to the old trace
 	s.conn.Meter.Parent = parent
 	s.conn.Meter.Batch.Begin()
-	s.conn.Out.OK()
+	s.out.OK()
 }

@@ -21,7 +21,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	}
 	reply, err := adminUsers(ctx, s.Options.UserManager, by, &r)
 	if _, hasStatus := errors.AsType[*wire.Error](err); err != nil && !hasStatus {
-		err = &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
+		err = wire.NewError(wire.InvalidArgument, err.Error())
 	}
 	if err != nil {
 		return nil, err

@@ -1,7 +1,9 @@
 package session
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,11 +80,7 @@ func (d *registry[C]) Closed() bool {
 func (d *registry[C]) Open() []C {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make([]C, 0, len(d.open))
-	for c := range d.open {
-		all = append(all, c)
-	}
-	return all
+	return slices.Collect(maps.Keys(d.open))
 }
 
 // WorthLogging reports whether a refused connection must be logged now (unix ms). That is at most one per

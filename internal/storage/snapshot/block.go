@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 )
@@ -36,7 +35,6 @@ type sums struct {
 // seal completes the header of a block whose body is at b[blockHeaderBytes:], and adds the block to the
 // chain.
 func (s *sums) seal(b []byte, h blockHeader, number uint64) {
-	le := binary.LittleEndian
 	b[4], b[5] = h.kind, h.codec
 	b[6], b[7] = 0, 0
 	le.PutUint32(b[8:], h.stored)
@@ -48,10 +46,10 @@ func (s *sums) seal(b []byte, h blockHeader, number uint64) {
 // block adds a block to the chain and returns its CRC. The CRC covers the block's position, its header
 // after the CRC, and its body.
 func (s *sums) block(b []byte, number uint64) uint32 {
-	binary.LittleEndian.PutUint32(s.scratch[:], s.seed)
-	binary.LittleEndian.PutUint64(s.scratch[4:], number)
+	le.PutUint32(s.scratch[:], s.seed)
+	le.PutUint64(s.scratch[4:], number)
 	crc := crc32.Update(crc32.Update(0, castagnoli, s.scratch[:]), castagnoli, b[4:])
-	binary.LittleEndian.PutUint32(s.scratch[:], crc)
+	le.PutUint32(s.scratch[:], crc)
 	s.chain = crc32.Update(s.chain, castagnoli, s.scratch[:4])
 	return crc
 }
@@ -59,7 +57,6 @@ func (s *sums) block(b []byte, number uint64) uint32 {
 // decodeBlockHeader reads the header of a block. If it returns nil, the lengths are at most MaxBlockBytes,
 // but the checksum is not yet verified.
 func decodeBlockHeader(b []byte) (blockHeader, error) {
-	le := binary.LittleEndian
 	h := blockHeader{
 		kind:    b[4],
 		codec:   b[5],

@@ -55,7 +55,7 @@ func appendPrefix(dst []byte, index uint64, e *store.Entry) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(e.Value)))
 	dst = binary.AppendUvarint(dst, index-e.Version)
 	if flags&flagExpiry != 0 {
-		dst = binary.LittleEndian.AppendUint64(dst, uint64(e.ExpireAt))
+		dst = le.AppendUint64(dst, uint64(e.ExpireAt))
 	}
 	if flags&flagKind != 0 {
 		dst = append(dst, e.Kind)
@@ -123,7 +123,7 @@ func decodePrefix(b []byte, index uint64, p *prefix) error {
 		if len(b)-pos < 8 {
 			return errEntryShort
 		}
-		p.expireAt = int64(binary.LittleEndian.Uint64(b[pos:]))
+		p.expireAt = int64(le.Uint64(b[pos:]))
 		if p.expireAt == 0 {
 			return errEntryExpiry
 		}

@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 )
 
+var le = binary.LittleEndian
+
 // The layout is drawn in doc.go.
 const (
 	formatVersion = 1
@@ -92,7 +94,7 @@ func encodeFields(magic [8]byte, size int, fields []any) []byte {
 		b, _ = binary.Append(b, binary.LittleEndian, field) // all have a fixed size
 	}
 	b = append(b, make([]byte, size-4-len(b))...)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
 // decodeFields reads the fields of a header or a footer.
@@ -110,7 +112,7 @@ func (h *header) encode() []byte {
 		flags = metaRaft
 	}
 	b := encodeFields(headerMagic, headerBytes, h.fields(&flags))
-	h.crc = binary.LittleEndian.Uint32(b[headerCRCOff:])
+	h.crc = le.Uint32(b[headerCRCOff:])
 	return b
 }
 
@@ -118,7 +120,6 @@ func (h *header) encode() []byte {
 // that a flipped bit in the version field is reported as damage and not as a newer version.
 func decodeHeader(path string, b []byte) (header, error) {
 	var h header
-	le := binary.LittleEndian
 	if [8]byte(b[:8]) != headerMagic {
 		return h, corrupt(path, 0, "not a VegaDB snapshot: it begins with % x", b[:8])
 	}
@@ -166,7 +167,6 @@ func (f *footer) fields() []any {
 func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) {
 	var f footer
 	off := size - footerBytes
-	le := binary.LittleEndian
 	if [8]byte(b[:8]) != footerMagic {
 		return f, corrupt(path, off, "no footer at the end of %d bytes: the file is cut short or overwritten", size)
 	}

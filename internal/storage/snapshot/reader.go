@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -242,7 +241,7 @@ func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 	if b == nil {
 		return bh, nil, corrupt(r.path, at, "block %d of %d bytes reaches past the end of the file", number, total)
 	}
-	if got, crc := binary.LittleEndian.Uint32(b), r.sums.block(b, number); got != crc {
+	if got, crc := le.Uint32(b), r.sums.block(b, number); got != crc {
 		return bh, nil, corrupt(r.path, at, "checksum of block %d is %08x, computed %08x", number, got, crc)
 	}
 	body = b[blockHeaderBytes:]

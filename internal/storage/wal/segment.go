@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -161,6 +162,6 @@ func (g *groupIndexes) above(floor *groupIndexes) []uint32 {
 			groups = append(groups, group)
 		}
 	}
-	sortGroups(groups[large:])
+	slices.Sort(groups[large:])
 	return groups
 }

@@ -3,13 +3,10 @@ package wal
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
-
-func sortGroups(groups []uint32) { slices.Sort(groups) }
 
 // SetFloor records that a published snapshot contains the records of a group up to index, so the log no
 // longer needs them. A floor never decreases. Example: after a snapshot of group 7 at index 1000, call

@@ -142,8 +142,7 @@ func doLoadChunk(c *command.Call) {
 
 func loadFirstChunk(c *command.Call, chunk []byte) {
 	o, err := decodeFirstChunk(chunk, c.MaxValue)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if c.MayGrow(int(o.size())) {

@@ -1,7 +1,6 @@
 package bloom
 
 import (
-	"encoding/binary"
 	"math"
 	"math/big"
 	"math/bits"
@@ -47,10 +46,10 @@ func decodeDescriptor(b []byte) descriptor {
 func (d *descriptor) append(dst []byte) []byte {
 	errorRate, bitsPerItem := math.Float64bits(d.errorRate), math.Float64bits(d.bitsPerItem)
 	for _, n := range [...]uint64{d.bytes, d.bits, d.items, errorRate, bitsPerItem} {
-		dst = binary.LittleEndian.AppendUint64(dst, n)
+		dst = le.AppendUint64(dst, n)
 	}
-	dst = binary.LittleEndian.AppendUint32(dst, d.hashes)
-	dst = binary.LittleEndian.AppendUint64(dst, d.capacity)
+	dst = le.AppendUint32(dst, d.hashes)
+	dst = le.AppendUint64(dst, d.capacity)
 	return append(dst, d.log2)
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/murmur"
 )
 
+var le = binary.LittleEndian
+
 // Sizes in bytes, and the places of the fields in the header and in a descriptor. See doc.go.
 const (
 	headerBytes  = 20
@@ -34,10 +36,10 @@ const (
 	allOptions       = 15
 )
 
-func u32(b []byte, at int) uint32 { return binary.LittleEndian.Uint32(b[at:]) }
-func u64(b []byte, at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
+func u32(b []byte, at int) uint32 { return le.Uint32(b[at:]) }
+func u64(b []byte, at int) uint64 { return le.Uint64(b[at:]) }
 
-func increment(b []byte, at int) { binary.LittleEndian.PutUint64(b[at:], u64(b, at)+1) }
+func increment(b []byte, at int) { le.PutUint64(b[at:], u64(b, at)+1) }
 
 // header is the decoded header of a filter.
 type header struct {
@@ -53,10 +55,10 @@ func decodeHeader(b []byte) header {
 }
 
 func (h header) append(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, h.items)
-	dst = binary.LittleEndian.AppendUint32(dst, h.layers)
-	dst = binary.LittleEndian.AppendUint32(dst, h.options)
-	return binary.LittleEndian.AppendUint32(dst, h.expansion)
+	dst = le.AppendUint64(dst, h.items)
+	dst = le.AppendUint32(dst, h.layers)
+	dst = le.AppendUint32(dst, h.options)
+	return le.AppendUint32(dst, h.expansion)
 }
 
 func (h header) scales() bool { return h.options&optionNonScaling == 0 }

@@ -35,7 +35,7 @@ var (
 
 func redisError(text string) *resp.Error {
 	code, rest, _ := strings.Cut(text, " ")
-	return &resp.Error{Code: code, Text: rest}
+	return resp.NewError(code, rest)
 }
 
 // settings are the properties of a new filter.

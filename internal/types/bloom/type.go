@@ -69,7 +69,7 @@ func writes() []*command.Spec {
 		},
 	}
 	for _, s := range specs {
-		s.Flags |= command.FlagWrite | command.FlagDenyOOM
+		s.Flags |= command.GrowingWrite
 		s.KeyFlags, s.Since = "RW access update", "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
 		s.Events[0] = command.Silent // as in Redis
@@ -114,7 +114,7 @@ func reads() []*command.Spec {
 		},
 	}
 	for _, s := range specs {
-		s.Flags = command.FlagReadOnly | command.FlagFast
+		s.Flags = command.FastRead
 		s.KeyFlags, s.Since = "RO access", "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
 	}

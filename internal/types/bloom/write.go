@@ -1,8 +1,6 @@
 package bloom
 
 import (
-	"encoding/binary"
-
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -82,14 +80,13 @@ func extend(c *command.Call, length int, layers []descriptor) filter {
 		layers[i].append(f[:length])
 		length += descriptorBytes + int(layers[i].bytes)
 	}
-	binary.LittleEndian.PutUint32(f[atLayers:], u32(f, atLayers)+uint32(len(layers)))
+	le.PutUint32(f[atLayers:], u32(f, atLayers)+uint32(len(layers)))
 	return f
 }
 
 func doReserve(c *command.Call) {
 	s, err := parseReserve(c.Args)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	_, exists, ok := c.Blob(c.Args[1], kind)
@@ -119,8 +116,7 @@ func doAdd(c *command.Call) {
 func doInsert(read func(args [][]byte) (insertion, *resp.Error)) func(*command.Call) {
 	return func(c *command.Call) {
 		in, err := read(c.Args)
-		if err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(err) {
 			return
 		}
 		a, ok := prepare(c, &in)

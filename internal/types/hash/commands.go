@@ -12,7 +12,7 @@ func hashCommands() []*command.Spec {
 }
 
 func hashWrites() []*command.Spec {
-	const flags = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+	const flags = command.FastGrowingWrite
 	return []*command.Spec{
 		{
 			Name: "hset", Arity: -4, Flags: flags, KeyFlags: "RW update",
@@ -36,7 +36,7 @@ func hashWrites() []*command.Spec {
 			Element: 2,
 		},
 		{
-			Name: "hdel", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Name: "hdel", Arity: -3, Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key field...",
 			Summary: "Removes fields from a hash and returns how many it had.",
 			Do:      func(c *command.Call) { collection.RemoveNamed(c, openHash(c)) },
@@ -62,14 +62,14 @@ func hashReads() []*command.Spec {
 	const all = "O(N), N being the number of fields in the hash"
 	return []*command.Spec{
 		{
-			Name: "hget", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "hget", Arity: 3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
 			Summary: "Returns the value of a field in a hash.",
 			Do:      doHGet,
 			Element: 2,
 		},
 		{
-			Name: "hmget", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "hmget", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields asked for", Syntax: "key field...",
 			Summary: "Returns the values of several fields in a hash.",
 			Do:      doHMGet,
@@ -92,13 +92,13 @@ func hashReads() []*command.Spec {
 			Do:      doHVals,
 		},
 		{
-			Name: "hlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "hlen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of fields in a hash.",
 			Do:      doHLen,
 		},
 		{
-			Name: "hexists", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "hexists", Arity: 3, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
 			Summary: "Returns whether a hash has a field.",
 			Do:      doHExists,
@@ -134,7 +134,7 @@ func hashExpiryCommands() []*command.Spec {
 	const fields = " FIELDS numfields:integer field..."
 	expire := func(name, unit, when string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -6, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW update",
+			Name: name, Arity: -6, Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key " + unit + parse.ConditionSyntax + fields,
 			Summary: "Sets the expiry of fields in a hash, " + when + ".",
 			Do:      do,
@@ -142,7 +142,7 @@ func hashExpiryCommands() []*command.Spec {
 	}
 	read := func(name, summary string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -5, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: name, Arity: -5, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "7.4.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Returns " + summary + "; -1: no expiry, -2: no such field.",
 			Do:      do,
@@ -162,13 +162,13 @@ func hashExpiryCommands() []*command.Spec {
 		read("hexpiretime", "when fields of a hash expire, in unix seconds", doHTTL(false, 1000)),
 		read("hpexpiretime", "when fields of a hash expire, in unix milliseconds", doHTTL(false, 1)),
 		{
-			Name: "hpersist", Arity: -5, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW update",
+			Name: "hpersist", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Removes the expiry of fields in a hash.",
 			Do:      doHPersist,
 		},
 		{
-			Name: "hgetdel", Arity: -5, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "hgetdel", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "8.0.0", Complexity: perField, Syntax: "key" + fields,
 			Summary:     "Removes fields from a hash and returns their values.",
@@ -177,7 +177,7 @@ func hashExpiryCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "hgetex", Arity: -5, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
+			Name: "hgetex", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW access update",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "8.0.0", Complexity: perField,
 			Syntax:      "key expiration:[" + parse.ExpirySyntax + " | PERSIST]" + fields,
@@ -187,7 +187,7 @@ func hashExpiryCommands() []*command.Spec {
 		},
 		{
 			Name: "hsetex", Arity: -6,
-			Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
+			Flags: command.FastGrowingWrite, KeyFlags: "RW update",
 			Since: "8.0.0", Complexity: perField,
 			Syntax: "key key-condition:[NX | XX] condition:[FNX | FXX] expiration:[" + parse.ExpirySyntax +
 				" | KEEPTTL] FIELDS numfields:integer data:(field value)...",

@@ -83,8 +83,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 				return conditionOption(&conditions, args[0])
 			})
 		}
-		if err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(err) {
 			return
 		}
 		c.SetEvent(c.Args[1], expiryEvent(c, at))
@@ -177,8 +176,7 @@ func doHGetEX(c *command.Call) {
 	x := fieldExpiry{other: "persist"}
 	fields, err := parseFields(c.Args[2:], 1, otherFaults,
 		func(args [][]byte) (int, *resp.Error) { return x.option(c.Args[0], args, c.Now) })
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if !mayReplyFields(c, h, fields) {
@@ -248,8 +246,7 @@ func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
 func doHSetEX(c *command.Call) {
 	var x fieldSetting
 	err := x.parse(c.Args, c.Now)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	h := openHash(c)

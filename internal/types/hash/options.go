@@ -34,8 +34,7 @@ func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e s
 		return
 	}
 	fields, err := fieldsAfter(c.Args[2:])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	c.W.Array(len(fields))

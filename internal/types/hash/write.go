@@ -125,8 +125,7 @@ func doHIncrByFloat(c *command.Call) {
 		}
 	}
 	sum, err := parse.AddFloats(old, c.Args[3])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if !c.MayReply(len(sum)) { // it can have thousands of digits

@@ -35,7 +35,7 @@ const (
 	since    = "8.0.0"
 	perPath  = "O(log N) for each step of the path; O(N) for a path with wildcards or filters"
 	perValue = "That of the path, and O(M), M being the size of the values"
-	adds     = command.FlagWrite | command.FlagDenyOOM
+	adds     = command.GrowingWrite
 )
 
 func writes() []*command.Spec {

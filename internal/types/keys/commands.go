@@ -31,12 +31,12 @@ func keyCommands() []*command.Spec {
 			Ranges:    command.NoRanges,
 		},
 		{
-			Name: "unlink", Like: "del", Flags: command.FlagWrite | command.FlagFast,
+			Name: "unlink", Like: "del", Flags: command.FastWrite,
 			Since:   "4.0.0",
 			Summary: "Removes keys and returns how many existed, like DEL.",
 		},
 		{
-			Name: "exists", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "exists", Arity: -2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Returns how many of the keys exist.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
@@ -49,14 +49,14 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist, like EXISTS.",
 		},
 		{
-			Name: "type", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "type", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
 			Ranges: command.NoRanges,
 		},
 		{
-			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
+			Name: "move", Arity: 3, Flags: command.FastWrite, KeyFlags: "RW access update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
@@ -99,7 +99,7 @@ func keyCommands() []*command.Spec {
 }
 
 func expiryCommands() []*command.Spec {
-	const flags = command.FlagWrite | command.FlagFast
+	const flags = command.FastWrite
 	specs := []*command.Spec{
 		{
 			Name: "expire", Arity: -3, Flags: flags, KeyFlags: "RW update",
@@ -138,7 +138,7 @@ func expiryCommands() []*command.Spec {
 }
 
 func expiryReads() []*command.Spec {
-	const flags = command.FlagReadOnly | command.FlagFast
+	const flags = command.FastRead
 	return []*command.Spec{
 		{
 			Name: "ttl", Arity: 2, Flags: flags, KeyFlags: "RO access",

@@ -19,7 +19,7 @@ func dumpCommands() []*command.Spec {
 			Do:      doDump,
 		},
 		{
-			Name: "restore", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Name: "restore", Arity: -4, Flags: command.GrowingWrite, KeyFlags: "OW update",
 			Categories: "dangerous",
 			Since:      "2.6.0", Complexity: "O(N*log(N)), N being the number of elements",
 			Syntax: "key ttl:integer serialized-value [REPLACE] " +
@@ -51,7 +51,7 @@ func doDump(c *command.Call) {
 }
 
 var (
-	errBusyKey    = &resp.Error{Code: "BUSYKEY", Text: "Target key name already exists."}
+	errBusyKey    = resp.NewError("BUSYKEY", "Target key name already exists.")
 	errBadPayload = resp.Err("DUMP payload version or checksum are wrong")
 	errBadData    = resp.Err("Bad data format")
 )

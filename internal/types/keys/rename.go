@@ -25,7 +25,7 @@ func renameCommands() []*command.Spec {
 		},
 		{
 			Name: "renamenx", Like: "rename",
-			Flags:         command.FlagWrite | command.FlagFast,
+			Flags:         command.FastWrite,
 			OtherKeyFlags: "OW insert",
 			Summary:       "Gives a key another name that no other key has.",
 			Do:            doRenameNX,
@@ -33,7 +33,7 @@ func renameCommands() []*command.Spec {
 		{
 			Name:     "copy",
 			Arity:    -3,
-			Flags:    command.FlagWrite | command.FlagDenyOOM,
+			Flags:    command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RO access", OtherKeyFlags: "OW update",
 			Since:          "6.2.0",
@@ -118,8 +118,7 @@ func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 
 func doCopy(c *command.Call) {
 	o, err := parseCopy(c.Args)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	from, to := c.Args[1], c.Args[2]

@@ -23,7 +23,7 @@ func sortCommands() []*command.Spec {
 		{
 			Name:         "sort",
 			Arity:        -2,
-			Flags:        command.FlagWrite | command.FlagDenyOOM,
+			Flags:        command.GrowingWrite,
 			FindKeys:     sortKeys,
 			FindPatterns: sortPatterns,
 			Categories:   "-keyspace set sortedset list dangerous",
@@ -137,8 +137,7 @@ func doSortRO(c *command.Call) { sortElements(c, false) }
 
 func sortElements(c *command.Call, mayStore bool) {
 	r, err := parseSort(c.Args, mayStore)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	source := c.Open(c.Args[1], store.KindList, store.KindSet, store.KindSorted)

@@ -50,7 +50,7 @@ func moveBatch(c *command.Call, options [][]byte) {
 		c.W.Error(err)
 		return
 	}
-	source := c.Open(c.Args[1], store.KindList)
+	source := openList(c)
 	if source == nil {
 		return
 	}

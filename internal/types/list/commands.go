@@ -10,7 +10,7 @@ import (
 func listCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "llen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "llen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of a list.",
 			Do:      collection.Len(store.KindList),
@@ -37,13 +37,13 @@ func listCommands() []*command.Spec {
 			Do:      doLPos,
 		},
 		{
-			Name: "lset", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Name: "lset", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer element",
 			Summary: "Replaces the element at a place of a list.",
 			Do:      doLSet,
 		},
 		{
-			Name: "linsert", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW insert",
+			Name: "linsert", Arity: 5, Flags: command.GrowingWrite, KeyFlags: "RW insert",
 			Since: "2.2.0", Complexity: "O(N), N being the number of elements before the one that is looked for",
 			Syntax:  "key where:(BEFORE | AFTER) pivot element",
 			Summary: "Inserts an element before or after another one in a list.",
@@ -71,7 +71,7 @@ func listCommands() []*command.Spec {
 
 func pushCommands() []*command.Spec {
 	const (
-		flags      = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+		flags      = command.FastGrowingWrite
 		complexity = "O(N), N being the number of elements added"
 	)
 	return []*command.Spec{
@@ -106,7 +106,7 @@ func pushCommands() []*command.Spec {
 func popCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "lpop", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "lpop", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
 			Summary:     "Removes elements from the head of a list and returns them.",
@@ -130,7 +130,7 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "lmove", Arity: 5, Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "6.2.0", Complexity: "O(1)",
@@ -149,7 +149,7 @@ func popCommands() []*command.Spec {
 			Do:      func(c *command.Call) { moveBatch(c, c.Args[5:]) },
 		},
 		{
-			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "rpoplpush", Arity: 3, Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",

@@ -61,7 +61,7 @@ func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
 
 // pushElements executes LPUSH and its relatives.
 func pushElements(c *command.Call, end listEnd, onlyExisting bool) {
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	switch {
 	case list == nil:
 		return
@@ -86,7 +86,7 @@ func popElements(c *command.Call, end listEnd) {
 		return
 	}
 	counted := len(c.Args) > 2
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	switch {
 	case list == nil:
 		return

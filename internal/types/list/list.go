@@ -14,7 +14,7 @@ import (
 var errIndexRange = resp.Err("index out of range")
 
 func doLIndex(c *command.Call) {
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	switch {
 	case list == nil:
 		return
@@ -42,7 +42,7 @@ func placeOf(index int64, n int) (i int, ok bool) {
 }
 
 func doLSet(c *command.Call) {
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	switch {
 	case list == nil:
 		return
@@ -66,11 +66,10 @@ func doLSet(c *command.Call) {
 // rangeOf reads the first and the last place of a range of a list.
 func rangeOf(c *command.Call) (list *store.Collection, from, to int) {
 	first, last, err := parse.Integers(c.Args[2], c.Args[3])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return nil, 0, 0
 	}
-	if list = c.Open(c.Args[1], store.KindList); list != nil {
+	if list = openList(c); list != nil {
 		from, to = collection.Places(first, last, list.Len())
 	}
 	return list, from, to
@@ -104,7 +103,7 @@ func doLInsert(c *command.Call) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	switch {
 	case list == nil:
 		return
@@ -131,7 +130,7 @@ func doLRem(c *command.Call) {
 	if !ok {
 		return
 	}
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	if list == nil {
 		return
 	}
@@ -164,3 +163,6 @@ func removeAt(list *store.Collection, found []int) {
 		last = first - 1
 	}
 }
+
+// openList is Open for the list that the first argument names.
+func openList(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindList) }

@@ -60,7 +60,7 @@ func doLPos(c *command.Call) {
 	if !ok {
 		return
 	}
-	list := c.Open(c.Args[1], store.KindList)
+	list := openList(c)
 	if list == nil {
 		return
 	}

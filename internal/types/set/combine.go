@@ -31,7 +31,7 @@ func setCombinations() []*command.Spec {
 	}
 	write := func(name, complexity, summary string, combine combination) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, LastKey: -1,
+			Name: name, Arity: -3, Flags: command.GrowingWrite, LastKey: -1,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "1.0.0", Complexity: complexity, Syntax: "destination:key key...", Summary: "Stores " + summary,
 			Do:     func(c *command.Call) { storeCombination(c, combine) },

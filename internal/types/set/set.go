@@ -14,7 +14,7 @@ func setCommands() []*command.Spec {
 func setWrites() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "sadd", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Name: "sadd", Arity: -3, Flags: command.FastGrowingWrite,
 			KeyFlags: "RW insert",
 			Since:    "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
 			Summary: "Adds members to a set and returns how many were new.",
@@ -22,14 +22,14 @@ func setWrites() []*command.Spec {
 			Element: 2,
 		},
 		{
-			Name: "srem", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Name: "srem", Arity: -3, Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since: "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
 			Summary: "Removes members from a set and returns how many it had.",
-			Do:      func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSet)) },
+			Do:      func(c *command.Call) { collection.RemoveNamed(c, openSet(c)) },
 			Element: 2,
 		},
 		{
-			Name: "smove", Arity: 4, Flags: command.FlagWrite | command.FlagFast,
+			Name: "smove", Arity: 4, Flags: command.FastWrite,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			LastKey: 2,
 			Since:   "1.0.0", Complexity: "O(1)", Syntax: "source:key destination:key member",
@@ -38,7 +38,7 @@ func setWrites() []*command.Spec {
 			Events:  [2]string{"srem", "sadd"},
 		},
 		{
-			Name: "spop", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "spop", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "1.0.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [count]",
 			Summary:     "Removes random members from a set and returns them.",
@@ -52,20 +52,20 @@ func setWrites() []*command.Spec {
 func setReads() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "scard", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "scard", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of members in a set.",
 			Do:      collection.Len(store.KindSet),
 		},
 		{
-			Name: "sismember", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "sismember", Arity: 3, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key member",
 			Summary: "Returns whether a set has a member.",
 			Do:      doSIsMember,
 			Element: 2,
 		},
 		{
-			Name: "smismember", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "smismember", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
 			Summary: "Returns for each of several members whether a set has it.",
 			Do:      doSMIsMember,
@@ -95,7 +95,7 @@ func setReads() []*command.Spec {
 }
 
 func doSAdd(c *command.Call) {
-	s := c.Open(c.Args[1], store.KindSet)
+	s := openSet(c)
 	if s == nil {
 		return
 	}
@@ -113,7 +113,7 @@ func doSMove(c *command.Call) {
 		c.W.Int(0) // whatever the destination holds
 		return
 	}
-	from := c.Open(c.Args[1], store.KindSet)
+	from := openSet(c)
 	if from == nil {
 		return
 	}
@@ -137,7 +137,7 @@ func doSPop(c *command.Call) {
 	if !ok {
 		return
 	}
-	s := c.Open(c.Args[1], store.KindSet)
+	s := openSet(c)
 	if s == nil {
 		return
 	}
@@ -188,14 +188,14 @@ func mayPop(c *command.Call, s *store.Collection, count int) bool {
 }
 
 func doSIsMember(c *command.Call) {
-	if s := c.Open(c.Args[1], store.KindSet); s != nil {
+	if s := openSet(c); s != nil {
 		_, found := s.Get(c.Args[2])
 		c.W.Int(collection.OneIf(found))
 	}
 }
 
 func doSMIsMember(c *command.Call) {
-	s := c.Open(c.Args[1], store.KindSet)
+	s := openSet(c)
 	if s == nil {
 		return
 	}
@@ -207,7 +207,7 @@ func doSMIsMember(c *command.Call) {
 }
 
 func doSMembers(c *command.Call) {
-	s := c.Open(c.Args[1], store.KindSet)
+	s := openSet(c)
 	if s == nil {
 		return
 	}
@@ -225,3 +225,6 @@ func doSRandMember(c *command.Call) {
 	}
 	collection.Random(c, store.KindSet, "", nil)
 }
+
+// openSet is Open for the set that the first argument names.
+func openSet(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindSet) }

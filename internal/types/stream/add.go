@@ -69,8 +69,7 @@ func doXAdd(c *command.Call) {
 		}
 	}
 	id, err := wanted.after(s.last, c.Now)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if !s.mayTrim(c, &t, entriesPerNode) {
@@ -158,8 +157,7 @@ func doXSetID(c *command.Call) {
 			err = command.ErrSyntax
 		}
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	s := openStream(c, c.Args[1])
@@ -175,8 +173,7 @@ func doXSetID(c *command.Call) {
 	case added >= 0 && int64(s.Len()) > added:
 		err = resp.Err("The entries_added specified in XSETID is smaller than the target stream length")
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	s.last = id

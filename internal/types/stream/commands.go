@@ -8,7 +8,7 @@ import (
 
 func streamCommands() []*command.Spec {
 	const (
-		write  = command.FlagWrite | command.FlagFast
+		write  = command.FastWrite
 		bounds = "MAXLEN [= | ~] threshold | MINID [= | ~] threshold"
 		refs   = "references:[KEEPREF | DELREF | ACKED]"
 		block  = "[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] "
@@ -59,7 +59,7 @@ func streamCommands() []*command.Spec {
 			Do:      doXSetID,
 		},
 		{
-			Name: "xlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "xlen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "5.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of entries in a stream.",
 			Do:      collection.Len(store.KindStream),
@@ -144,7 +144,7 @@ func streamCommands() []*command.Spec {
 
 // recentCommands are those of Redis 8.6 and later.
 func recentCommands() []*command.Spec {
-	const write = command.FlagWrite | command.FlagFast
+	const write = command.FastWrite
 	return []*command.Spec{
 		{
 			Name: "xnack", Arity: -7, Flags: write, KeyFlags: "RW update",

@@ -16,8 +16,7 @@ func doXDel(c *command.Call) {
 		return
 	}
 	ids, err := parseStreamIDs(c.Args[2:])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	n := int64(0)
@@ -79,8 +78,7 @@ func doXAckDel(c *command.Call) {
 // that it has acknowledged.
 func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	refs, args, err := parseDeletions(args)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	s := openStream(c, c.Args[1])
@@ -99,8 +97,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 		return
 	}
 	ids, err := parseStreamIDs(args)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	groups := s.groupsFor(refs)

@@ -126,8 +126,7 @@ func doXGroupSetID(c *command.Call) {
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
 		g.last, err = parseRangeEnd(c.Args[4], false, 0)
-		if err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(err) {
 			return
 		}
 	}

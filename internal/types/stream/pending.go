@@ -20,8 +20,7 @@ func doXAck(c *command.Call) {
 		return
 	}
 	ids, err := parseStreamIDs(c.Args[3:])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	n := int64(0)
@@ -73,8 +72,7 @@ func doXPending(c *command.Call) {
 		return
 	}
 	first, last, err := parseStreamRange(options[0], options[1])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	g := openGroup(c, c.Args[1], c.Args[2])
@@ -215,8 +213,7 @@ func doXClaim(c *command.Call) {
 		ids, options = append(ids, id), options[1:]
 	}
 	force, last, err := t.parse(options, c.Now)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	for _, id := range ids {
@@ -299,8 +296,7 @@ func doXAutoClaim(c *command.Call) {
 		return
 	}
 	first, err := parseRangeStart(c.Args[5])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	count := int64(100)

@@ -243,8 +243,7 @@ func doXIdmpRecord(c *command.Call) {
 	case len(r.key) == 0:
 		err = resp.Err("idempotent ID must be non-empty")
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	s := openExisting(c, c.Args[1])
@@ -271,8 +270,7 @@ func doXCfgSet(c *command.Call) {
 		return
 	}
 	seconds, most, err := parseSettings(c.Args[2:])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	p := s.producers(c.Now)

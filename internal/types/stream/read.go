@@ -15,8 +15,7 @@ func doXRevRange(c *command.Call) { xrange(c, c.Args[3], c.Args[2], true) }
 
 func xrange(c *command.Call, first, last []byte, backwards bool) {
 	from, to, err := parseStreamRange(first, last)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	count := int64(-1)
@@ -256,8 +255,7 @@ func (x *streamSource) ready() bool {
 func doXRead(c *command.Call) {
 	var r streamRead
 	err := r.parse(c.Args)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	sources, ok := r.open(c)

@@ -193,8 +193,7 @@ func doXNack(c *command.Call) {
 	if err == nil {
 		ids, err = parseStreamIDs(r.ids)
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	n := int64(0)

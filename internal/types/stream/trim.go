@@ -259,8 +259,7 @@ func doXTrim(c *command.Call) {
 	if err == nil {
 		err = t.check(false)
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if s := openStream(c, c.Args[1]); s != nil && s.mayTrim(c, &t, 0) {

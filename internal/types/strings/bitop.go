@@ -216,8 +216,7 @@ func doBitFieldRO(c *command.Call) {
 func doBitField(c *command.Call) {
 	key := c.Args[1]
 	ops, end, err := parseBitField(c.Args[2:], c.MaxValue)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	value, _, ok := c.String(key)

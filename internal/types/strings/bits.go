@@ -12,14 +12,14 @@ import (
 func bitCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "getbit", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "getbit", Arity: 3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer",
 			Summary: "Returns a bit of a string.",
 			Do:      doGetBit,
 			Ranges:  bitRanges,
 		},
 		{
-			Name: "setbit", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update",
+			Name: "setbit", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "RW access update",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer value:integer",
 			Summary: "Sets or clears a bit of a string and returns its old value.",
 			Do:      doSetBit,
@@ -41,7 +41,7 @@ func bitCommands() []*command.Spec {
 			Do:      doBitPos,
 		},
 		{
-			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "bitop", Arity: -4, Flags: command.GrowingWrite,
 			FirstKey: 2, LastKey: -1,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "2.6.0", Complexity: "O(N)",
@@ -52,7 +52,7 @@ func bitCommands() []*command.Spec {
 			Growth:  command.GrowthOfResult,
 		},
 		{
-			Name: "bitfield", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "bitfield", Arity: -2, Flags: command.GrowingWrite,
 			KeyFlags:   "RW access update variable_flags",
 			KeyFlagsOf: bitFieldKeyFlags,
 			Since:      "3.2.0", Complexity: "O(1) for each operation",
@@ -73,7 +73,7 @@ func bitCommands() []*command.Spec {
 			Ranges: bitFieldRanges,
 		},
 		{
-			Name: "bitfield_ro", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "bitfield_ro", Arity: -2, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "6.0.0", Complexity: "O(1) for each operation",
 			Syntax:  "key [GET get-block:(encoding offset:integer)...]",
 			Summary: "Reads integers of any width in a string.",
@@ -97,8 +97,7 @@ func bitOffset(arg []byte, limit int64) (int64, *resp.Error) {
 
 func doGetBit(c *command.Call) {
 	at, err := bitOffset(c.Args[2], c.MaxValue)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	value, _, ok := c.String(c.Args[1])
@@ -113,8 +112,7 @@ func doGetBit(c *command.Call) {
 
 func doSetBit(c *command.Call) {
 	at, err := bitOffset(c.Args[2], c.MaxValue)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	bit, ok := resp.ParseInt(c.Args[3])
@@ -181,8 +179,7 @@ func (r bitArguments) of(length int64) bitRange {
 
 func doBitCount(c *command.Call) {
 	places, err := parseBitRange(c.Args[2:])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	value, _, ok := c.String(c.Args[1])
@@ -225,8 +222,7 @@ func doBitPos(c *command.Call) {
 	}
 	options := c.Args[3:]
 	places, err := parseBitRange(options)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	value, exists, ok := c.String(c.Args[1])

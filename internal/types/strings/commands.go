@@ -8,13 +8,13 @@ import (
 func stringCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "get", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "get", Arity: 2, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the value of a key.",
 			Do:      doGet, ShortRead: true,
 		},
 		{
-			Name: "set", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "set", Arity: -3, Flags: command.GrowingWrite,
 			KeyFlags:   "RW access update variable_flags",
 			KeyFlagsOf: setKeyFlags,
 			Since:      "1.0.0", Complexity: "O(1)",
@@ -25,14 +25,14 @@ func stringCommands() []*command.Spec {
 			Variant: setCompared(), UseVariant: hasTest,
 		},
 		{
-			Name: "setnx", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Name: "setnx", Arity: 3, Flags: command.FastGrowingWrite,
 			KeyFlags: "OW insert",
 			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key value",
 			Summary: "Sets the value of a key if the key does not exist.",
 			Encode:  encodeSetNX, Reply: replySetNX,
 		},
 		{
-			Name: "setex", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Name: "setex", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "OW update",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds value",
 			Summary: "Sets the value and the expiry of a key, in seconds from now.",
 			Encode:  encodeSetExpiring(parse.InSeconds), Reply: command.ReplyOK,
@@ -44,34 +44,34 @@ func stringCommands() []*command.Spec {
 			Encode:  encodeSetExpiring(parse.InMillis),
 		},
 		{
-			Name: "getset", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Name: "getset", Arity: 3, Flags: command.FastGrowingWrite,
 			KeyFlags: "RW access update",
 			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key value",
 			Summary: "Sets the value of a key and returns the old value.",
 			Encode:  encodeGetSet, Reply: replyOld,
 		},
 		{
-			Name: "getdel", Arity: 2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "getdel", Arity: 2, Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes a key and returns its value.",
 			Encode:  encodeGetDel, Reply: replyOld,
 		},
 		{
-			Name: "getex", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
+			Name: "getex", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access update",
 			Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "key expiration:[" + parse.ExpirySyntax + " | PERSIST]",
 			Summary: "Returns the value of a key and sets or removes its expiry.",
 			Encode:  encodeGetEX, Reply: replyOld,
 		},
 		{
-			Name: "mget", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "mget", Arity: -2, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Returns the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard"},
 			Merge:   command.MergeArray, Do: doMGet,
 		},
 		{
-			Name: "mset", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Name: "mset", Arity: -3, Flags: command.GrowingWrite, KeyFlags: "OW update",
 			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "data:(key value)...",
 			Summary: "Sets the values of several keys.",
@@ -79,7 +79,7 @@ func stringCommands() []*command.Spec {
 			Merge:   command.MergeOK, Encode: encodeMSet, Check: checkMSet,
 		},
 		{
-			Name: "append", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Name: "append", Arity: 3, Flags: command.FastGrowingWrite,
 			KeyFlags: "RW insert",
 			Since:    "2.0.0", Complexity: "O(1), amortized", Syntax: "key value",
 			Summary: "Appends to the value of a key and returns its new length.",
@@ -87,7 +87,7 @@ func stringCommands() []*command.Spec {
 			Ranges: command.NoRanges,
 		},
 		{
-			Name: "strlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "strlen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of the value of a key.",
 			Do:      doStrLen, ShortRead: true,
@@ -106,7 +106,7 @@ func stringCommands() []*command.Spec {
 }
 
 func counterCommands() []*command.Spec {
-	const flags = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+	const flags = command.FastGrowingWrite
 	return []*command.Spec{
 		{
 			Name: "incr", Arity: 2, Flags: flags, KeyFlags: "RW access update",

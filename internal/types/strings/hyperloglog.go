@@ -13,7 +13,7 @@ func hyperloglogCommands() []*command.Spec {
 		{
 			Name:       "pfadd",
 			Arity:      -2,
-			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW insert",
 			Since:      "2.8.9",
 			Complexity: "O(N), N being the number of elements",
@@ -38,7 +38,7 @@ func hyperloglogCommands() []*command.Spec {
 		{
 			Name:     "pfmerge",
 			Arity:    -2,
-			Flags:    command.FlagWrite | command.FlagDenyOOM,
+			Flags:    command.GrowingWrite,
 			LastKey:  -1,
 			KeyFlags: "RW access insert", OtherKeyFlags: "RO access",
 			Since:      "2.8.9",

@@ -143,8 +143,7 @@ func doIncrEX(c *command.Call) {
 	if err == nil {
 		err = x.checkExpiry(c)
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	old, ok := x.oldValue(c)

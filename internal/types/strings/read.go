@@ -9,8 +9,7 @@ import (
 
 func doGetRange(c *command.Call) {
 	part, err := substring(c.Args, c.Entry(c.Args[1]))
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	c.ReplyValue(part)

@@ -10,7 +10,7 @@ func moreStringCommands() []*command.Spec {
 	const every = "O(N), N being the number of keys"
 	return []*command.Spec{
 		{
-			Name: "setrange", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Name: "setrange", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since: "2.2.0", Complexity: "O(N), N being the number of bytes written", Syntax: "key offset:integer value",
 			Summary: "Overwrites a part of a string, which grows with zero bytes if needed.",
 			Do:      doSetRange,
@@ -23,14 +23,14 @@ func moreStringCommands() []*command.Spec {
 			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
 		},
 		{
-			Name: "incrbyfloat", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Name: "incrbyfloat", Arity: 3, Flags: command.FastGrowingWrite,
 			KeyFlags: "RW access update",
 			Since:    "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
 			Summary: "Adds a floating-point number to the number at a key.",
 			Do:      doIncrByFloat,
 		},
 		{
-			Name: "msetnx", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW insert",
+			Name: "msetnx", Arity: -3, Flags: command.GrowingWrite, KeyFlags: "OW insert",
 			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
 			Summary: "Sets the values of several keys if none of them exists.",
@@ -38,7 +38,7 @@ func moreStringCommands() []*command.Spec {
 			Events:  [2]string{"set", "set"},
 		},
 		{
-			Name: "msetex", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: msetexKeys,
+			Name: "msetex", Arity: -4, Flags: command.GrowingWrite, FindKeys: msetexKeys,
 			Tips:     []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
 			Since:    "8.4.0", Complexity: every,
@@ -93,8 +93,7 @@ func doIncrByFloat(c *command.Call) {
 		old = []byte("0")
 	}
 	sum, err := parse.AddFloats(old, c.Args[2])
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	if !c.MayReply(len(sum)) { // it can have thousands of digits
@@ -143,8 +142,7 @@ func doMSetEX(c *command.Call) {
 		return
 	}
 	o, err := parseStringOptions(c.Args[0], c.Args[2+2*len(places):], allowedMSetEX, c.Now)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	for _, i := range places {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
@@ -15,7 +14,7 @@ func sortedAdditions() []*command.Spec {
 		{
 			Name:       "zadd",
 			Arity:      -4,
-			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW update",
 			Since:      "1.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
@@ -29,7 +28,7 @@ func sortedAdditions() []*command.Spec {
 		{
 			Name:       "zincrby",
 			Arity:      4,
-			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW access update",
 			Since:      "1.2.0",
 			Complexity: "O(log N), N being the size of the sorted set",
@@ -121,7 +120,7 @@ func doZAdd(c *command.Call, a addition) {
 // add adds members with these scores. args has a group of arguments for each of them, of which the
 // last is the member.
 func (a *addition) add(c *command.Call, scores []float64, args [][]byte) {
-	z := c.Open(c.Args[1], store.KindSorted)
+	z := openSorted(c)
 	if z == nil {
 		return
 	}

@@ -25,7 +25,7 @@ func sortedRanges() []*command.Spec {
 			Do: func(c *command.Call) { replyRange(c, sortedRange{}, true) },
 		},
 		{
-			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM,
+			Name: "zrangestore", Arity: -5, Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "6.2.0", Complexity: rangeReads,
@@ -35,13 +35,13 @@ func sortedRanges() []*command.Spec {
 			Growth:  command.GrowthOfResult,
 		},
 		{
-			Name: "zcount", Arity: 4, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "zcount", Arity: 4, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: rangeCounts, Syntax: "key min:double max:double",
 			Summary: "Returns how many members have a score in a range.",
 			Do:      func(c *command.Call) { countRange(c, byScore) },
 		},
 		{
-			Name: "zlexcount", Arity: 4, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "zlexcount", Arity: 4, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.8.9", Complexity: rangeCounts, Syntax: "key min max",
 			Summary: "Returns how many members are in a range of members, if all scores are equal.",
 			Do:      func(c *command.Call) { countRange(c, byMember) },
@@ -109,11 +109,10 @@ func replyRange(c *command.Call, r sortedRange, choose bool) {
 	if err == nil {
 		err = r.borders(c.Args[2], c.Args[3])
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
-	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
+	if z := openSorted(c); z != nil {
 		from, to := r.in(z)
 		c.AddWork(to - from)
 		scoresFor(c.W, r.withScores).writeRange(c.W, z, from, to, r.reverse)
@@ -126,8 +125,7 @@ func doZRangeStore(c *command.Call) {
 	if err == nil {
 		err = r.borders(c.Args[3], c.Args[4])
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	z := c.Open(c.Args[2], store.KindSorted)
@@ -152,7 +150,7 @@ func openRange(c *command.Call, unit rangeUnit) (z *store.Collection, from, to i
 		c.W.Error(err)
 		return nil, 0, 0
 	}
-	if z = c.Open(c.Args[1], store.KindSorted); z != nil {
+	if z = openSorted(c); z != nil {
 		from, to = r.in(z)
 	}
 	return z, from, to

@@ -38,7 +38,7 @@ func sortedCombinations() []*command.Spec {
 		return &command.Spec{
 			Name:       name,
 			Arity:      -4,
-			Flags:      command.FlagWrite | command.FlagDenyOOM,
+			Flags:      command.GrowingWrite,
 			FindKeys:   parse.FindNumberedKeys(2, 1),
 			KeySpecs:   []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
 			Since:      since,

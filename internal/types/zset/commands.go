@@ -17,35 +17,35 @@ func sortedMembers() []*command.Spec {
 	const logarithmic = "O(log N), N being the size of the sorted set"
 	return []*command.Spec{
 		{
-			Name: "zrem", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Name: "zrem", Arity: -3, Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since:      "1.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key member...",
 			Summary:    "Removes members from a sorted set and returns how many it had.",
-			Do:         func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSorted)) },
+			Do:         func(c *command.Call) { collection.RemoveNamed(c, openSorted(c)) },
 			Element:    2,
 		},
 		{
-			Name: "zcard", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Name: "zcard", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of members in a sorted set.",
 			Do:      collection.Len(store.KindSorted),
 		},
 		{
-			Name: "zscore", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "zscore", Arity: 3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "key member",
 			Summary: "Returns the score of a member.",
 			Do:      doZScore,
 			Element: 2,
 		},
 		{
-			Name: "zmscore", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "zmscore", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
 			Summary: "Returns the scores of several members.",
 			Do:      doZMScore,
 		},
 		{
-			Name: "zrank", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Name: "zrank", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
 			Summary: "Returns the rank of a member: 0 for the lowest score.",
 			Do:      func(c *command.Call) { rankMember(c, false) },
@@ -123,13 +123,13 @@ func (f scoreForm) writeRange(w *resp.Writer, z *store.Collection, from, to int,
 }
 
 func doZScore(c *command.Call) {
-	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
+	if z := openSorted(c); z != nil {
 		writeScore(c.W, z, c.Args[2])
 	}
 }
 
 func doZMScore(c *command.Call) {
-	z := c.Open(c.Args[1], store.KindSorted)
+	z := openSorted(c)
 	if z == nil {
 		return
 	}
@@ -158,7 +158,7 @@ func rankMember(c *command.Call, reverse bool) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}
-	z := c.Open(c.Args[1], store.KindSorted)
+	z := openSorted(c)
 	if z == nil {
 		return
 	}
@@ -185,3 +185,6 @@ func rankMember(c *command.Call, reverse bool) {
 func doZRandMember(c *command.Call) {
 	collection.Random(c, store.KindSorted, "withscores", func(e store.Element) { c.W.Double(e.Score) })
 }
+
+// openSorted is Open for the sorted set that the first argument names.
+func openSorted(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindSorted) }

@@ -9,14 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "geoadd", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Name: "geoadd", Arity: -5, Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since:      "3.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
@@ -69,7 +68,7 @@ func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 		return 0, 0, parse.ErrNotFloat
 	case math.Abs(lon) > geohash.MaxLon || math.Abs(lat) > geohash.MaxLat:
 		text := strings.ToLower(fmt.Sprintf("invalid longitude,latitude pair %f,%f", lon, lat))
-		return 0, 0, &resp.Error{Code: "ERR", Text: strings.ReplaceAll(text, "+", "")} // C has no sign for infinity
+		return 0, 0, resp.Err(strings.ReplaceAll(text, "+", "")) // C has no sign for infinity
 	}
 	return lon, lat, nil
 }
@@ -88,8 +87,7 @@ func doGeoAdd(c *command.Call) {
 	scores := make([]float64, 0, len(places)/3)
 	for i := 0; i < len(places); i += 3 {
 		lon, lat, err := parsePlace(places[i:])
-		if err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(err) {
 			return
 		}
 		scores = append(scores, float64(geohash.Encode(lon, lat)))
@@ -104,12 +102,11 @@ func doGeoDist(c *command.Call) {
 		if unit, err = parseUnit(c.Args[4]); len(c.Args) > 5 {
 			err = command.ErrSyntax
 		}
-		if err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(err) {
 			return
 		}
 	}
-	z := c.Open(c.Args[1], store.KindSorted)
+	z := openSorted(c)
 	if z == nil {
 		return
 	}
@@ -143,7 +140,7 @@ func doGeoPos(c *command.Call) {
 
 // eachPlace writes an array with what write or, for absent members, missing writes.
 func eachPlace(c *command.Call, missing func(), write func(lon, lat float64)) {
-	z := c.Open(c.Args[1], store.KindSorted)
+	z := openSorted(c)
 	if z == nil {
 		return
 	}

@@ -38,7 +38,7 @@ func geoSearches() []*command.Spec {
 	)
 	write := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: arity, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update",
+			Name: name, Arity: arity, Flags: command.GrowingWrite, KeyFlags: "RW access update",
 			Since: since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: form.do,
 			Growth: command.GrowthOfResult,
 		}
@@ -145,8 +145,7 @@ func (f geoForm) do(c *command.Call) {
 	if err == nil {
 		err = g.check(c.Args[0])
 	}
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	var found []geoPoint

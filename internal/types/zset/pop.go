@@ -12,7 +12,7 @@ func sortedPops() []*command.Spec {
 	const complexity = "O(M log N), M being the number of members returned and N the size of the sorted set"
 	return []*command.Spec{
 		{
-			Name: "zpopmin", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "zpopmin", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary:     "Removes the members with the lowest scores and returns them.",
@@ -84,7 +84,7 @@ func popSorted(c *command.Call, end sortedEnd) {
 	if len(c.Args) > 2 {
 		form = scoresFor(c.W, true)
 	}
-	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
+	if z := openSorted(c); z != nil {
 		end.pop(c, z, count, form)
 	}
 }

@@ -41,8 +41,8 @@ type Scope struct {
 }
 
 var (
-	errListedID = &resp.Error{Code: "ERR", Text: "Invalid client ID"}
-	errKilledID = &resp.Error{Code: "ERR", Text: "client-id should be greater than 0"}
+	errListedID = resp.Err("Invalid client ID")
+	errKilledID = resp.Err("client-id should be greater than 0")
 )
 
 // ParseKill parses the arguments after CLIENT KILL. A single one is an address, and may be the client's own.

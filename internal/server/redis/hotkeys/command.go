@@ -26,14 +26,14 @@ func ParseStart(args [][]byte, asCluster bool) (Options, *resp.Error) {
 // parseMetrics parses METRICS count [CPU] [NET], and returns the arguments after them.
 func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 	if len(args) < 2 || !resp.EqualFold(args[0], "metrics") {
-		return nil, resp.Errorf("ERR", "METRICS parameter is required")
+		return nil, resp.Err("METRICS parameter is required")
 	}
 	count, ok := resp.ParseInt(args[1])
 	switch {
 	case !ok || count < 1 || count > 2:
-		return nil, resp.Errorf("ERR", "METRICS count must be > 0 and <= 2")
+		return nil, resp.Err("METRICS count must be > 0 and <= 2")
 	case int(count) > len(args)-2:
-		return nil, resp.Errorf("ERR", "METRICS count does not match number of metric types provided")
+		return nil, resp.Err("METRICS count does not match number of metric types provided")
 	}
 	chosen := map[string]*bool{"CPU": &o.CPU, "NET": &o.Net}
 	for _, arg := range args[2 : 2+count] {
@@ -47,7 +47,7 @@ func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 		}
 	}
 	if !o.CPU && !o.Net {
-		return nil, resp.Errorf("ERR", "METRICS no valid metrics passed. Supported: CPU|NET")
+		return nil, resp.Err("METRICS no valid metrics passed. Supported: CPU|NET")
 	}
 	return args[2+count:], nil
 }
@@ -74,15 +74,15 @@ func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err 
 		o.Duration = time.Duration(n) * time.Second
 	case "sample":
 		if !upTo(math.MaxInt32) {
-			return nil, resp.Errorf("ERR", "SAMPLE ratio must be positive")
+			return nil, resp.Err("SAMPLE ratio must be positive")
 		}
 		o.Sample = n
 	case "slots":
 		if !asCluster {
-			return nil, resp.Errorf("ERR", "SLOTS parameter cannot be used in non-cluster mode")
+			return nil, resp.Err("SLOTS parameter cannot be used in non-cluster mode")
 		}
 		if !upTo(int64(min(len(rest), ring.Slots))) {
-			return nil, resp.Errorf("ERR", "SLOTS count does not match number of slot numbers provided")
+			return nil, resp.Err("SLOTS count does not match number of slot numbers provided")
 		}
 		o.Slots, err = parseSlots(rest[:n])
 		rest = rest[n:]
@@ -103,7 +103,7 @@ func parseSlots(args [][]byte) (slots []uint16, err *resp.Error) {
 	}
 	slices.Sort(slots)
 	if len(slices.Compact(slots)) < len(args) {
-		return nil, resp.Errorf("ERR", "duplicate slot number")
+		return nil, resp.Err("duplicate slot number")
 	}
 	return slots, nil
 }

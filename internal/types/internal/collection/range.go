@@ -68,8 +68,7 @@ func MultiPop[End any](
 	pop func(key []byte, from *store.Collection, end End, n int),
 ) {
 	keys, options, err := parse.NumberedKeys(c.Args, 1)
-	if err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(err) {
 		return
 	}
 	end, endErr := parseEnd(options[0])
