@@ -21,7 +21,7 @@ import (
 type JSON struct{ JSONReader }
 
 // JSONReader has the methods of a JSON document that change nothing.
-type JSONReader struct{ v collection }
+type JSONReader struct{ collection }
 
 // JSON returns the document with this key, which need not exist yet. opts are as for Hash.
 func (c *Client) JSON(key string, opts ...Option) JSON {
@@ -36,7 +36,7 @@ func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 		return err
 	}
 	if len(all) == 0 {
-		return &Error{Op: "JSON.GET", Key: j.v.key, Status: Status(wire.NotFound)}
+		return &Error{Op: "JSON.GET", Key: j.key, Status: Status(wire.NotFound)}
 	}
 	return json.Unmarshal(all[0], to)
 }
@@ -48,7 +48,7 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	if err != nil {
 		return err
 	}
-	text, err := read(ctx, &j.v, asText, args...)
+	text, err := read(ctx, &j.collection, asText, args...)
 	if err != nil {
 		return err
 	}
@@ -58,13 +58,13 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 // request returns the arguments of a command, with the values as JSON text.
 func (j JSONReader) request(name, path string, values ...any) ([]string, error) {
 	invalid := func(message string) error {
-		return &Error{Op: name, Key: j.v.key, Status: Status(wire.InvalidArgument), Message: message}
+		return &Error{Op: name, Key: j.key, Status: Status(wire.InvalidArgument), Message: message}
 	}
 	// The server would take any other for a path in the old syntax, which has other replies.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
 		return nil, invalid("a path is $, or begins with $. or $[")
 	}
-	args := []string{name, j.v.key, path}
+	args := []string{name, j.key, path}
 	for _, value := range values {
 		text, err := json.Marshal(value)
 		if err != nil {
@@ -82,7 +82,7 @@ func writeJSON[T any](
 	if err != nil {
 		return none, err
 	}
-	return write(ctx, &j.v, as, args...)
+	return write(ctx, &j.collection, as, args...)
 }
 
 // Set replaces the values at a path, or adds a member to an object. The path $ creates the key. Set
@@ -126,7 +126,7 @@ func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ..
 	if j.tx.err == nil {
 		j.tx.err = err
 	}
-	return queueWrite(j.tx, j.v.key, as, args...)
+	return queueWrite(j.tx, j.key, as, args...)
 }
 
 // Set replaces the values at a path, or adds a member to an object.

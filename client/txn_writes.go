@@ -78,22 +78,22 @@ func (tx *Txn) collection(key string) collection {
 
 // Set stores the value of a field.
 func (h TxnHash) Set(field, value string) {
-	queueWrite(h.tx, h.v.key, asNothing, "HSET", h.v.key, field, value)
+	queueWrite(h.tx, h.key, asNothing, "HSET", h.key, field, value)
 }
 
 // SetMany stores the values of several fields.
 func (h TxnHash) SetMany(fields map[string]string) {
-	queueWrite(h.tx, h.v.key, asNothing, withList(pairs(fields), "HSET", h.v.key)...)
+	queueWrite(h.tx, h.key, asNothing, withList(pairs(fields), "HSET", h.key)...)
 }
 
 // Delete removes fields. The result is how many there were.
 func (h TxnHash) Delete(fields ...string) *Later[int64] {
-	return queueWrite(h.tx, h.v.key, asInt, withList(fields, "HDEL", h.v.key)...)
+	return queueWrite(h.tx, h.key, asInt, withList(fields, "HDEL", h.key)...)
 }
 
 // Increment adds delta to the integer in a field. The result is the sum.
 func (h TxnHash) Increment(field string, delta int64) *Later[int64] {
-	return queueWrite(h.tx, h.v.key, asInt, "HINCRBY", h.v.key, field, formatInt(delta))
+	return queueWrite(h.tx, h.key, asInt, "HINCRBY", h.key, field, formatInt(delta))
 }
 
 // TxnList is a List in a transaction.
@@ -107,23 +107,23 @@ func (tx *Txn) List(key string) TxnList { return TxnList{ListReader{tx.collectio
 
 // PushLeft adds elements at the left end. The result is the new length.
 func (l TxnList) PushLeft(elements ...string) *Later[int64] {
-	return queueWrite(l.tx, l.v.key, asInt, withList(elements, "LPUSH", l.v.key)...)
+	return queueWrite(l.tx, l.key, asInt, withList(elements, "LPUSH", l.key)...)
 }
 
 // PushRight adds elements at the right end. The result is the new length.
 func (l TxnList) PushRight(elements ...string) *Later[int64] {
-	return queueWrite(l.tx, l.v.key, asInt, withList(elements, "RPUSH", l.v.key)...)
+	return queueWrite(l.tx, l.key, asInt, withList(elements, "RPUSH", l.key)...)
 }
 
 // PopLeft removes the first element. The result is the element, or ErrNotFound.
-func (l TxnList) PopLeft() *Later[string] { return queueWrite(l.tx, l.v.key, asText, "LPOP", l.v.key) }
+func (l TxnList) PopLeft() *Later[string] { return queueWrite(l.tx, l.key, asText, "LPOP", l.key) }
 
 // PopRight removes the last element. The result is the element, or ErrNotFound.
-func (l TxnList) PopRight() *Later[string] { return queueWrite(l.tx, l.v.key, asText, "RPOP", l.v.key) }
+func (l TxnList) PopRight() *Later[string] { return queueWrite(l.tx, l.key, asText, "RPOP", l.key) }
 
 // Remove removes all elements that are equal to element. The result is how many there were.
 func (l TxnList) Remove(element string) *Later[int64] {
-	return queueWrite(l.tx, l.v.key, asInt, "LREM", l.v.key, "0", element)
+	return queueWrite(l.tx, l.key, asInt, "LREM", l.key, "0", element)
 }
 
 // TxnSet is a Set in a transaction.
@@ -137,12 +137,12 @@ func (tx *Txn) Set(key string) TxnSet { return TxnSet{SetReader{tx.collection(ke
 
 // Add adds members. The result is how many are new.
 func (s TxnSet) Add(members ...string) *Later[int64] {
-	return queueWrite(s.tx, s.v.key, asInt, withList(members, "SADD", s.v.key)...)
+	return queueWrite(s.tx, s.key, asInt, withList(members, "SADD", s.key)...)
 }
 
 // Remove removes members. The result is how many there were.
 func (s TxnSet) Remove(members ...string) *Later[int64] {
-	return queueWrite(s.tx, s.v.key, asInt, withList(members, "SREM", s.v.key)...)
+	return queueWrite(s.tx, s.key, asInt, withList(members, "SREM", s.key)...)
 }
 
 // TxnSortedSet is a SortedSet in a transaction.
@@ -158,17 +158,17 @@ func (tx *Txn) SortedSet(key string) TxnSortedSet {
 
 // Add stores members with their scores.
 func (s TxnSortedSet) Add(members ...Scored) {
-	queueWrite(s.tx, s.v.key, asNothing, withList(scores(members), "ZADD", s.v.key)...)
+	queueWrite(s.tx, s.key, asNothing, withList(scores(members), "ZADD", s.key)...)
 }
 
 // Increment adds delta to the score of a member. The result is the sum.
 func (s TxnSortedSet) Increment(member string, delta float64) *Later[float64] {
-	return queueWrite(s.tx, s.v.key, asFloat, "ZINCRBY", s.v.key, formatFloat(delta), member)
+	return queueWrite(s.tx, s.key, asFloat, "ZINCRBY", s.key, formatFloat(delta), member)
 }
 
 // Remove removes members. The result is how many there were.
 func (s TxnSortedSet) Remove(members ...string) *Later[int64] {
-	return queueWrite(s.tx, s.v.key, asInt, withList(members, "ZREM", s.v.key)...)
+	return queueWrite(s.tx, s.key, asInt, withList(members, "ZREM", s.key)...)
 }
 
 // TxnStream is a Stream in a transaction.
@@ -182,10 +182,10 @@ func (tx *Txn) Stream(key string) TxnStream { return TxnStream{StreamReader{tx.c
 
 // Add appends a message. The result is its ID.
 func (s TxnStream) Add(fields map[string]string) *Later[string] {
-	return queueWrite(s.tx, s.v.key, asText, append([]string{"XADD", s.v.key, "*"}, pairs(fields)...)...)
+	return queueWrite(s.tx, s.key, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
 }
 
 // Ack acknowledges messages of a group, atomically with the other writes of the transaction.
 func (s TxnStream) Ack(group string, ids ...string) *Later[int64] {
-	return queueWrite(s.tx, s.v.key, asInt, withList(ids, "XACK", s.v.key, group)...)
+	return queueWrite(s.tx, s.key, asInt, withList(ids, "XACK", s.key, group)...)
 }
