@@ -63,21 +63,24 @@ func narrowOutput(s *config.Router) {
 	s.Front.MaxValueBytes, s.Front.OutputLimit, s.Front.BufferLimit = 1<<20, 16<<20, 128<<20
 }
 
+// On the real clock, a busy machine can stop the reader for so long that it counts as one that does not read.
 func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t)
-	sent := largeValues(f, 100)
-	r := startRouter(t, f, narrowOutput)
-	c := r.dial()
-	go c.Write(sent)
-	for i := range 100 {
-		if got := c.reply(); len(got) != 1<<20 {
-			t.Fatalf("reply %d has %d bytes", i, len(got))
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		sent := largeValues(f, 100)
+		r := startRouter(t, f, narrowOutput)
+		c := r.dial()
+		go c.Write(sent)
+		for i := range 100 {
+			if got := c.reply(); len(got) != 1<<20 {
+				t.Fatalf("reply %d has %d bytes", i, len(got))
+			}
+			if held := r.Server().Stats().OutputBytes; held > 16<<20 {
+				t.Fatalf("%d bytes are held", held)
+			}
 		}
-		if held := r.Server().Stats().OutputBytes; held > 16<<20 {
-			t.Fatalf("%d bytes are held", held)
-		}
-	}
+	})
 }
 
 func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {

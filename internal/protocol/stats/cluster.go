@@ -154,7 +154,7 @@ type Transfers struct {
 	Damaged        int    `json:"replicas_damaged" metric:"replicas_damaged" help:"Damaged replicas on this node that other nodes will replace."`
 	Sending        int    `json:"sending" metric:"raft_snapshots_sending" help:"Snapshots that are being sent to other nodes."`
 	SendingSent    int64  `json:"sending_sent_bytes" metric:"raft_snapshots_sending_sent_bytes" help:"Bytes already sent of the snapshots in progress."`
-	SendingPending int64  `json:"sending_pending_bytes" metric:"raft_snapshots_sending_pending_bytes" help:"Total size of the snapshots in progress."`
+	SendingPending int64  `json:"sending_pending_bytes" metric:"raft_snapshots_sending_pending_bytes" help:"Bytes still to send of the snapshots in progress."`
 }
 
 // Peer is the connection with another node.
