@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // smallDisk has room for a dozen segments of the logs in these tests. What is written is many times that, and no
@@ -37,7 +38,7 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	mustPut(t, n, "idle", "written once") // its partition must not keep the log
 	model["idle"] = "written once"
 	refused := 0
-	for i := range 3000 {
+	for i := range suite.Size(1200, 3000) {
 		m := put(n, fmt.Sprintf("key-%d", i%20), strings.Repeat(string(rune('a'+i%26)), 1000), command.PutOp{})
 		deadline := time.Now().Add(10 * time.Minute) // the bubble's clock
 		err := write(t, n, m)

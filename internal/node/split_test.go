@@ -113,7 +113,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 // Nodes lose their power at any moment of a split: one, or all.
 func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
-	for round := range 8 {
+	for round := range suite.Size(4, 8) {
 		bubble.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
@@ -124,7 +124,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 				c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
 			}
 			c.split(0, into)
-			time.Sleep(time.Duration(rng.IntN(20*(round/2)+1)) * time.Millisecond)
+			time.Sleep(time.Duration(rng.IntN(suite.Size(60, 20)*(round/2)+1)) * time.Millisecond)
 			var down []int
 			for i := range c.nodes {
 				if round%2 == 1 || i == rng.IntN(3) || i == 2 && len(down) == 0 {
