@@ -20,16 +20,16 @@ import (
 )
 
 func TestRueidis_WorksUnmodified(t *testing.T) {
-	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr()) })
+	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr(), true) })
 	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 6).Addrs()} {
 		router := inprocess.StartRouter(t, nodes).Addr()
-		exerciseRueidis(t, router)
+		exerciseRueidis(t, router, false)
 		testCache(t, router)
 		testCache(t, nodes[0])
 	}
 }
 
-func exerciseRueidis(t *testing.T, addr string) {
+func exerciseRueidis(t *testing.T, addr string, singleNode bool) {
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
 	if err != nil {
 		t.Fatal(err)
@@ -55,8 +55,10 @@ func exerciseRueidis(t *testing.T, addr string) {
 		})
 	}
 	wg.Wait()
-	if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("one-slot", "1").KeyValue("another", "2").Build()).Error(); err != nil {
-		t.Error(err) // rueidis allows this only if it does not take the node for a cluster
+	if singleNode {
+		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("one-slot", "1").KeyValue("another", "2").Build()).Error(); err != nil {
+			t.Error(err) // rueidis allows this only if it does not take the node for a cluster
+		}
 	}
 	for _, r := range c.DoMulti(ctx, c.B().Get().Key("key-1").Build(), c.B().Exists().Key("key-1").Build(), c.B().Dbsize().Build()) {
 		if err := r.Error(); err != nil {
