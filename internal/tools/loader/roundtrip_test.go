@@ -53,44 +53,44 @@ func anyBytes() *rapid.Generator[[]byte] {
 func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 	const f = JSONL
 	for _, extension := range []string{"", ".gz", ".zst"} {
-			t.Run(string(f)+extension, func(t *testing.T) {
-				property.Check(t, func(t *rapid.T) {
-			want := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Record {
-				return Record{
-					Key:      anyBytes().Draw(t, "key"),
-					Value:    anyBytes().Draw(t, "value"),
-					ExpireAt: rapid.SampledFrom([]int64{0, 1, 1 << 45, 1<<63 - 1}).Draw(t, "expiry"),
-					Version:  rapid.Uint64().Draw(t, "version"),
-				}
-			}), 0, 20).Draw(t, "records")
-			var file bytes.Buffer
-			out, err := NewOutput(&file, "dump"+extension, f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for i := range want {
-				if err := out.Write(&want[i]); err != nil {
+		t.Run(string(f)+extension, func(t *testing.T) {
+			property.Check(t, func(t *rapid.T) {
+				want := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Record {
+					return Record{
+						Key:      anyBytes().Draw(t, "key"),
+						Value:    anyBytes().Draw(t, "value"),
+						ExpireAt: rapid.SampledFrom([]int64{0, 1, 1 << 45, 1<<63 - 1}).Draw(t, "expiry"),
+						Version:  rapid.Uint64().Draw(t, "version"),
+					}
+				}), 0, 20).Draw(t, "records")
+				var file bytes.Buffer
+				out, err := NewOutput(&file, "dump"+extension, f)
+				if err != nil {
 					t.Fatal(err)
 				}
-			}
-			if err := out.Commit(); err != nil {
-				t.Fatal(err)
-			}
-			got, bad := readAll(t, file.Bytes(), Options{Name: "dump", Format: f})
-			if len(bad) > 0 {
-				t.Fatalf("bad line: %v\n%q", bad[0], file.Bytes())
-			}
-			if len(got) != len(want) {
-				t.Fatalf("read %d records, wrote %d\n%q", len(got), len(want), file.Bytes())
-			}
-			for i := range want {
-				if !bytes.Equal(got[i].Key, want[i].Key) || !bytes.Equal(got[i].Value, want[i].Value) ||
-					got[i].ExpireAt != want[i].ExpireAt || got[i].Version != want[i].Version {
-					t.Fatalf("record %d: read %+v, wrote %+v", i, got[i], want[i])
+				for i := range want {
+					if err := out.Write(&want[i]); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-				})
+				if err := out.Commit(); err != nil {
+					t.Fatal(err)
+				}
+				got, bad := readAll(t, file.Bytes(), Options{Name: "dump", Format: f})
+				if len(bad) > 0 {
+					t.Fatalf("bad line: %v\n%q", bad[0], file.Bytes())
+				}
+				if len(got) != len(want) {
+					t.Fatalf("read %d records, wrote %d\n%q", len(got), len(want), file.Bytes())
+				}
+				for i := range want {
+					if !bytes.Equal(got[i].Key, want[i].Key) || !bytes.Equal(got[i].Value, want[i].Value) ||
+						got[i].ExpireAt != want[i].ExpireAt || got[i].Version != want[i].Version {
+						t.Fatalf("record %d: read %+v, wrote %+v", i, got[i], want[i])
+					}
+				}
 			})
+		})
 	}
 }
 

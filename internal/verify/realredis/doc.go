@@ -1,5 +1,5 @@
 // Package realredis starts a real redis-server for tests that compare VegaDB with it, and sends it commands.
 //
-// The program is the one that REDIS_SERVER names, or redis-server in PATH. 
+// The program is the one that REDIS_SERVER names, or redis-server in PATH.
 // `make test-redis` installs it and sets REDIS_SERVER.
 package realredis
