@@ -10,10 +10,18 @@
 // thread after a millisecond or more. Yield asks both. If nothing else can run, it returns at once.
 package scheduler
 
-import "runtime"
+import (
+	"runtime"
+	"time"
+)
 
 // Yield lets the other goroutines of this process run, and on Linux also other threads and processes.
 func Yield() {
+	before := time.Now()
 	runtime.Gosched()
-	yieldThread()
+	// Callers stop yielding when it has taken long. A simulated clock stands still and hides that, so on a
+	// busy machine a test would lose a time slice in each call.
+	if time.Since(before) > 0 {
+		yieldThread()
+	}
 }
