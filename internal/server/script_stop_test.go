@@ -59,7 +59,6 @@ func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 }
 
 func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
-	t.Parallel()
 	for name, keys := range map[string][]string{"for its lane": {"k"}, "for a slot": nil} {
 		t.Run(name, func(t *testing.T) {
 			h, c := scriptClient(t, harnessOptions{})

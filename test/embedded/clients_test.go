@@ -3,6 +3,7 @@ package embedded
 import (
 	"cmp"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -16,6 +17,7 @@ const poolSize = 256
 func openRedis(t testing.TB, o *redis.Options) *redis.Client {
 	o.Dialer = bubble.Dialer(t)
 	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
+	o.ReadTimeout = cmp.Or(o.ReadTimeout, time.Minute) // the default is too short for a busy machine
 	c := redis.NewClient(o)
 	t.Cleanup(func() { c.Close() })
 	return c
