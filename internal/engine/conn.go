@@ -158,8 +158,13 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 	return strategyOther
 }
 
+// maxReadsInEntry limits the keys that a transaction reads in its log entry. The sizes of their values are
+// not known before, and each may be large.
+const maxReadsInEntry = 32
+
 func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 	var longReads, writes, publishes bool
+	reads := 0
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		switch kind := cmd.Spec.Kind; {
@@ -170,6 +175,8 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		case !cmd.Spec.OneKey() && c.plan.needsWorkspace(r, cmd):
 			return strategyOptimistic
 		case kind == command.KindRead:
+			keys := cmd.Spec.KeysOf(cmd.Args)
+			reads += keys.Len()
 			longReads = longReads || cmd.Spec.IsLongRead()
 		default:
 			writes = true
@@ -181,7 +188,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		return strategyOptimistic // it sends its messages once, however often it is repeated
 	case !writes:
 		return strategyRead
-	case longReads:
+	case longReads, reads > maxReadsInEntry:
 		return strategyOptimistic // in a log entry, they would delay all writes of the partition
 	case repeatable && !c.plan.inOnePartition(r):
 		return strategyOptimistic // it stores the whole reply in one partition

@@ -30,6 +30,9 @@ type Engine struct {
 	namedAwaits sync.Map
 	// longReads has one element for each long read that has its turn: see read_long.go.
 	longReads chan struct{}
+	// longTurns replaces longReads for work that is counted in advance and exceeds a turn, such as one
+	// match of a regular expression. Nothing can interrupt it, so ordinary turns must not wait for it.
+	longTurns chan struct{}
 
 	cancel   context.CancelFunc
 	draining context.Context // ends with Drain
@@ -55,6 +58,7 @@ func New(n dataset.Node, env request.Environment) *Engine {
 			version: find("vega|version"),
 		},
 		longReads: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
+		longTurns: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
 		cancel:    cancel,
 	}
 	e.absences.init(n.Observation())

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -27,6 +29,8 @@ const (
 	// for Raft and for short requests.
 	freeSteps = 50_000
 	turnSteps = 1_000_000
+	// hangUpTimeout limits a read whose client has closed its side, and may still wait for the reply.
+	hangUpTimeout = 5 * time.Second
 	// pinnedKeyBytes is the memory of a pinned key, beside store.Pinned.Copied.
 	pinnedKeyBytes = 192
 	// pinChargeBytes is the unit in which that memory is charged. The first unit is free.
@@ -40,7 +44,8 @@ type longRead struct {
 	entries   map[string]*store.Pinned // of the keys that exist
 	charged   int                      // bytes
 	stepsLeft int                      // until it waits for its next turn
-	hasTurn   bool                     // it has a place in Engine.longReads
+	turn      chan struct{}            // where it has a place: Engine.longReads, Engine.longTurns or nil
+	began     time.Time
 }
 
 // pin is runRead for the first step of a long read. Call start or release next.
@@ -89,12 +94,13 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 	out.W, out.InTurn = w, false
 	out.Step = l
 	l.conn.longReads++
+	l.began = time.Now()
 	l.engine.Background.Go(func() {
 		l.runCommands(r)
 		l.release()
 		l.reportMisses()
 		if l.stopped {
-			out.Err = dataset.ErrShuttingDown // or the client has left
+			out.Err = l.whyStop()
 		}
 		if r.Frame != nil {
 			l.engine.addReceipt(r.Frame, out, info)
@@ -107,24 +113,39 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 // MayContinue implements command.Checkpoint.
 func (rd *reader) MayContinue(steps int) bool {
 	l := rd.long
-	if l == nil || rd.engine.Ctx.Err() != nil || rd.account.State().Closed.Load() {
+	if l == nil || l.whyStop() != nil {
 		rd.stopped = true
 		return false
 	}
 	l.stepsLeft -= steps
 	if l.stepsLeft < 0 {
 		l.endTurn()
-		rd.engine.longReads <- struct{}{}
-		l.hasTurn = true
-		l.stepsLeft = turnSteps
+		l.stepsLeft = turnSteps - steps
+		l.turn = rd.engine.longReads
+		if l.stepsLeft <= 0 {
+			l.turn = rd.engine.longTurns
+		}
+		l.turn <- struct{}{}
 	}
 	return true
 }
 
+// whyStop returns the reason to end the read, or nil. Once there is a reason, there always is one.
+func (l *longRead) whyStop() error {
+	client := l.account.State()
+	switch {
+	case l.engine.Ctx.Err() != nil, client.Closed.Load():
+		return dataset.ErrShuttingDown
+	case client.HungUp.Load() && time.Since(l.began) > hangUpTimeout:
+		return resp.Errorf("ERR", "the read was ended, because the client has closed the connection")
+	}
+	return nil
+}
+
 func (l *longRead) endTurn() {
-	if l.hasTurn {
-		<-l.engine.longReads
-		l.hasTurn = false
+	if l.turn != nil {
+		<-l.turn
+		l.turn = nil
 	}
 }
 

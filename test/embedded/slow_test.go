@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
@@ -217,6 +218,47 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 	})
 }
 
+func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := startPort(t, "data port", "{a}")
+		for range script.Concurrency() {
+			key := newSlowKey("{a}")
+			defer close(key.release)
+			dialRESP3(t, addr).conn.Send(`EVAL_RO "return redis.call('LLEN', KEYS[1])" 1 ` + key.name)
+			<-key.reached
+			dialRESP3(t, addr).conn.Send("LLEN " + key.name)
+		}
+		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
+		c, key := dialRESP3(t, addr), newSlowKey("{a}")
+		for range 10 {
+			c.ask("RPUSH {a}list" + strings.Repeat(" a", 10_000))
+		}
+		c.expect("RPUSH {a}list b", "100001")
+		c.expect("LPOS {a}list b", "100000")
+		key.during(t, c, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;EXEC", func() {})
+	})
+}
+
+func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, key := dialRESP3(t, vegadbtest.Start(t).Addr()), newSlowKey("")
+		for _, line := range []string{"MULTI", "LLEN " + key.name, "LLEN " + key.name} {
+			c.ask(line)
+		}
+		c.conn.Send("EXEC")
+		<-key.reached
+		c.conn.Close()
+		time.Sleep(6 * time.Second) // simulated
+		close(key.release)
+		time.Sleep(time.Second)
+		if runs := key.runs.Load(); runs != 1 {
+			t.Errorf("%d commands have run", runs)
+		}
+	})
+}
+
 func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string, write func()) {
 	for _, form := range slowForms() {
 		key := newSlowKey(a)
@@ -224,10 +266,10 @@ func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string,
 		if strings.HasPrefix(form, "EVAL") && spec.Flags&command.FlagNoScript != 0 {
 			continue
 		}
-		// A read such as HGET stays in the log entry of a transaction. TestWork_BoundsTheTimeOfEveryCommand
-		// shows that it cannot be slow.
+		// A read such as HGET stays in the log entry of a transaction, unless there are many.
+		// TestWork_BoundsTheTimeOfEveryCommand shows that only its reply can make it slow.
 		if strings.HasPrefix(form, "MULTI;INCR") && !spec.IsLongRead() {
-			read += ";LRANGE $alist 0 -1"
+			read += strings.Repeat(";GET $aown", 32)
 		}
 		lines := strings.NewReplacer("$a", a, "$b", b).Replace(strings.ReplaceAll(form, "$r", read))
 		if reply := key.during(t, c, lines, write); strings.Contains(reply, "work-limit") {
@@ -326,4 +368,16 @@ func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 			dialRESP3(t, addr, "READONLY").expect("SORT_RO {a}ids BY {a}w*", "2 1")
 		}
 	})
+}
+
+// Such a reply grows in pieces, and its buffer becomes the output.
+func TestLongRead_WithAHugeReplyIsComplete(t *testing.T) {
+	t.Parallel()
+	c := dialRESP3(t, vegadbtest.Start(t).Addr())
+	c.expect("SETRANGE s 500000 x", "500001")
+	value := strings.Repeat("\x00", 500_000) + "x"
+	if got := c.ask("MGET" + strings.Repeat(" s", 20)); got+" " != strings.Repeat(value+" ", 20) {
+		t.Errorf("MGET: a wrong reply of %d bytes", len(got))
+	}
+	c.expect("PING", "PONG")
 }

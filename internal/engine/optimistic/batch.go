@@ -371,7 +371,7 @@ func (b *batch) noteSlow() error {
 func (b *batch) goOnSlowly() bool {
 	ws, j := b.ws, b.taken[0]
 	j.slow = true
-	if !b.besideLane && b.keys == nil && b.partitions == nil && !ws.runner.lanes.slowTurns.take(j) {
+	if !b.besideLane && b.keys == nil && b.partitions == nil && !ws.runner.lanes.turnsOf(j).take(j) {
 		return false
 	}
 	b.stepAside()

@@ -51,7 +51,8 @@ type job struct {
 	// timeLimit replaces deadline in a stream, where the time behind earlier scripts does not count.
 	timeLimit time.Duration
 	// readOnly is set if no attempt of the job can write, as for EVAL_RO.
-	readOnly bool
+	readOnly  bool
+	hasScript bool
 
 	conflicts int
 	// awaitsCommit is set if no other batch may run before the job's batch has its outcome.
@@ -121,6 +122,9 @@ func (c *Conn) newJob(r *request.Request, at Location) *job {
 	e := c.runner
 	j := e.jobs.Get().(*job)
 	j.conn, j.run = c, runRequest
+	j.hasScript = slices.ContainsFunc(r.Commands, func(cmd request.Command) bool {
+		return request.IsScript(cmd.Spec)
+	})
 	if r.IsReplay() {
 		j.run = runReplay
 	}

@@ -46,7 +46,8 @@ type lanes struct {
 	// workspaces bounds how many batches run at once. An element is nil until it is needed.
 	workspaces chan *workspace
 	starved    atomic.Int32 // lanes that wait for a workspace
-	slowTurns  slowTurns
+	// A script may be endless, so jobs without one have turns of their own.
+	scriptTurns, commandTurns slowTurns
 	// idle passes a lane to a goroutine that waits for one. It has no buffer.
 	idle      chan *lane
 	idleCount atomic.Int32
@@ -54,8 +55,9 @@ type lanes struct {
 
 func newLanes(e *Runner) *lanes {
 	ls := &lanes{runner: e, idle: make(chan *lane)}
-	ls.slowTurns.free = script.Concurrency()
-	ls.workspaces = make(chan *workspace, script.Concurrency()+spareWorkspaces)
+	ls.scriptTurns.free = script.Concurrency()
+	ls.commandTurns.free = script.Concurrency()
+	ls.workspaces = make(chan *workspace, 2*script.Concurrency()+spareWorkspaces)
 	for range cap(ls.workspaces) {
 		ls.workspaces <- nil
 	}

@@ -85,7 +85,7 @@ func (ws *workspace) whyStopTransaction() error {
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server reads no more input of the client, it would not notice that the client has left.
-	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.slowTurns.wanted() {
+	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.turnsOf(j).wanted() {
 		return true
 	}
 	var slow jobSet

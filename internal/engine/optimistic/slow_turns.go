@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// spareWorkspaces is the number of workspaces beside those for slow scripts.
+// spareWorkspaces is the number of workspaces beside those for slow jobs.
 const spareWorkspaces = 4
 
-// slowTurns limits how many slow scripts run at once, so that workspaces remain for short jobs on other
-// keys. A script that gets no turn waits in its lane, and then begins again. It is safe for concurrent use.
+// slowTurns limits how many slow jobs run at once, so that workspaces remain for short jobs on other
+// keys. A job that gets no turn waits in its lane, and then begins again. It is safe for concurrent use.
 type slowTurns struct {
 	mu      sync.Mutex
 	free    int    // guarded by mu
@@ -66,9 +66,16 @@ func (t *slowTurns) wanted() bool {
 	return len(t.waiting) > 0
 }
 
+func (ls *lanes) turnsOf(j *job) *slowTurns {
+	if j.hasScript {
+		return &ls.scriptTurns
+	}
+	return &ls.commandTurns
+}
+
 // endTurn passes the turn of a job to the next one.
 func (ls *lanes) endTurn(j *job) {
-	if next := ls.slowTurns.leave(j); next != nil {
+	if next := ls.turnsOf(j).leave(j); next != nil {
 		l := ls.of(next)
 		l.mu.Lock()
 		defer l.mu.Unlock()

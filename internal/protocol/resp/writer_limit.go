@@ -1,5 +1,7 @@
 package resp
 
+import "runtime"
+
 // Account pays for memory before it is allocated. *budget.Account implements it.
 type Account interface {
 	// Take reports whether n more bytes may be allocated, and charges them if so.
@@ -93,8 +95,21 @@ func (w *Writer) skips(n int) bool {
 		}
 		l.taken = size
 	}
-	w.Buf = append(make([]byte, 0, size), w.Buf...)
+	w.reallocate(size)
 	return false
+}
+
+// reallocate moves the bytes to a new buffer, in pieces. The runtime cannot preempt a copy, and a large
+// allocation often starts a garbage collection, which stops all other goroutines until it can.
+func (w *Writer) reallocate(capacity int) {
+	const piece = 4 << 20
+	rest := w.Buf
+	w.Buf = make([]byte, 0, capacity)
+	for ; len(rest) > piece; rest = rest[piece:] {
+		w.Buf = append(w.Buf, rest[:piece]...)
+		runtime.Gosched()
+	}
+	w.Buf = append(w.Buf, rest...)
 }
 
 // headerSize returns the size of a header with the number v.

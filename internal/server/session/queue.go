@@ -253,6 +253,10 @@ func (s *Session) Drain() {
 	}
 }
 
+// A reply above maxCopiedReply bytes becomes the output buffer if that is empty. A copy would delay the
+// other connections of the event loop.
+const maxCopiedReply = 4 << 20
+
 // emit moves a finished reply to the output, and frees the pending reply. A read has written its reply already,
 // from start on.
 func (s *Session) emit(w *PendingReply, start int) {
@@ -261,6 +265,9 @@ func (s *Session) emit(w *PendingReply, start int) {
 		s.FrontEnd.DropReply(w)
 	} else {
 		s.NoteReply(&w.Reply)
+		if len(s.Out.Buf) == 0 && len(w.Buf.Buf) > maxCopiedReply {
+			s.Out.Buf, w.Buf.Buf = w.Buf.Buf, nil
+		}
 		s.Out.Buf = append(s.Out.Buf, w.Buf.Buf...)
 		failed = s.FrontEnd.FinishReply(w, start)
 	}

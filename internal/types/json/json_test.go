@@ -380,14 +380,26 @@ func TestPower_AgreesWithTheStandardLibrary(t *testing.T) {
 	}
 }
 
+func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
+	db := newDatabase(t)
+	const address = `"user.name12345@example.com"`
+	db.want(ok, "JSON.SET", "k", "$", "["+strings.Repeat(address+",", 20)+"0]")
+	limits := command.Limits{Work: 50_000, Reply: 100_000, Scratch: 8 << 20} // a thousandth of the default
+	got := db.limited(limits, `JSON.GET k $[?@=~"^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,63}$"]`)
+	if strings.Count(got, address) != 20 {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	run := func(line string) string { return x.Run(bytes.Fields([]byte(line))) }
 	for pattern, refused := range map[string]bool{
+		`(?i)[一-龥][가-힣][一-龥][가-힣]|да`: false,
 		`^(?i)[а-я]+$`:                       false,
 		`^\\pL+$|x`:                          false,
-		strings.Repeat("[一-龥]?", 4):          false,
-		"(?i)" + strings.Repeat("[一-龥]?", 4): true,
+		strings.Repeat("[一-龥]?", 7):          false,
+		"(?i)" + strings.Repeat("[一-龥]?", 7): true,
 		`(?si:[\\x{30000}-\\x{30001}])`:      true,
 		strings.Repeat(`\\p{Greek}`, 70):     true,
 	} {

@@ -34,7 +34,7 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 		c.pattern = compile(s.doc.budget, patternText)
 	}
 	p := c.pattern
-	steps := int(min(int64(len(text)+1)*int64(p.states+1)/2, 1<<30))
+	steps := int(min(int64(len(text)+1)*int64(p.states+2)/4, 1<<30))
 	return p.regexp != nil && s.doc.work(steps) && p.regexp.Match(unescape(text))
 }
 
@@ -84,8 +84,13 @@ func parseSteps(text []byte) int {
 	if !ignoresCase.Match(text) {
 		return steps
 	}
-	for _, rest := range bytes.Split(text, []byte("-"))[1:] {
-		steps = min(steps+stepsPerRune*endOfRange(rest), maxParseSteps+1)
+	parts := bytes.Split(text, []byte("-"))
+	for i, rest := range parts[1:] {
+		runes := endOfRange(rest)
+		if first, size := utf8.DecodeLastRune(parts[i]); size > 1 { // one byte may be the end of an escape
+			runes = max(runes-int(first), 0)
+		}
+		steps = min(steps+stepsPerRune*runes, maxParseSteps+1)
 	}
 	return steps
 }
