@@ -19,7 +19,7 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 		t.Errorf("counts %v", got.Counts)
 	}
 	if math.Round(got.SumSeconds*1e6) != 20_000_102 || len(got.BoundsSeconds) != n-1 {
-		t.Errorf("sum %d, %d bounds for %d buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)
+		t.Errorf("sum %v, %v bounds for %v buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)
 	}
 	for i := 1; i < len(got.BoundsSeconds); i++ {
 		if got.BoundsSeconds[i] <= got.BoundsSeconds[i-1] {
