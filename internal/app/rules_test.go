@@ -38,7 +38,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 		if suite.Long {
 			bits = 9
 		}
-		needed := []string{"multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
+		needed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
 		for n := range 2 * bits {
 			if n > 1 && n%2 == 0 { // one user for each further bit is enough for that
 				continue
