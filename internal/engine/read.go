@@ -132,7 +132,7 @@ func (rd *reader) lock(r *request.Request, home *node.Partition) *node.Partition
 // runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
 func (rd *reader) runCommands(r *request.Request) {
 	out, call := rd.out, rd.commandCall()
-	start := len(out.W.Buf)
+	before := out.W.Buf
 	call.SetCheckpoint(rd)
 	call.Limits = rd.engine.ReadLimits()
 	// A plain GET copies one value, which is not worth a second copy.
@@ -147,7 +147,7 @@ func (rd *reader) runCommands(r *request.Request) {
 		rd.runTransaction(r)
 	}
 	if rd.stopped {
-		out.W.Buf = out.W.Buf[:start]
+		out.W.Buf = before // nobody pays for a buffer that has grown since
 		out.Hits, out.Misses = 0, 0
 		rd.missed = nil
 	}
@@ -198,6 +198,9 @@ func (rd *reader) runTransaction(r *request.Request) {
 	for i := range r.Commands {
 		start := len(w.Buf)
 		rd.runCommand(&r.Commands[i])
+		if rd.long != nil {
+			rd.long.chargeReply()
+		}
 		if rd.stopped {
 			return
 		}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -40,12 +41,13 @@ const (
 // longRead is the state of a long read from its first step on. It implements request.Step.
 type longRead struct {
 	reader
-	conn      *Conn
-	entries   map[string]*store.Pinned // of the keys that exist
-	charged   int                      // bytes
-	stepsLeft int                      // until it waits for its next turn
-	turn      chan struct{}            // where it has a place: Engine.longReads, Engine.longTurns or nil
-	began     time.Time
+	conn       *Conn
+	entries    map[string]*store.Pinned // of the keys that exist
+	charged    int                      // bytes for the entries
+	replyBytes int                      // charged by chargeReply
+	stepsLeft  int                      // until it waits for its next turn
+	turn       chan struct{}            // where it has a place: Engine.longReads, Engine.longTurns or nil
+	began      time.Time
 }
 
 // pin is runRead for the first step of a long read. Call start or release next.
@@ -100,7 +102,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 		l.release()
 		l.reportMisses()
 		if l.stopped {
-			out.Err = l.whyStop()
+			out.Err = cmp.Or(out.Err, l.whyStop())
 		}
 		if r.Frame != nil {
 			l.engine.addReceipt(r.Frame, out, info)
@@ -108,6 +110,20 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 		out.Charge(l.account)
 		out.Done()
 	})
+}
+
+// chargeReply pays for the replies that a transaction has so far, or stops it. A command pays only while
+// it runs, and any number of long reads may wait with half a reply.
+func (l *longRead) chargeReply() {
+	unpaid := cap(l.out.W.Buf) - l.replyBytes
+	switch {
+	case unpaid < pinChargeBytes:
+	case l.account.Take(unpaid):
+		l.replyBytes += unpaid
+	default:
+		l.out.Err = command.ErrBufferLimit
+		l.stopped = true
+	}
 }
 
 // MayContinue implements command.Checkpoint.
@@ -155,7 +171,7 @@ func (l *longRead) release() {
 		pinned.Release()
 	}
 	l.entries = nil
-	l.account.Give(l.charged)
+	l.account.Give(l.charged + l.replyBytes)
 }
 
 // Resume implements request.Step. It wakes all waiting reads, because any of them may end without a start.
