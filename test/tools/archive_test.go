@@ -317,7 +317,6 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 		w := newWorld(t)
 		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
 		w.write("before")
-		const child = 2
 		split(w, w.db, 0)
 		w.inject(func(path string) error {
 			if strings.Contains(path, "p00002") && strings.HasSuffix(path, ".snap") {

@@ -2,12 +2,10 @@ package cli
 
 import (
 	"encoding/json"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"unicode/utf8"
 
@@ -384,17 +382,6 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 	}
 	w.stdin = " \n"
 	w.run(t, "cluster", "users", "--set", "-").want(t, exitError, "", "~is empty")
-}
-
-// keyboardOf gives the keys of keys, then waits for Close.
-type keyboardOf struct {
-	*io.PipeReader
-	closed atomic.Bool
-}
-
-func (k *keyboardOf) Close() error {
-	k.closed.Store(true)
-	return k.PipeReader.Close()
 }
 
 func TestCluster_ReportsUsageErrors(t *testing.T) {
