@@ -37,7 +37,7 @@ var ceilings = map[string]int{
 	"internal/storage":  85_700,
 	"internal/tools":    116_300,
 	"internal/types":    105_550,
-	"internal/verify":   124_050,
+	"internal/verify":   124_000,
 	"packaging":         50,
 	"scripts":           950,
 	"test":              14_200,
@@ -46,7 +46,7 @@ var ceilings = map[string]int{
 
 const (
 	// maxSum limits the sum of the ceilings. It may fall, and never rises.
-	maxSum = 1_249_500
+	maxSum = 1_249_450
 	// maxSlack is how far a ceiling may be above its folder. So a ceiling falls when code is deleted.
 	maxSlack = 1000
 )
