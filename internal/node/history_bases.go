@@ -84,6 +84,9 @@ func (n *Node) historyStats() *stats.History {
 	var since int64
 	newest := newestSpans(r.Spans())
 	for _, p := range n.present() {
+		if !n.Holds(p) {
+			continue
+		}
 		if span := newest[p.Number]; span.Since == history.NoBase {
 			st.WithoutBase++
 		} else {
@@ -113,7 +116,14 @@ func historyStatus(partitions int, spans []history.Span) *wire.HistoryStatus {
 		return nil
 	}
 	since, lacking := history.Reach(partitions, spans)
-	return &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+	s := &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+	// A partition without any entry is being split off, or none of its nodes answers.
+	newest := newestSpans(spans)
+	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
+		s.Problem = "the history has lost records, and has no snapshot since. " +
+			"If this lasts, give the nodes larger or faster disks; their logs name the cause"
+	}
+	return s
 }
 
 const (

@@ -49,6 +49,7 @@ func (n *Node) Stats() stats.Facts {
 		}
 	}
 	f.History = n.historyStats()
+	st.Unusable = n.unusableNets(f.History)
 	st.Watched, st.WatchBytes = n.watchStats()
 	if n.log != nil {
 		f.Log = n.log.Stats()
@@ -57,6 +58,29 @@ func (n *Node) Stats() stats.Facts {
 		}
 	}
 	return f
+}
+
+// unusableNets returns stats.Node.Unusable.
+func (n *Node) unusableNets(history *stats.History) map[string]int64 {
+	nets := map[string]int64{}
+	add := func(net string, unusable bool) {
+		nets[net] = 0
+		if unusable {
+			nets[net] = 1
+		}
+	}
+	if history != nil {
+		add("undo", history.WithoutBase > 0)
+	}
+	if c := n.opts.Cluster; c != nil && c.Archiver != nil {
+		if s := c.Archiver.Status(); s != nil {
+			add("archive", s.Problem != "")
+		}
+	}
+	if s := n.standby.status(); s != nil {
+		add("standby", s.Problem != "")
+	}
+	return nets
 }
 
 // Keys returns the number of entries, including expired ones that are not deleted yet.

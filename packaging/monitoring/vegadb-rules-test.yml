@@ -117,6 +117,20 @@ tests:
       - {eval_time: 20m, alertname: VegaDBHistoryGap, exp_alerts: []}
 
   - interval: 15s
+    input_series: # a new replica lacks a base for a moment; the archive fails from minute 1 on
+      - {series: 'vegadb_safety_net_unusable{instance="a", net="undo"}', values: '0x4 1 1 0x20'}
+      - {series: 'vegadb_safety_net_unusable{instance="a", net="archive"}', values: '0x3 1x22'}
+    alert_rule_test:
+      - {eval_time: 90s, alertname: VegaDBSafetyNetUnusable, exp_alerts: []}
+      - eval_time: 3m
+        alertname: VegaDBSafetyNetUnusable
+        exp_alerts:
+          - exp_labels: {instance: a, net: archive, severity: page}
+            exp_annotations:
+              summary: "archive does not work on a: vega-client cluster status says why, and what to do"
+              runbook: docs/operations.md#look-at-it
+
+  - interval: 15s
     input_series: # the follower reports to node a until minute 2, and never reaches node b
       - {series: 'vegadb_standby_lag_seconds{job="second", instance="a"}', values: '0x8 15+15x20'}
       - {series: 'vegadb_standby_lag_seconds{job="second", instance="b"}', values: '600+15x30'}

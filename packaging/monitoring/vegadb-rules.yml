@@ -59,6 +59,13 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} replicas with damaged snapshots that the other nodes have not replaced"
           runbook: docs/operations.md#check-and-repair
 
+      - alert: VegaDBSafetyNetUnusable
+        expr: vegadb_safety_net_unusable > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.net }} does not work on {{ $labels.instance }}: vega-client cluster status says why, and what to do"
+          runbook: docs/operations.md#look-at-it
       - alert: VegaDBBackupOld
         # vega-backup.service writes the time to a file, which node_exporter reads. It writes nothing when it fails.
         expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600

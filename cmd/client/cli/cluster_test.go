@@ -54,6 +54,21 @@ func TestStatus_SaysWhatIsWrong(t *testing.T) {
 	}
 }
 
+func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
+	f, w := newFakeCluster(t)
+	for net, edit := range map[string]func(*wire.ClusterStatus){
+		"undo":        func(st *wire.ClusterStatus) { st.History = &wire.HistoryStatus{Problem: "why"} },
+		"the archive": func(st *wire.ClusterStatus) { st.Archive = &wire.ArchiveStatus{Problem: "why"} },
+		"the standby": func(st *wire.ClusterStatus) { st.Standby = &wire.StandbyStatus{Problem: "why"} },
+	} {
+		st := threeNodes()
+		edit(&st)
+		f.change(func(f *fakeCluster) { f.status = st })
+		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~! "+net+" cannot be used: why", "")
+		w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is whole", "")
+	}
+}
+
 func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {

@@ -29,8 +29,8 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 If writes have crossed partitions in the last minute, it also lists the scripts and keys
 that did so most often, each with a hash tag that would keep its keys in one partition.
 
-With --check, the exit code is 10 unless the cluster is whole. With --wait, the command
-waits until it is.`,
+With --wait, the command waits until the cluster is whole. With --check, the exit code is
+10 unless it is whole, and also if undo, the archive or the standby cannot be used.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      before you restart the next node
@@ -42,7 +42,7 @@ waits until it is.`,
 				if err == nil {
 					err = a.printStatus(st)
 				}
-				if err == nil && check && status.Judge(st).Verdict != status.Whole {
+				if err == nil && check && !new(status.Judge(st)).Passes() {
 					err = &silentError{exitNotYet}
 				}
 				return err
@@ -59,7 +59,7 @@ waits until it is.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is whole")
+	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is whole and its safety nets work")
 	wait.bind(cmd, "wait until the cluster is whole")
 	return cmd
 }

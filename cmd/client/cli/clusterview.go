@@ -71,6 +71,9 @@ func (v *view) summaryText(s style, h status.Health) string {
 	for _, r := range h.Reasons {
 		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
 	}
+	for _, text := range h.Problems {
+		fmt.Fprintf(&out, "  %s %s\n", s.red("!"), text)
+	}
 	for _, text := range h.Notes {
 		fmt.Fprintf(&out, "  %s %s\n", s.cyan("·"), text)
 	}

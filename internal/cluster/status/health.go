@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -22,7 +23,10 @@ func (v Verdict) String() string { return [...]string{"whole", "degraded", "unav
 type Health struct {
 	Verdict Verdict
 	Reasons []Reason
-	Notes   []string
+	// Problems name the safety nets that cannot be used. They do not change the verdict, because
+	// a rolling restart must not wait for an object store.
+	Problems []string
+	Notes    []string
 }
 
 // Reason is why a cluster is not whole.
@@ -42,7 +46,7 @@ func (h *Health) Line() string {
 	for _, r := range h.Reasons {
 		text, colon = text+colon+r.Text, "; "
 	}
-	for _, note := range h.Notes {
+	for _, note := range slices.Concat(h.Problems, h.Notes) {
 		text, colon = text+colon+note, "; "
 	}
 	return text
@@ -65,10 +69,31 @@ func Judge(st *wire.ClusterStatus) Health {
 		h.because(Degraded,
 			"the meta group has no leader: reads and writes work, but members and settings cannot change")
 	}
+	h.judgeSafetyNets(st)
 	h.notePlacement(v)
 	h.noteSplits(v)
 	h.noteZones(v)
 	return h
+}
+
+// Passes reports whether nothing needs a person: the cluster is whole, and its safety nets work.
+func (h *Health) Passes() bool { return h.Verdict == Whole && len(h.Problems) == 0 }
+
+func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
+	add := func(net, problem string) {
+		if problem != "" {
+			h.Problems = append(h.Problems, net+" cannot be used: "+problem)
+		}
+	}
+	if st.History != nil {
+		add("undo", st.History.Problem)
+	}
+	if st.Archive != nil {
+		add("the archive", st.Archive.Problem)
+	}
+	if st.Standby != nil {
+		add("the standby", st.Standby.Problem)
+	}
 }
 
 func (h *Health) judgePartitions(v *View) {

@@ -57,6 +57,7 @@ type Node struct {
 	Evicted    uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Keys deleted because of the memory limit, by the setting eviction."`
 	Watched    int              `json:"watched" metric:"watched_keys" help:"Keys and prefixes whose changes are remembered because clients watch them, in each partition."`
 	WatchBytes int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory for these changes, at most 8 MiB for each partition."`
+	Unusable   map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 while this node cannot do its part of a safety net that is switched on: undo, archive or standby. vega-client cluster status says why."`
 	StandbyLag *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
 }
 

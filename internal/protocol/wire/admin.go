@@ -340,6 +340,8 @@ type ArchiveStatus struct {
 	Whole bool   `json:"whole"`
 	LagMs int64  `json:"lag_ms"`
 	Error string `json:"error,omitempty"` // of an upload that has not succeeded since
+	// Problem says why the archive cannot be used, and what to do; "": it can.
+	Problem string `json:"problem,omitempty"`
 }
 
 // StandbyStatus describes a cluster that refuses the writes of clients, and takes those of another cluster.
@@ -347,6 +349,8 @@ type StandbyStatus struct {
 	// CompleteMs is a time in unix ms: the standby has every write that its source has acknowledged before it.
 	// 0: no follower has reported since the node started.
 	CompleteMs int64 `json:"complete_ms"`
+	// Problem says why the standby cannot be used, and what to do; "": it can.
+	Problem string `json:"problem,omitempty"`
 }
 
 // AdminStandbyReply answers the operation standby.
@@ -359,6 +363,8 @@ type AdminStandbyReply struct {
 type HistoryStatus struct {
 	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
 	Lacking []int `json:"lacking,omitempty"` // partitions whose present history has no base
+	// Problem says why undo cannot be used, and what to do; "": it can.
+	Problem string `json:"problem,omitempty"`
 }
 
 // SplitStatus describes the automatic splits of a cluster.

@@ -28,7 +28,8 @@ type Cluster struct {
 	Alone       bool                `json:"alone"` // the node has no peers; everything else is empty
 	Now         int64               `json:"now"`   // unix ms
 	Verdict     string              `json:"verdict"`
-	Reasons     []string            `json:"reasons"` // why the cluster is not whole
+	Reasons     []string            `json:"reasons"`  // why the cluster is not whole
+	Problems    []string            `json:"problems"` // of undo, the archive and the standby
 	Notes       []string            `json:"notes"`
 	ID          string              `json:"id"`
 	Epoch       uint64              `json:"epoch"`
@@ -115,6 +116,7 @@ func describe(v *status.View) *Cluster {
 	st, h := v.Status, status.Judge(v.Status)
 	out := &Cluster{
 		Verdict:     h.Verdict.String(),
+		Problems:    h.Problems,
 		Notes:       h.Notes,
 		Now:         st.TimeMs,
 		ID:          st.ClusterID,

@@ -130,11 +130,11 @@ export function health() {
   if (unknown) return { text: 'state unknown', tone: 'bad', reasons: [...own, unknown] };
   if (!cluster) return { text: 'asking the nodes…', tone: 'none', reasons: own };
   const full = live.facts.log.no_space ? ['the disk of this node is full: it refuses writes'] : [];
-  const reasons = [...own, ...full, ...cluster.reasons ?? []];
+  const reasons = [...own, ...full, ...cluster.reasons ?? [], ...cluster.problems ?? []];
   if (cluster.alone || cluster.nodes.length === 1 && cluster.verdict === 'whole') {
     return { text: full.length ? 'disk full' : live.state, tone: reasons.length ? 'bad' : 'good', reasons };
   }
   const up = cluster.nodes.filter(n => n.state !== 'down').length;
-  const tone = cluster.verdict === 'unavailable' ? 'bad' : reasons.length ? 'odd' : 'good';
+  const tone = cluster.verdict === 'unavailable' || cluster.problems ? 'bad' : reasons.length ? 'odd' : 'good';
   return { text: cluster.verdict, nodes: `${up} of ${cluster.nodes.length} nodes up`, tone, reasons };
 }
