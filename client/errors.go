@@ -47,6 +47,9 @@ var (
 	ErrBusy error = &sentinel{Status(wire.Busy), "server is busy"}
 	// ErrCompacted: the changes since the position of a Watcher or Feed are not remembered any more.
 	ErrCompacted error = &sentinel{Status(wire.Compacted), "changes are not remembered any more"}
+	// ErrOtherTimeline: the position of a Watcher or Feed is after writes that the cluster no longer has. Its
+	// data was set back to a copy, or has lost them in a power cut or a repair.
+	ErrOtherTimeline error = &sentinel{Status(wire.OtherTimeline), "the position is on another timeline"}
 	// ErrMemoryLimit: the server has reached its memory limit. Nothing was changed.
 	ErrMemoryLimit error = &sentinel{Status(wire.MemoryLimit), "memory limit reached"}
 	// ErrNoSpace: the server's disk is full. Nothing was changed.

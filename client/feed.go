@@ -48,7 +48,8 @@ type Feed struct {
 // move or split. After continues from a Position instead.
 //
 // The nodes keep the changes for an hour by default (the setting history), whether or not a program reads them. A
-// feed that needs older ones gets ErrCompacted. The user needs the rights for GET and DUMP on all keys.
+// feed that needs older ones gets ErrCompacted. If the cluster has lost writes that the feed has delivered, for
+// example because it was set back to a copy, the error is ErrOtherTimeline. The user needs the rights for GET and DUMP on all keys.
 func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	source := &History{Client: c, Flags: wire.HistoryCommands, Wait: watchWait}
 	begin := func() (history.Position, error) { return source.Newest(ctx) }
@@ -90,6 +91,9 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 		}, nil)
 		if err == ctx.Err() {
 			err = &Error{Op: wire.OpHistory.Name(), Status: statusCanceled, Cause: err}
+		}
+		if _, forked := errors.AsType[*history.TimelineError](err); forked {
+			err = &Error{Op: wire.OpHistory.Name(), Status: Status(wire.OtherTimeline), Cause: err}
 		}
 		if err != errBreak {
 			yield(Transaction{}, err)

@@ -5,10 +5,8 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -32,22 +30,18 @@ type History struct {
 	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
 }
 
-// clusterDigits is how much of a cluster's id a position has.
-const clusterDigits = 8
-
 // FormatPosition returns a position as text, with the cluster that has answered so far.
 func (h *History) FormatPosition(p history.Position) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.cluster + "/" + p.String()
+	return p.Text(h.cluster)
 }
 
 // ParsePosition reads a result of FormatPosition. From now on, h refuses the replies of other clusters.
 func (h *History) ParsePosition(text string) (history.Position, error) {
-	cluster, cursors, _ := strings.Cut(text, "/")
-	p, err := history.ParsePosition(cursors)
-	if err != nil || len(cluster) != clusterDigits {
-		return nil, historyError(wire.InvalidArgument, fmt.Sprintf("%.80q is not a position of a change feed", text))
+	cluster, p, err := history.ParsePosition(text)
+	if err != nil {
+		return nil, historyError(wire.InvalidArgument, err.Error())
 	}
 	return p, h.expect(cluster)
 }
@@ -67,18 +61,20 @@ func (h *History) expect(cluster string) error {
 	return nil
 }
 
-// Connects returns how many connections the client has made. While it stays the same, no server that answers has
-// restarted, unless a router hides that.
-func (h *History) Connects() uint64 { return h.Client.connects.Load() }
-
 // Read implements history.Source. A gap is also ErrCompacted.
-func (h *History) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
+func (h *History) Read(ctx context.Context, partition int, after uint64) (page history.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.Wait.Milliseconds()), After: after}
 	encoded, err := h.fetch(ctx, h.Flags, body)
-	if err != nil {
-		return history.Page{}, err
+	if err == nil {
+		page, err = history.DecodePage(encoded)
 	}
-	return history.DecodePage(encoded)
+	// Only the leader surely knows the timelines. They also tell a fork from a gap.
+	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
+		ends, failure := h.endsOf(ctx, []int{partition})
+		page.Lineage = ends[0].Lineage
+		err = cmp.Or(failure, err)
+	}
+	return page, err
 }
 
 // Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
@@ -168,7 +164,7 @@ func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody)
 		if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
 			return nil, historyError(wire.ProtocolError, "the reply is damaged")
 		}
-		if err := h.expect(hex.EncodeToString(piece.Cluster[:clusterDigits/2])); err != nil {
+		if err := h.expect(hex.EncodeToString(piece.Cluster[:history.ClusterDigits/2])); err != nil {
 			return nil, err
 		}
 		if all == nil {

@@ -244,7 +244,6 @@ func (l *link) run() {
 		if err != nil {
 			l.publish(nil, err)
 		} else {
-			l.node.client.connects.Add(1)
 			l.publish(cn, nil)
 			l.serve(cn)
 			l.publish(nil, &Error{

@@ -30,7 +30,6 @@ type Client struct {
 	routes    atomic.Pointer[routes] // nil: a single server, or not known yet
 	tokens    atomic.Pointer[tokens] // nil without routes
 	crossing  retry.CrossingScripts
-	connects  atomic.Uint64           // successful dials
 	all       atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
 
 	mu          sync.Mutex

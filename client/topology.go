@@ -15,6 +15,7 @@ type Topology struct {
 	ClusterID  string
 	Nodes      []TopologyNode
 	Partitions []TopologyPartition
+	Standby    bool // the cluster refuses writes: see ErrReadOnly
 }
 
 // TopologyNode is one node.
@@ -117,7 +118,7 @@ func (c *Client) view() (t Topology, number uint64, ok bool) {
 }
 
 func publicTopology(w *wire.Topology, slots *ring.Table) Topology {
-	t := Topology{Epoch: w.Epoch, ClusterID: w.ClusterID,
+	t := Topology{Epoch: w.Epoch, ClusterID: w.ClusterID, Standby: w.Standby,
 		Nodes:      make([]TopologyNode, len(w.Nodes)),
 		Partitions: make([]TopologyPartition, len(w.Partitions))}
 	for i, n := range w.Nodes {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -69,8 +70,9 @@ type Watcher struct {
 }
 
 type watchedPartition struct {
-	number int
-	at     wire.Place // after the last change that Changes has returned
+	number   int
+	at       wire.Place       // after the last change that Changes has returned
+	timeline history.Timeline // of the last reply; 0: not known
 }
 
 const (
@@ -99,7 +101,8 @@ const (
 //
 // The cluster remembers the changes of watched keys for 10 minutes, and at most 8 MiB in each
 // partition. A watcher that reads too slowly or returns too late gets ErrCompacted. It has then
-// missed changes, and has to begin anew: Watch, and read the keys.
+// missed changes, and has to begin anew: Watch, and read the keys. The same holds after
+// ErrOtherTimeline.
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.stored(key)}, opts)
 }
@@ -136,17 +139,26 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	errs := make([]error, len(w.parts))
 	var all sync.WaitGroup
 	for i := range w.parts {
-		all.Go(func() {
-			var reply wire.Response
-			errs[i] = w.request(ctx, w.parts[i], wire.WatchBegin, 0, &reply)
-			w.parts[i].at = wire.Place{Index: reply.Version + 1}
-		})
+		all.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
 	}
 	all.Wait()
 	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) { // see discoverPartitions
 		return c.watch(ctx, w, opts)
 	}
 	return w, errors.Join(errs...)
+}
+
+// begin lets a partition remember the changes from now on. The second request only learns the timeline.
+func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
+	var reply wire.Response
+	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
+		return err
+	}
+	p.at = wire.Place{Index: reply.Version + 1}
+	if w.request(ctx, *p, 0, 0, &reply) == nil { // Changes meets an error that lasts
+		p.timeline = history.Timeline(reply.Version)
+	}
+	return nil
 }
 
 func (w *Watcher) invalidArgument(message string) error {
@@ -167,6 +179,7 @@ func (w *Watcher) request(
 		Partition: uint32(p.number),
 		WaitMs:    uint32(wait.Milliseconds()),
 		From:      p.at,
+		Timeline:  uint32(p.timeline),
 		Key:       []byte(w.key),
 	}
 	timeout := w.c.opts.Timeout
@@ -184,10 +197,11 @@ func (w *Watcher) request(
 
 // watchPage is a reply with changes.
 type watchPage struct {
-	part    int // index in Watcher.parts
-	next    wire.Place
-	changes []byte
-	err     error
+	part     int // index in Watcher.parts
+	next     wire.Place
+	timeline history.Timeline
+	changes  []byte
+	err      error
 }
 
 // Changes returns the changes as they happen. The loop ends when ctx ends, or with an error. After
@@ -231,6 +245,7 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 			continue
 		}
 		if page.err == nil {
+			page.timeline = history.Timeline(reply.Version)
 			page.next, page.changes, page.err = wire.DecodeWatchReply(reply.Body)
 		}
 		select {
@@ -241,7 +256,7 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 		if page.err != nil {
 			return
 		}
-		p.at = page.next
+		p.at, p.timeline = page.next, page.timeline
 	}
 }
 
@@ -262,13 +277,13 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 		at := wire.Place{Index: c.At.Index, Seen: c.At.Seen + 1}
 		if c.Type == wire.ChangeSplit {
 			w.addPartition(int(c.Previous), c.At.Index)
-			w.advance(page.part, at)
+			w.advance(page, at)
 			continue
 		}
 		if !w.prefix && c.Type != wire.ChangeExpire {
 			at = wire.Place{Index: c.At.Index + 1} // an entry of the log changes a key once
 		}
-		w.advance(page.part, at)
+		w.advance(page, at)
 		if !yield(w.changeOf(&c), nil) {
 			return false
 		}
@@ -277,7 +292,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 		yield(Change{}, page.err)
 		return false
 	}
-	w.advance(page.part, page.next)
+	w.advance(page, page.next)
 	return true
 }
 
@@ -316,7 +331,7 @@ func (w *Watcher) addPartition(number int, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.follows(number) {
-		w.parts = append(w.parts, watchedPartition{number, wire.Place{Index: index + 1}})
+		w.parts = append(w.parts, watchedPartition{number: number, at: wire.Place{Index: index + 1}})
 	}
 }
 
@@ -324,9 +339,10 @@ func (w *Watcher) follows(partition int) bool {
 	return slices.ContainsFunc(w.parts, func(p watchedPartition) bool { return p.number == partition })
 }
 
-func (w *Watcher) advance(part int, at wire.Place) {
+func (w *Watcher) advance(page *watchPage, at wire.Place) {
 	w.mu.Lock()
-	w.parts[part].at = at
+	w.parts[page.part].at = at
+	w.parts[page.part].timeline = page.timeline
 	w.mu.Unlock()
 }
 
@@ -334,17 +350,17 @@ func (w *Watcher) advance(part int, at wire.Place) {
 // advances when the key does not change. Store it with the data that you derive from the changes,
 // so that a restarted program neither misses a change nor sees one twice.
 //
-// The position of a key is the version up to which all changes are known, such as 17. That of a
-// prefix has one for each partition.
+// The position of a key is the version up to which all changes are known, and its timeline, such as
+// 17@9f3c01aa. That of a prefix has one for each partition.
 func (w *Watcher) Position() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.prefix {
-		return placeText(w.parts[0].at)
+		return w.parts[0].text()
 	}
 	texts := make([]string, len(w.parts))
 	for i, p := range w.parts {
-		texts[i] = strconv.Itoa(p.number) + ":" + placeText(p.at)
+		texts[i] = strconv.Itoa(p.number) + ":" + p.text()
 	}
 	return strings.Join(texts, ",")
 }
@@ -354,49 +370,48 @@ func (w *Watcher) Position() string {
 func (w *Watcher) setPosition(text string) error {
 	invalid := w.invalidArgument(fmt.Sprintf("%q is not a position of this watch", text))
 	if !w.prefix {
-		at, err := placeOf(text)
-		if err != nil {
+		if w.parts[0].parse(text) != nil {
 			return invalid
 		}
-		w.parts[0].at = at
 		return nil
 	}
 	w.parts = nil
 	for part := range strings.SplitSeq(text, ",") {
 		name, place, _ := strings.Cut(part, ":")
 		number, badNumber := strconv.ParseUint(name, 10, 16)
-		at, badPlace := placeOf(place)
-		if badNumber != nil || badPlace != nil || w.follows(int(number)) {
+		p := watchedPartition{number: int(number)}
+		if badNumber != nil || p.parse(place) != nil || w.follows(p.number) {
 			return invalid
 		}
-		w.parts = append(w.parts, watchedPartition{int(number), at})
+		w.parts = append(w.parts, p)
 	}
 	return nil
 }
 
-// placeText returns a place as text: 17 is after all changes up to version 17, and 17+2 also after
-// two changes of the next entry.
-func placeText(p wire.Place) string {
-	text := strconv.FormatUint(p.Index-1, 10)
-	if p.Seen > 0 {
-		text += "+" + strconv.FormatUint(uint64(p.Seen), 10)
+// text returns the place: 17 is after all changes up to version 17, and 17+2 also after two changes of the next
+// entry. The timeline follows if it is known.
+func (p *watchedPartition) text() string {
+	text := strconv.FormatUint(p.at.Index-1, 10)
+	if p.at.Seen > 0 {
+		text += "+" + strconv.FormatUint(uint64(p.at.Seen), 10)
+	}
+	if p.timeline != 0 {
+		text += "@" + p.timeline.String()
 	}
 	return text
 }
 
-func placeOf(text string) (p wire.Place, err error) {
-	index, seen, more := strings.Cut(text, "+")
-	p.Index, err = strconv.ParseUint(index, 10, 63)
-	if err != nil {
-		return p, err
+// parse reads the result of text.
+func (p *watchedPartition) parse(text string) error {
+	text, badTimeline := p.timeline.Cut(text)
+	version, changes, more := strings.Cut(text, "+")
+	if !more {
+		changes = "0"
 	}
-	p.Index++
-	if more {
-		var n uint64
-		n, err = strconv.ParseUint(seen, 10, 32)
-		p.Seen = uint32(n)
-	}
-	return p, err
+	index, badIndex := strconv.ParseUint(version, 10, 63)
+	seen, badSeen := strconv.ParseUint(changes, 10, 32)
+	p.at = wire.Place{Index: index + 1, Seen: uint32(seen)}
+	return errors.Join(badTimeline, badIndex, badSeen)
 }
 
 // After lets Watch, WatchPrefix and Feed continue after a position: see Watcher.Position and

@@ -62,7 +62,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	_, err = c.Put(ctx, "k", []byte("3"), WithTTL(20*time.Millisecond))
 	must(t, err)
 	expectChanges(t, w, "modified k 1 was before")
-	if w.Position() != fmt.Sprint(version) {
+	if w.Position() != fmt.Sprint(version, "@00000001") {
 		t.Errorf("at %s, the version is %d", w.Position(), version)
 	}
 	expectChanges(t, w, "modified k 2 was 1", "deleted k  was 2")

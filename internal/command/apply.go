@@ -67,6 +67,7 @@ type Applier struct {
 	key     []byte // see hashOf
 	hash    uint64
 	effects *Effects // see SetEffects; may be nil
+	changed uint64   // see Changed
 }
 
 // NewApplier returns an Applier for entries with these commands.
@@ -93,7 +94,7 @@ func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) e
 		err = a.single(t, ops)
 	case !a.applied: // such an entry has at least its time and one more op
 		err = a.several(t, ops)
-	case a.effects != nil:
+	default:
 		err = a.recordApplied(ops)
 	}
 	a.sink = nil
@@ -154,7 +155,7 @@ func (a *Applier) single(t *store.Table, ops []byte) error {
 			defer t.UnlockMask(t.AllStripes())
 		}
 		a.swapDatabases(t, 0)
-	case opClock, opTime, opOnce, opSplit, opTransaction, opFlushed:
+	case opClock, opTime, opOnce, opSplit, opTransaction, opFlushed, opTimeline:
 		a.result = Result{Status: wire.OK}
 		a.emit(0)
 	case opCall:
@@ -239,7 +240,7 @@ func (a *Applier) several(t *store.Table, ops []byte) error {
 		case opTime:
 			a.now = a.op.expireAt
 			fallthrough
-		case opClock, opCheck, opOnce, opFlushed:
+		case opClock, opCheck, opOnce, opFlushed, opTimeline:
 			if a.op.code == opFlushed && a.effects != nil {
 				a.effects.Flushed = uint16(a.op.delta)
 			}

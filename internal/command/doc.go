@@ -89,6 +89,7 @@
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
 //	21 flushed      no key; a bit for each database, i64: the entry has a flush as deletes, and the history lists it
+//	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).
 //

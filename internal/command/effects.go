@@ -56,15 +56,27 @@ func (e *Effects) at(now int64) {
 // SetEffects makes the next calls of Apply add to e. nil ends this.
 func (a *Applier) SetEffects(e *Effects) { a.effects, a.call.effects = e, e }
 
+// Changed returns the index of the last entry that has had effects, whether or not they were collected.
+func (a *Applier) Changed() uint64 { return a.changed }
+
+// noteChange notes that the entry has an effect, and returns where to record it; nil: nowhere.
+func (a *Applier) noteChange() *Effects {
+	a.changed = a.index
+	return a.effects
+}
+
 // recordKeyed records the executed op in a.op, which has a key of its own. existed: the key was present before.
 func (a *Applier) recordKeyed(existed bool) {
-	e := a.effects
 	o, r := &a.op, &a.result
 	if r.Status != wire.OK || o.code == opGet || o.code == opCheck || o.code == opLend || o.code == opWatch {
 		return
 	}
 	removed := o.code == opDelete || o.code == opExpire && r.ExpireAt == 0 || Expired(r.ExpireAt, a.now)
 	if removed && !existed {
+		return
+	}
+	e := a.noteChange()
+	if e == nil {
 		return
 	}
 	e.at(a.now)
@@ -93,7 +105,7 @@ func (a *Applier) recordKeyed(existed bool) {
 
 // recordAllKeys records the flush or swap in a.op.
 func (a *Applier) recordAllKeys() {
-	if e := a.effects; e != nil {
+	if e := a.noteChange(); e != nil {
 		e.Ops = append(e.Ops, a.op.code, byte(a.op.flags))
 		e.AllKeys = true
 	}
@@ -104,7 +116,7 @@ func (a *Applier) recordApplied(ops []byte) (err error) {
 	for found := false; !found && err == nil; found = a.op.code == opTime {
 		ops, err = a.op.decode(ops)
 	}
-	if len(ops) > 0 {
+	if len(ops) > 0 && a.noteChange() != nil {
 		a.effects.at(a.op.expireAt)
 		a.effects.Ops = append(a.effects.Ops, ops...)
 	}

@@ -23,7 +23,7 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 		a.result = Result{Version: a.index, ExpireAt: a.op.expireAt}
 		a.emit(i)
 		s.Put(h, a.op.key, a.op.value, a.meta(a.op.expireAt))
-		if e := a.effects; e != nil {
+		if e := a.noteChange(); e != nil {
 			e.at(a.now)
 			e.Ops = AppendPut(e.Ops, a.op.key, a.op.value, PutOp{ExpireAt: a.op.expireAt})
 		}
@@ -79,9 +79,7 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 	if o := a.observer(); o != nil {
 		a.notify(o, live)
 	}
-	if a.effects != nil {
-		a.recordKeyed(live)
-	}
+	a.recordKeyed(live)
 }
 
 // Find implements Data.
@@ -123,7 +121,7 @@ func (a *Applier) execCall(i int) {
 	a.result = Result{Kind: ResultReply}
 	if c.end() {
 		a.result.Version = a.index
-		if c.effects != nil {
+		if a.noteChange() != nil {
 			a.recordCall()
 		}
 	}

@@ -32,6 +32,7 @@ const (
 
 	opTransaction = 20
 	opFlushed     = 21
+	opTimeline    = 22
 )
 
 // OpFlags are the options of an op. They are part of the log's format.
@@ -121,6 +122,7 @@ var formats = [...]struct {
 
 	opTransaction: {0, hasValue},
 	opFlushed:     {0, hasDelta},
+	opTimeline:    {0, hasDelta},
 }
 
 // PutOp are the options of AppendPut.
@@ -212,6 +214,21 @@ func (o *op) swapped() (a, b int) { return int(o.flags & 0xf), int(o.flags >> 4)
 // AppendClock appends an op that changes nothing. Its purpose is the entry's stamp: it advances the log
 // time, so that the sweeper can remove expired entries.
 func AppendClock(dst []byte) []byte { return append(dst, opClock, 0) }
+
+// AppendTimeline appends an op that changes no data, and begins a history.Timeline. It must be the only op of
+// an entry without a session.
+func AppendTimeline(dst []byte, timeline uint32) []byte {
+	return appendNumber(append(dst, opTimeline, 0), int64(timeline))
+}
+
+// TimelineOf returns the timeline that an entry begins; 0: none.
+func TimelineOf(entry []byte) uint32 {
+	const opBytes = 2 + 8
+	if len(entry) != HeaderBytes+opBytes || entry[HeaderBytes] != opTimeline {
+		return 0
+	}
+	return le.Uint32(entry[HeaderBytes+2:])
+}
 
 // AppendCheck appends an op that changes nothing. If key does not have this version (0: absent), no
 // op of the entry is executed, and the result of each is VersionMismatch.

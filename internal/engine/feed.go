@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -58,6 +59,7 @@ type feedReader struct {
 	key       string
 	prefix    bool
 	from      wire.Place
+	timeline  history.Timeline // of from, and then that of the reply
 }
 
 // readFeed executes a native WATCH.
@@ -68,6 +70,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		return false, err
 	}
 	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
+	f.timeline = history.Timeline(body.Timeline)
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
 		f.prefix = true
 		f.partition, err = e.numbered(body.Partition, r.Clustered)
@@ -99,6 +102,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		e.feeds.waiting.Add(1)
 		defer e.feeds.waiting.Add(-1)
 		later.W.Buf, err = read(limit)
+		later.Head.Version = uint64(f.timeline)
 		later.Waited = true
 		later.Position = f.partition.Latest()
 		return cmp.Or(request.MayStillWatch(c.client, []byte(f.key), f.prefix), err)
@@ -137,6 +141,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 		}
 		f.renew(changes.Until)
 		if len(changes.Bodies) > 0 || over {
+			f.timeline = changes.Timeline
 			e.feeds.sent.Add(uint64(len(changes.Bodies)))
 			return wire.AppendWatchReply(nil, changes.Next, changes.Bodies), nil
 		}
@@ -169,14 +174,16 @@ func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
 func (f *feedReader) changes() (node.Changes, error) {
 	e := f.engine
 	changes, ok := e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
-	if ok {
+	if ok && f.checkTimeline() == nil {
 		return changes, nil
 	}
 	if _, err := e.AwaitPermit(f.partition); err != nil {
 		return changes, err
 	}
 	changes, ok = e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
-	switch {
+	switch forked := f.checkTimeline(); {
+	case forked != nil:
+		return changes, wire.NewError(wire.OtherTimeline, forked.Error())
 	case ok:
 		return changes, nil
 	case !f.prefix && e.Partition([]byte(f.key)) != f.partition:
@@ -184,6 +191,15 @@ func (f *feedReader) changes() (node.Changes, error) {
 	}
 	e.feeds.compacted.Add(1)
 	return changes, errCompacted
+}
+
+// checkTimeline returns an error if the place is from another log.
+func (f *feedReader) checkTimeline() error {
+	seen := history.Cursor{Partition: f.partition.Number, Index: f.from.Index, Timeline: f.timeline}
+	if f.from.Seen == 0 {
+		seen.Index--
+	}
+	return f.partition.Lineage().Check(seen)
 }
 
 // renew extends the feed if its time is soon over.

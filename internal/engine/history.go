@@ -120,7 +120,8 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 	encoded := page.Append(nil)
 	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > room || h.Offset > 0); {
 		n = max(n/2, 1)
-		page = history.Page{After: page.After, Last: page.Records[n-1].Index, Records: page.Records[:n]}
+		page.Last, page.Complete = page.Records[n-1].Index, 0
+		page.Records = page.Records[:n]
 		encoded = page.Append(encoded[:0])
 		if n == 1 {
 			break
@@ -136,7 +137,7 @@ func (h *historyReader) page() (history.Page, error) {
 		return history.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := track.Read(h.After)
+		page, _, err := h.partition.ReadHistory(h.After)
 		if err == nil && page.Last == h.After {
 			err = &history.GapError{Partition: h.partition.Number, After: h.After}
 		}
@@ -149,7 +150,7 @@ func (h *historyReader) page() (history.Page, error) {
 		return history.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := track.Read(h.After); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadHistory(h.After); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -160,7 +161,7 @@ func (h *historyReader) page() (history.Page, error) {
 	if _, end, _ = h.partition.History(); end.Index < h.After { // it has not failed above
 		return history.Page{}, errAhead
 	}
-	page, atEnd, err := track.Read(h.After)
+	page, atEnd, err := h.partition.ReadHistory(h.After)
 	if atEnd {
 		page.Complete = complete
 	}

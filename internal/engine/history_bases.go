@@ -41,16 +41,16 @@ func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
 
 // onlyEvents removes all records but flushes and swaps from a page. It extends the page until it has one.
 func (h *historyReader) onlyEvents(page *history.Page) {
-	track, _, _ := h.partition.History() // it has returned the page
 	for left := eventPages; ; left-- {
 		page.KeepEvents()
 		if len(page.Records) > 0 || left == 0 {
 			return
 		}
-		next, _, err := track.Read(page.Last)
+		next, _, err := h.partition.ReadHistory(page.Last)
 		if err != nil || next.Last == page.Last { // the next request meets the error
 			return
 		}
 		page.Last, page.Records = next.Last, next.Records
+		page.Lineage = nil // it ends too early, so the client asks for all
 	}
 }

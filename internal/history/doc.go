@@ -19,22 +19,28 @@
 // the Merger may deliver b first. A flush, a swap and the barrier of a backup are batches of all
 // partitions, so exactly the earlier writes come before them.
 //
+// # Timelines
+//
+// A log that was set back gives its indexes to other writes. So a [Cursor] also names a [Timeline], and a page
+// has the [Lineage] of its indexes. A Merger refuses a page that does not continue its cursor.
+//
 // # Encoding
 //
 // Numbers are uvarints, and bytes follow their length. A list is its length and its items.
 //
-//	page     after | last | complete | records, up to the end
+//	page     after | last | complete | changed | epoch | counter | lineage | records, up to the end
+//	lineage  list of (timeline | first index)
 //	record   flags u8 | index | time | optional fields | ops
 //	         flag 1   batch: epoch | counter | list of (partition | index)
 //	         flag 2   split: new partition | its first slot
 //	         flag 4   the log time before it went back
 //	         flag 8   no field: the ops flush or swap
 //	         flag 16  the databases that a script has flushed, as bits
-//	end      partition | index | epoch | counter | list of children
+//	end      partition | index | epoch | counter | list of children | lineage
 //	command  database + 1 | time | list of the places of keys | list of arguments
 //
 // A file has the pages of one partition, without a gap between them. Its numbers are little-endian.
 //
-//	header   "VegaChg\0" | version u32 | partition u32
+//	header   "VegaHist" | version u32 | partition u32
 //	block    length u32 | CRC-32C of the page u32 | page
 package history

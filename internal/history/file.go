@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	fileMagic   = "VegaChg\x00"
+	fileMagic   = "VegaHist"
 	fileVersion = 1
 
 	// HeaderBytes is the offset of the first block in a file.

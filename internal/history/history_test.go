@@ -79,7 +79,7 @@ func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 	for range rapid.IntRange(0, 40).Draw(t, "steps") {
 		l.step(t, solo)
 		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < founding && len(l.last) == founding {
-			uneven[p] = Cursor{p, l.last[p], l.passed[p]}
+			uneven[p] = Cursor{Partition: p, Index: l.last[p], Passed: l.passed[p]}
 		}
 	}
 	return l, uneven
@@ -123,7 +123,7 @@ func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T
 				}
 				return nil
 			})
-			position, _ = ParsePosition(m.Position().String())
+			_, position, _ = ParsePosition(m.Position().Text("5f1c09ab"))
 		}
 		slices.Sort(j.seen)
 		if len(j.seen) != len(l.parts) || len(slices.Compact(j.seen)) != len(l.parts) {
@@ -206,7 +206,7 @@ func TestTransaction_HasEachFlushOnceBetweenTheCommandsOfAllParts(t *testing.T) 
 	}
 }
 
-var samplePage = Page{After: 4, Last: 9, Records: []Record{
+var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Lineage: Lineage{{1, 0}, {7, 2}}, Records: []Record{
 	{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true, Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
 	{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
 }}
@@ -235,6 +235,34 @@ func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
 	}
 }
 
+func TestPosition_NamesEachTimelineOnce(t *testing.T) {
+	const text = "5f1c09ab/3:0,1:5@00000001,0:17@9f3c01aa,2:9"
+	p := Position{{Index: 17, Timeline: 0x9f3c01aa}, {Partition: 1, Index: 5, Timeline: 1},
+		{Partition: 2, Index: 9, Timeline: 0x9f3c01aa}, {Partition: 3}}
+	cluster, parsed, err := ParsePosition(p.Text("5f1c09ab0123"))
+	if got := NewMerger(parsed).Position(); err != nil || !slices.Equal(got, p) || p.Text(cluster) != text {
+		t.Errorf("%s is %v: %v", p.Text(cluster), got, err)
+	}
+}
+
+func TestLineage_RefusesACursorAfterAFork(t *testing.T) {
+	l := Lineage{{1, 0}, {7, 10}, {8, 20}}
+	for c, valid := range map[Cursor]bool{
+		{Index: 9, Timeline: 1}: true, {Index: 10, Timeline: 1}: false, {Index: 19, Timeline: 7}: true,
+		{Index: 20, Timeline: 7}: false, {Index: 15, Timeline: 9}: false, {Index: 15}: true,
+	} {
+		if err := l.Check(c); (err == nil) != valid {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	for i := range maxBranches - 1 {
+		l = l.With(Branch{Timeline(100 + i), uint64(100 + i)})
+	}
+	if len(l) != maxBranches || l.Check(Cursor{Index: 19, Timeline: 7}) == nil || l.At(20) != 8 {
+		t.Errorf("%d branches, from %v", len(l), l[0])
+	}
+}
+
 func TestFileName_RoundTrips(t *testing.T) {
 	for _, want := range []FileName{{3, 17, 0, 0}, {0, 0, 905, 1766080012345}} {
 		if got, ok := ParseFileName(want.String()); !ok || got != want {
@@ -248,7 +276,7 @@ func TestFileName_RoundTrips(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(samplePage.Append(nil))
-	f.Add((&End{Cursor{1, 2, BatchID{3, 4}}, []int{5}}).Append(nil))
+	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []int{5}, samplePage.Lineage}).Append(nil))
 	f.Add((&Command{Database: 1, Args: [][]byte{[]byte("DEL"), []byte("k")}, Keys: []int{1}}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeEnd(b)

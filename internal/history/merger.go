@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -43,8 +44,9 @@ type Merger struct {
 type queue struct {
 	Cursor
 	records  []Record
-	last     uint64 // of the page
-	complete int64  // of the page
+	last     uint64  // of the page
+	complete int64   // of the page
+	lineage  Lineage // of the page
 	// delivered is a time up to which all acknowledged writes were delivered, unix ms.
 	delivered int64
 }
@@ -105,12 +107,19 @@ func (m *Merger) Complete() (complete int64) {
 	return complete
 }
 
-// Add takes the page after a cursor of Wanted.
+// Add takes the page after a cursor of Wanted. The error is a *TimelineError if the page is from another log.
 func (m *Merger) Add(partition int, page Page) error {
 	q := m.byNumber[partition]
 	if q == nil || len(q.records) > 0 || page.After != q.Index {
 		return fmt.Errorf("partition %d: the page after index %d is not the next one", partition, page.After)
 	}
+	if err := page.Lineage.Check(q.Cursor); err != nil {
+		return err
+	}
+	if page.Passed.Compare(q.Passed) > 0 {
+		q.Passed = page.Passed
+	}
+	q.lineage = page.Lineage
 	q.records = page.Records
 	q.last = page.Last
 	q.complete = page.Complete
@@ -118,11 +127,25 @@ func (m *Merger) Add(partition int, page Page) error {
 	return nil
 }
 
+// addResult is Add for the results of Source.Read. It prefers a *TimelineError to the gap that a fork may cause.
+func (m *Merger) addResult(partition int, page Page, err error) error {
+	if err != nil {
+		return cmp.Or(page.Lineage.Check(m.byNumber[partition].Cursor), err)
+	}
+	return m.Add(partition, page)
+}
+
+// moveTo moves the cursor to an index of the page.
+func (q *queue) moveTo(index uint64) {
+	q.Index = index
+	q.Timeline = q.lineage.At(index)
+}
+
 // endPage moves the cursor to the end of a page that has no more records.
 func (q *queue) endPage() {
 	if len(q.records) == 0 {
 		q.records = nil
-		q.Index = q.last
+		q.moveTo(q.last)
 		q.delivered = max(q.delivered, q.complete)
 	}
 }
@@ -207,12 +230,12 @@ func (m *Merger) take(q *queue) {
 	r := &q.records[0]
 	m.next.Parts = append(m.next.Parts, Part{q.Partition, r})
 	q.records = q.records[1:]
-	q.Index = r.Index
+	q.moveTo(r.Index)
 	if r.Batch.ID != (BatchID{}) {
 		q.Passed = r.Batch.ID
 	}
 	if r.Split.At != 0 {
-		m.follow(Cursor{Partition: r.Split.Into, Index: r.Index})
+		m.follow(Cursor{Partition: r.Split.Into, Index: r.Index, Timeline: q.Timeline})
 		child := m.byNumber[r.Split.Into]
 		child.delivered = max(child.delivered, q.delivered)
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,37 +18,52 @@ type Cursor struct {
 	// others after it. It is needed only if a position may lie between the parts of a batch, as the
 	// snapshots of the partitions do. See replica.Group.Passed.
 	Passed BatchID
+	// Timeline is that of the entry at Index; 0: any.
+	Timeline Timeline
 }
 
 // Position has a cursor for each partition that exists at its place. It lacks the partitions of later splits.
 type Position []Cursor
 
-// String returns a form such as "0:17,1:5". It leaves out Cursor.Passed.
-func (p Position) String() string {
-	var text []byte
-	for i, c := range p {
+// ClusterDigits is how much of a cluster's id the text of a position has.
+const ClusterDigits = 8
+
+// Text returns a position in a cluster as people and programs store it: "5f1c09ab/0:17@00000001,2:9,1:5@9f3c01aa".
+// A timeline holds for the following cursors, too. A leader has the same one in all its partitions, so a text
+// has only a few. It leaves out Cursor.Passed.
+func (p Position) Text(cluster string) string {
+	text := fmt.Appendf(nil, "%.*s/", ClusterDigits, cluster)
+	var timeline Timeline
+	byTimeline := func(a, b Cursor) int { return cmp.Compare(a.Timeline, b.Timeline) }
+	for i, c := range slices.SortedStableFunc(slices.Values(p), byTimeline) {
 		if i > 0 {
 			text = append(text, ',')
 		}
 		text = append(strconv.AppendInt(text, int64(c.Partition), 10), ':')
 		text = strconv.AppendUint(text, c.Index, 10)
+		if c.Timeline != timeline {
+			timeline = c.Timeline
+			text = fmt.Appendf(text, "@%v", timeline)
+		}
 	}
 	return string(text)
 }
 
-// ParsePosition reads the result of Position.String.
-func ParsePosition(text string) (Position, error) {
-	var p Position
-	for part := range strings.SplitSeq(text, ",") {
+// ParsePosition reads the result of Position.Text.
+func ParsePosition(text string) (cluster string, p Position, err error) {
+	cluster, cursors, _ := strings.Cut(text, "/")
+	var timeline Timeline
+	for part := range strings.SplitSeq(cursors, ",") {
+		part, badTimeline := timeline.Cut(part)
 		name, place, _ := strings.Cut(part, ":")
 		number, badNumber := strconv.ParseUint(name, 10, 14)
 		index, badIndex := strconv.ParseUint(place, 10, 63)
-		if badNumber != nil || badIndex != nil || p.has(int(number)) {
-			return nil, fmt.Errorf("%.80q is not a position in the history", text)
+		if cmp.Or(badTimeline, badNumber, badIndex) != nil || p.has(int(number)) || len(cluster) != ClusterDigits {
+			return "", nil, fmt.Errorf("%.80q is not a position of a change feed", text)
 		}
-		p = append(p, Cursor{Partition: int(number), Index: index})
+		p = append(p, Cursor{Partition: int(number), Index: index, Timeline: timeline})
 	}
-	return p, nil
+	return cluster, p, nil
 }
 
 func (p Position) has(partition int) bool {
@@ -58,6 +74,8 @@ func (p Position) has(partition int) bool {
 type End struct {
 	Cursor
 	Children []int // the partitions that were split off before it
+	// Lineage may end with a branch after Index, which the next entry will begin.
+	Lineage Lineage
 }
 
 // Append appends the encoding.
@@ -66,16 +84,18 @@ func (e *End) Append(dst []byte) []byte {
 	for _, child := range e.Children {
 		dst = varint.Append(dst, uint64(child))
 	}
-	return dst
+	return e.Lineage.append(dst)
 }
 
 // DecodeEnd returns an End, or ErrDamaged.
 func DecodeEnd(b []byte) (e End, err error) {
 	d := decoderOf(b)
-	e.Cursor = Cursor{d.below(MaxPartitions), d.Number(), BatchID{d.Number(), d.Number()}}
+	e.Cursor = Cursor{Partition: d.below(MaxPartitions), Index: d.Number(), Passed: BatchID{d.Number(), d.Number()}}
 	for range d.Count(1) {
 		e.Children = append(e.Children, d.below(MaxPartitions))
 	}
+	e.Lineage = d.lineage()
+	e.Timeline = e.Lineage.At(e.Index)
 	if d.Failed || len(d.Unread) > 0 {
 		return End{}, ErrDamaged
 	}

@@ -149,12 +149,20 @@ type Page struct {
 	// Complete is a time in unix ms: every write to the partition that was acknowledged before it has an
 	// index up to Last. 0: not known.
 	Complete int64
-	Records  []Record
+	// Changed is the index of the last change up to After; only blocks of files have it. A reader from there on
+	// misses nothing if the files between are gone. But they may have had parts of batches without ops.
+	Changed uint64
+	// Passed is a Cursor.Passed for the place before the first record, so that nobody waits for such parts.
+	Passed BatchID
+	// Lineage has at least the timelines from After to Last; empty: the source does not know them.
+	Lineage Lineage
+	Records []Record
 }
 
 // Append appends the encoding. More records can be appended to it.
 func (p *Page) Append(dst []byte) []byte {
-	dst = varint.Append(dst, p.After, p.Last, uint64(p.Complete))
+	dst = varint.Append(dst, p.After, p.Last, uint64(p.Complete), p.Changed, p.Passed.Epoch, p.Passed.Counter)
+	dst = p.Lineage.append(dst)
 	for i := range p.Records {
 		dst = p.Records[i].Append(dst)
 	}
@@ -164,7 +172,9 @@ func (p *Page) Append(dst []byte) []byte {
 // DecodePage returns a page whose ops are views into b, or ErrDamaged.
 func DecodePage(b []byte) (Page, error) {
 	d := decoderOf(b)
-	p := Page{After: d.Number(), Last: d.Number(), Complete: int64(d.Number())}
+	p := Page{After: d.Number(), Last: d.Number(), Complete: int64(d.Number()), Changed: d.Number()}
+	p.Passed = BatchID{d.Number(), d.Number()}
+	p.Lineage = d.lineage()
 	previous := p.After
 	for len(d.Unread) > 0 {
 		r := d.record()

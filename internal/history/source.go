@@ -10,7 +10,8 @@ import (
 type Source interface {
 	// Read returns the page of a partition after an index. If it has nothing more, Page.Last is that
 	// index; a running cluster first waits for a while. The error is a *GapError if later records exist,
-	// but not the next ones. Follow calls Read concurrently for different partitions.
+	// but not the next ones; the page may have a lineage even then.
+	// Follow calls Read concurrently for different partitions.
 	Read(ctx context.Context, partition int, after uint64) (Page, error)
 }
 
@@ -36,10 +37,7 @@ func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction
 					continue
 				}
 				page, err := source.Read(ctx, c.Partition, c.Index)
-				if err == nil {
-					err = m.Add(c.Partition, page)
-				}
-				if err != nil {
+				if err := m.addResult(c.Partition, page, err); err != nil {
 					return err
 				}
 				ended[c.Partition] = page.Last == c.Index
@@ -121,9 +119,9 @@ func receive(ctx context.Context, results <-chan fetched, m *Merger, reading map
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	for r.err == nil {
+	for {
 		delete(reading, r.partition)
-		if err := m.Add(r.partition, r.page); err != nil {
+		if err := m.addResult(r.partition, r.page, r.err); err != nil {
 			return err
 		}
 		select {
@@ -132,5 +130,4 @@ func receive(ctx context.Context, results <-chan fetched, m *Merger, reading map
 			return nil
 		}
 	}
-	return r.err
 }

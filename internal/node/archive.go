@@ -113,13 +113,9 @@ func (n *Node) HistoryEnd(ctx context.Context, partition int) (uint64, error) {
 	return end.Index, err
 }
 
-// ReadHistory is recorder.Track.Read. Call SyncHistory before the records leave the node.
+// ReadHistory is Partition.ReadHistory. Call SyncHistory before the records leave the node.
 func (n *Node) ReadHistory(partition int, after uint64) (page history.Page, atEnd bool, err error) {
-	track, _, err := n.partitions[partition].History()
-	if err != nil {
-		return page, false, err
-	}
-	return track.Read(after)
+	return n.partitions[partition].ReadHistory(after)
 }
 
 // SyncHistory waits until a power cut cannot undo the records that a single node has made of a partition. With

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -34,6 +35,7 @@ type backupFile interface {
 type backupPart struct {
 	partition *Partition
 	meta      snapshot.Meta
+	timeline  history.Timeline // of meta.Index
 	image     partialImage
 	ctx       context.Context // ends with close
 	cancel    context.CancelFunc
@@ -59,6 +61,7 @@ func (b *backups) capture(p *Partition) *backupPart {
 		partition: p,
 		image:     partialImage{p.Table.Image(), p.group.Moved()},
 		written:   make(chan struct{}),
+		timeline:  p.group.Lineage().Newest(),
 		meta: snapshot.Meta{
 			Group:      groupID(p.Number),
 			Term:       state.Term,
@@ -132,7 +135,8 @@ func (b *backups) write(part *backupPart) error {
 		part.mu.Lock()
 		defer part.mu.Unlock()
 		part.file = file.(backupFile)
-		part.info = nodeapi.BackupInfo{Partition: part.partition.Number, Size: size, Index: m.Index, Entries: entries}
+		part.info = nodeapi.BackupInfo{Partition: part.partition.Number, Size: size, Index: m.Index, Entries: entries,
+			Timeline: uint32(part.timeline)}
 	}
 	fs, dir := f.fs, "/"
 	options := snapshot.WriteOptions{Now: f.opts.Clock}

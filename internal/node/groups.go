@@ -113,6 +113,7 @@ func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
 		Locks:       &p.batch.PublishedLocks,
 		Commands:    p.commands,
 		Batches:     true,
+		Timeline:    g.worker.n.timeline,
 		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }

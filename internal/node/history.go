@@ -103,7 +103,7 @@ func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink comman
 // advance is replica.Group.Advance. p.mu is held, or no other goroutine uses p.
 func (p *Partition) advance(index, term uint64, conf *replica.Configuration) {
 	p.group.Advance(index, term, conf)
-	p.track().Advance(index)
+	p.track().Advance(p.group)
 }
 
 // join links the records of a single node's write to several partitions. These are locked and prepared.
@@ -134,9 +134,61 @@ func (p *Partition) History() (t *recorder.Track, end history.End, err error) {
 	end.Cursor = history.Cursor{
 		Partition: p.Number, Index: p.group.State().Index, Passed: history.BatchID(p.group.Passed()),
 	}
+	end.Lineage = p.lineage()
+	end.Timeline = end.Lineage.At(end.Index)
 	for _, split := range p.group.Splits() {
 		end.Children = append(end.Children, split.Into)
 	}
 	t.Reach(end.Index)
 	return t, end, nil
+}
+
+// Lineage returns the timelines of the log: see history.End.
+func (p *Partition) Lineage() history.Lineage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lineage()
+}
+
+// lineage returns the timelines of the log. On a restarted single node it includes the one that the next write
+// will begin, because a position beyond the end of the log is from another one. p.mu is held.
+func (p *Partition) lineage() history.Lineage {
+	if p.mode.Load() != modeSolo || !p.solo.needsTimeline(p) {
+		return p.group.Lineage()
+	}
+	return p.group.Lineage().With(history.Branch{Timeline: p.solo.timeline, From: p.group.Last() + 1})
+}
+
+// ReadHistory is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
+// is missing. The page has a lineage, unless it ends after the replica's last entry.
+func (p *Partition) ReadHistory(after uint64) (page history.Page, atEnd bool, err error) {
+	track, _, err := p.History()
+	if err != nil {
+		return page, false, err
+	}
+	page, atEnd, err = track.Read(after)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	g := p.group
+	applied := g.State().Index
+	if err != nil {
+		if g.Changed() > after || applied <= after {
+			return page, false, err
+		}
+		page.Last, atEnd = applied, true
+	}
+	if page.Last >= applied && len(page.Records) == 0 {
+		page.Passed = history.BatchID(g.Passed())
+	}
+	for _, split := range g.SplitRecords() {
+		if after < split.Index && split.Index <= page.Last &&
+			(len(page.Records) == 0 || split.Index < page.Records[0].Index) { // its file is gone
+			page.Last, atEnd = split.Index, false
+			page.Records = []history.Record{split}
+		}
+	}
+	if page.Last <= applied || page.Last == after {
+		page.Lineage = p.lineage().Between(after, page.Last)
+	}
+	return page, atEnd, nil
 }

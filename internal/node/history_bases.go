@@ -37,6 +37,7 @@ func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) history.Base {
 	// Not m.Stamp: that stands still while a batch is pending, but writes to other keys go on.
 	b := history.Base{Time: g.Stamp(), Holder: n.Holder()}
 	b.Cursor = history.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: history.BatchID(g.Passed())}
+	b.Timeline = g.Lineage().At(m.Index)
 	for _, split := range g.Splits() {
 		b.Children = append(b.Children, split.Into)
 	}

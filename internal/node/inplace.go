@@ -26,7 +26,7 @@ func (n *Node) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bo
 		return 0, false
 	}
 	if p.mode.Load() != modeSolo || n.admit() != nil || p.hold != nil || n.standby.on.Load() ||
-		p.group.LogTime().Ahead(now) || n.limit.strained() {
+		p.group.LogTime().Ahead(now) || n.limit.strained() || n.solo.needsTimeline(p) {
 		p.mu.Unlock()
 		return 0, false
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -107,7 +108,8 @@ type Node struct {
 	logger    *slog.Logger
 	nodeID    string
 	clusterID string
-	byDefault bool // nobody has chosen the number of partitions
+	timeline  history.Timeline // of the entries that this process adds to a log
+	byDefault bool             // nobody has chosen the number of partitions
 	startedAt time.Time
 	now       monoclock.Clock
 
@@ -155,6 +157,9 @@ func Open(o Options) (*Node, error) {
 		o.Adjust(&o)
 	}
 	n := newNode(withDefaults(o))
+	if err := n.chooseTimeline(); err != nil {
+		return nil, err
+	}
 	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}
@@ -193,6 +198,10 @@ func (n *Node) makeParts() {
 	n.topology.number.Store(1)
 	n.limit.memory, n.limit.evictor = n.memory, &n.evictor
 	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
+	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory
+		n.solo.timeline = n.timeline
+	}
+	n.standby.now = n.Now
 	n.sweeper.n = n
 	n.evictor.init(n)
 	n.restorer = restorer{
@@ -242,6 +251,17 @@ func withDefaults(o Options) Options {
 	}
 	o.SnapshotKeep = max(o.SnapshotKeep, 1)
 	return o
+}
+
+// chooseTimeline sets n.timeline. A node cannot know whether its directory is a copy, or was set back. So each
+// start counts as a fork.
+func (n *Node) chooseTimeline() error {
+	var random [4]byte
+	if _, err := io.ReadFull(n.opts.Rand, random[:]); err != nil {
+		return fmt.Errorf("choose a timeline: %w", err)
+	}
+	n.timeline = max(history.Timeline(le.Uint32(random[:])), history.FirstTimeline+1)
+	return nil
 }
 
 // openDataDir opens or creates the data directory and locks it.

@@ -61,6 +61,7 @@ type Partition struct {
 	nodeClientMemory *clientMemory
 	backups          *backups
 	standby          *standby
+	solo             *soloWriter
 
 	positions positions // log positions that replies wait for
 

@@ -29,6 +29,7 @@ func (n *Node) makePartitions(count int) {
 	for i := range n.partitions {
 		p := &Partition{
 			standby:          &n.standby,
+			solo:             &n.solo,
 			Number:           i,
 			Table:            tables.unused,
 			tables:           tables,

@@ -6,8 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -18,10 +20,37 @@ type soloWriter struct {
 	policy    wal.SyncPolicy
 	clustered *atomic.Bool // of the node
 	fatal     func(doing string, err error)
+	// timeline is begun before the first write to each partition; 0: the directory is new. So a start alone
+	// writes nothing, and needs no space.
+	timeline history.Timeline
+}
+
+// needsTimeline reports whether the next entry of p must begin a timeline. The partition is locked.
+func (w *soloWriter) needsTimeline(p *Partition) bool {
+	return w.timeline != 0 && p.group.Lineage().Newest() != w.timeline && !mutant.On(mutant.SameTimeline)
+}
+
+// beginTimeline writes the entry that must precede a part, if any. The partition is locked.
+func (w *soloWriter) beginTimeline(part *Part, pending *pendingCallbacks) error {
+	p := part.Partition
+	if !w.needsTimeline(p) {
+		return nil
+	}
+	entry := command.AppendTimeline(command.Begin(nil), uint32(w.timeline))
+	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, own: part.own}, p.group.Stamp(), pending)
+	return err
 }
 
 // write executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
 func (w *soloWriter) write(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+	if err := w.beginTimeline(part, pending); err != nil {
+		return 0, err
+	}
+	return w.writeEntry(part, now, pending)
+}
+
+// writeEntry is write on the present timeline.
+func (w *soloWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	index := p.rec.Index
@@ -52,6 +81,9 @@ func (w *soloWriter) write(part *Part, now int64, pending *pendingCallbacks) (po
 func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
+		if err := w.beginTimeline(&part, pending); err != nil {
+			return 0, err
+		}
 		if p.group.LogTime().Ahead(now) {
 			// setting log time back locks the whole table, so it needs an entry of its own
 			if _, err := w.write(&Part{

@@ -43,7 +43,13 @@ type standby struct {
 	// complete is the follower's last report: the cluster has all writes that its source has acknowledged before
 	// this time, unix ms. It is 0 after a start, which is safe: log time then stands still.
 	complete atomic.Int64
+	// problem is why the follower cannot keep the standby usable; nil: it has made progress since it said so.
+	problem atomic.Pointer[string]
+	now     func() int64 // unix ms
 }
+
+// maxStandbyLag is the lag from which a standby counts as unusable. A failover at either site takes less.
+const maxStandbyLag = 10 * time.Second
 
 // IsStandby reports whether the cluster refuses the writes of clients.
 func (n *Node) IsStandby() bool { return n.standby.on.Load() }
@@ -52,12 +58,19 @@ func (n *Node) IsStandby() bool { return n.standby.on.Load() }
 func (s *standby) update(view *meta.State) {
 	if on := view != nil && view.Standby(); on != s.on.Load() {
 		s.complete.Store(0)
+		s.problem.Store(nil)
 		s.on.Store(on)
 	}
 }
 
-// report takes a time for complete.
-func (s *standby) report(complete int64) {
+// report takes a follower's report.
+func (s *standby) report(complete int64, problem string) {
+	switch {
+	case problem != "":
+		s.problem.Store(&problem)
+	case complete > s.complete.Load():
+		s.problem.Store(nil)
+	}
 	for was := s.complete.Load(); was < complete && !s.complete.CompareAndSwap(was, complete); {
 		was = s.complete.Load()
 	}
@@ -68,7 +81,18 @@ func (s *standby) status() *wire.StandbyStatus {
 	if !s.on.Load() {
 		return nil
 	}
-	return &wire.StandbyStatus{CompleteMs: s.complete.Load()}
+	const advice = "does vega-client follow run, and what does it print?"
+	status := &wire.StandbyStatus{CompleteMs: s.complete.Load()}
+	lag := time.Duration(s.now()-status.CompleteMs) * time.Millisecond
+	switch problem := s.problem.Load(); {
+	case problem != nil:
+		status.Problem = *problem
+	case status.CompleteMs == 0:
+		status.Problem = "no follower has reported a complete copy: " + advice
+	case lag > maxStandbyLag:
+		status.Problem = fmt.Sprintf("it may lack the writes of the last %v: %s", lag.Round(time.Second), advice)
+	}
+	return status
 }
 
 // expiryTime returns the time up to which expired keys may be deleted. Both times are unix ms.
@@ -113,6 +137,7 @@ func (s *standby) admitPart(part *Part) error {
 type standbyCall struct {
 	Await    string `json:"await,omitempty"` // a value of the setting
 	Complete int64  `json:"complete,omitempty"`
+	Problem  string `json:"problem,omitempty"`
 }
 
 // standbyTimeout is how long a node waits for the others, unless they have to finish their writes.
@@ -131,11 +156,12 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	body, err := json.Marshal(standbyCall{r.Value, r.CompleteMs})
+	body, err := json.Marshal(standbyCall{r.Value, r.CompleteMs, r.Problem})
 	if err != nil {
 		return nil, err
 	}
-	members := n.meta.view.Load().Members
+	view := n.meta.view.Load()
+	members := view.Members
 	statuses, errs := make([]wire.StandbyStatus, len(members)), make([]error, len(members))
 	var all sync.WaitGroup
 	for i := range members {
@@ -145,6 +171,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	}
 	all.Wait()
 	reply := wire.AdminStandbyReply{Standby: n.standby.status()}
+	reply.Promoted = view.Setting(meta.SettingStandby) == switchOff
 	for i := range members {
 		if errs[i] != nil {
 			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, errs[i]))
@@ -156,13 +183,9 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 }
 
 func (n *Node) setStandby(ctx context.Context, value string) error {
-	op := &meta.SetSetting{Key: meta.SettingStandby}
-	if value == switchOn {
-		op.Value = switchOn
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	_, err := n.admin.commit(ctx, op)
+	_, err := n.admin.commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
 	return err
 }
 
@@ -202,7 +225,7 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 			}
 		}
 	}
-	n.standby.report(call.Complete)
+	n.standby.report(call.Complete, call.Problem)
 	return json.Marshal(n.standby.status())
 }
 

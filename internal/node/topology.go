@@ -52,11 +52,12 @@ func (n *Node) Topology() (*wire.Topology, uint64) {
 		view := n.meta.view.Load()
 		if n.cluster == nil || view == nil || !n.clustered.Load() {
 			t := singleNodeTopology(n.clusterID, n.nodeID, n.slots.Load().Len(), view)
-			t.Firsts = n.slots.Load().Firsts()
+			t.Firsts, t.Standby = n.slots.Load().Firsts(), n.IsStandby()
 			return t
 		}
 		t := n.cluster.makeTopology(view)
 		t.ClusterID, t.Firsts = n.clusterID, n.slots.Load().Firsts()
+		t.Standby = n.IsStandby()
 		return t
 	})
 }

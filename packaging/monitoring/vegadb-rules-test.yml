@@ -129,17 +129,3 @@ tests:
             exp_annotations:
               summary: "archive does not work on a: vega-client cluster status says why, and what to do"
               runbook: docs/operations.md#look-at-it
-
-  - interval: 15s
-    input_series: # the follower reports to node a until minute 2, and never reaches node b
-      - {series: 'vegadb_standby_lag_seconds{job="second", instance="a"}', values: '0x8 15+15x20'}
-      - {series: 'vegadb_standby_lag_seconds{job="second", instance="b"}', values: '600+15x30'}
-    alert_rule_test:
-      - {eval_time: 2m, alertname: VegaDBStandbyBehind, exp_alerts: []}
-      - eval_time: 5m
-        alertname: VegaDBStandbyBehind
-        exp_alerts:
-          - exp_labels: {job: second, severity: page}
-            exp_annotations:
-              summary: "the standby second is 3m 0s behind its source: does its follower run?"
-              runbook: docs/operations.md#a-standby-cluster

@@ -104,14 +104,6 @@ groups:
           summary: "{{ $labels.instance }} closes connections of clients that ask for more than they read"
           runbook: docs/operations.md#when-something-is-wrong
 
-      - alert: VegaDBStandbyBehind
-        expr: min by (job) (vegadb_standby_lag_seconds) > 60
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "the standby {{ $labels.job }} is {{ humanizeDuration $value }} behind its source: does its follower run?"
-          runbook: docs/operations.md#a-standby-cluster
-
       # Certificates and clocks
       - alert: VegaDBCertificateExpires
         expr: vegadb_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400

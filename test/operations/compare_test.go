@@ -16,7 +16,7 @@ var changing = []struct {
 }{
 	{regexp.MustCompile(`\b[0-9a-f]{32}\b`), "ID"},
 	{regexp.MustCompile(`\b[0-9a-f]{8}\b`), "ID"},
-	{regexp.MustCompile(`--from ID/\S+`), "--from POSITION"},
+	{regexp.MustCompile(`(--from|feed:) ID/\S+`), "$1 POSITION"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`), "TIME"},
 	{regexp.MustCompile(`(undo reaches back to) .*`), "$1 TIME"},
 	{regexp.MustCompile(`^\d+ (\S+ FLUSHALL \w+) \S+$`), "N $1 CLIENT"},

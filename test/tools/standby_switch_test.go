@@ -1,8 +1,11 @@
 package tools
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
@@ -277,5 +281,92 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 			}
 			break
 		}
+	})
+}
+
+func TestStandby_StaysPromotedUntilItIsReplaced(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, source := start(t, 1, 1)
+		to := startNode(t, 1)
+		run(t, source, words("RPUSH", "jobs", "pay"))
+		f := startFollower(t, &standby.Follower{Source: source, Target: to.db})
+		f.await()
+		if _, err := standby.Promote(t.Context(), to.db, false); errors.Join(err, f.result()) != nil {
+			t.Fatal(err, f.err)
+		}
+		run(t, to.db, words("LPOP", "jobs"))
+		to.restart()
+		if err := startFollower(t, &standby.Follower{Source: source, Target: to.db}).result(); err != standby.ErrWasPromoted {
+			t.Errorf("the old follower: %v", err)
+		}
+		run(t, to.db, words("SET", "k", 1))
+		startFollower(t, &standby.Follower{Source: source, Target: to.db, Replace: true}).awaitEqual()
+	})
+}
+
+func TestStandby_CallsItselfAReplica(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, db := start(t, 3, 1)
+		for value, want := range map[string]string{"on": "slave slave replica", "off": "master master master"} {
+			if _, err := db.Admin(t.Context(), (&wire.AdminRequest{Op: wire.AdminStandby, Value: value}).Append(nil)); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range c.Nodes() {
+				conn := dial(t, n.ProxyAddr())
+				info, _ := conn.Do("INFO", "replication")
+				role, _ := conn.Do("ROLE")
+				hello, _ := conn.Do("HELLO")
+				_, inInfo, _ := strings.Cut(strings.Fields(string(info.Bulk))[2], "role:")
+				if got := fmt.Sprintf("%s %s %s", inInfo, role.Elements[0].Bulk, hello.Elements[11].Bulk); got != want {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			}
+			suite.EventuallySucceeds(t, func() error { // a router learns it there
+				if topology, err := db.Topology(t.Context()); topology.Standby != (value == "on") {
+					return fmt.Errorf("the topology has not changed: %v", err)
+				}
+				return nil
+			})
+		}
+	})
+}
+
+func TestStandby_HasAProblemWhileItCannotBeUsed(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		source, target := startSite(t, 1, 1), startSite(t, 1, 1)
+		await := func(want string) {
+			t.Helper()
+			suite.EventuallySucceeds(t, func() error {
+				var status wire.ClusterStatus
+				text, err := target.db.Admin(t.Context(), (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil))
+				if err := errors.Join(err, json.Unmarshal(text, &status)); err != nil {
+					return err
+				}
+				if got := status.Standby.Problem; !strings.Contains(got, want) || want == "" && got != "" {
+					return fmt.Errorf("the problem is %q, want %q", got, want)
+				}
+				return nil
+			})
+		}
+		f := startFollower(t, &standby.Follower{Source: source.db, Target: target.db})
+		f.await()
+		await("")
+		f.stop()
+		await("may lack the writes")
+		target.restart(func(int, string) error { return nil })
+		await("no follower has reported")
+
+		run(t, source.db, words("SET", "missed", 1))
+		if err := source.Nodes()[0].Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		source.restart(func(_ int, dir string) error { return os.RemoveAll(filepath.Join(dir, "history")) })
+		startFollower(t, &standby.Follower{Source: source.db, Target: target.db})
+		await("needs a new copy")
+		startFollower(t, &standby.Follower{Source: source.db, Target: target.db, Replace: true})
+		await("")
 	})
 }

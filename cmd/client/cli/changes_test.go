@@ -32,7 +32,7 @@ func TestChanges_PrintsChanges(t *testing.T) {
 	}
 	first, second := set("c"), set("d")
 	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,
-		fmt.Sprintf(`{"key":"k","position":"%s","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
+		fmt.Sprintf(`{"key":"k","position":"%s@00000001","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
 }
 
 func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {

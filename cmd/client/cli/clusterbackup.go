@@ -152,12 +152,13 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	took := a.env.Now().Sub(begin)
-	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s",
+	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nposition in the change feed: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
-		byteSize(m.Bytes), dir, span(took))
+		byteSize(m.Bytes), dir, span(took), m.Position)
 	return a.printResult(words, map[string]any{
 		"dir":        dir.String(),
 		"cluster_id": m.ClusterID,
+		"position":   m.Position,
 		"partitions": m.Partitions,
 		"entries":    m.Entries,
 		"bytes":      m.Bytes,

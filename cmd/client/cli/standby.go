@@ -76,6 +76,8 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	switch {
 	case errors.Is(err, standby.ErrNotEmpty):
 		return refused(err.Error(), "--replace deletes it")
+	case errors.Is(err, standby.ErrWasPromoted):
+		return refused(err.Error(), "stop this follower; --replace deletes the data, and makes it a standby again")
 	case errors.Is(err, standby.ErrNeedsCopy):
 		return refused(err.Error(), "it keeps its data; --replace deletes that, and copies anew")
 	case err == nil:

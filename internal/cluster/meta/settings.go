@@ -77,11 +77,11 @@ func (s *State) Setting(key string) string {
 	return ""
 }
 
-// SettingStandby is set while the cluster is a standby.
+// SettingStandby is "on" while the cluster is a standby, and "off" when it has been one.
 const SettingStandby = "standby"
 
 // Standby reports whether the cluster refuses the writes of clients.
-func (s *State) Standby() bool { return s.Setting(SettingStandby) != "" }
+func (s *State) Standby() bool { return s.Setting(SettingStandby) == "on" }
 
 // SetUsers replaces the users of the whole cluster, unless they have changed since the proposer has read
 // them (compare-and-swap). The proposer must check the text.

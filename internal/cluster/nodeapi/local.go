@@ -71,6 +71,8 @@ type State interface {
 	Clustered() bool
 	// Isolated reports whether the node has found no leader since its start, and so has no newer data.
 	Isolated() bool
+	// IsStandby reports whether the cluster refuses the writes of clients.
+	IsStandby() bool
 	// Topology returns the nodes and leaders. version changes with them. The caller must not change t.
 	Topology() (t *wire.Topology, version uint64)
 	// OnTopology registers f, which is called when the topology may have changed. f must not block.
@@ -170,5 +172,6 @@ type BackupInfo struct {
 	Partition int
 	Size      int64  // of the file, in bytes
 	Index     uint64 // log index of the partition at which the file is an image
+	Timeline  uint32 // of that index
 	Entries   uint64
 }

@@ -43,6 +43,10 @@
 // An entry with command.AppendSplit makes a new group from the upper slots of this one: see
 // Group.Fork and fork.go in package node.
 //
+// # Timelines
+//
+// A new leader's first proposal names its timeline, and a group remembers where each one began (timeline.go).
+//
 // # Transactions across partitions
 //
 // A group applies the messages of package txn (participant.go; testdata/participant has traces). A prepared batch

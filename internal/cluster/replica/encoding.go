@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -34,6 +35,9 @@ type Replica struct {
 // stateVersion is the version of a group's encoded state.
 const stateVersion = 1
 
+// hasOutline is a flag in the byte of the version.
+const hasOutline = 0x80
+
 var errState = errors.New("not a group's state")
 
 // groupState is the replicated state of a group besides the table.
@@ -42,6 +46,8 @@ type groupState struct {
 	sessions *Sessions
 	watches  *watches // nil: no key is watched
 	borders  borders
+	// outline is a page with only the splits of the group. Its field Changed is for the last applied entry.
+	outline history.Page
 
 	participant participant
 	logTime     int64 // only in an encoding with a pending batch; see participant.append
@@ -49,12 +55,13 @@ type groupState struct {
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
-//	version u8 | conf index uvarint | configuration | sessions | watches | borders |
+//	version u8 | outline | conf index uvarint | configuration | sessions | watches | borders |
 //	participant, after the first message of package txn
 //
 // Equal states have equal encodings.
 func (s *groupState) append(dst []byte) []byte {
-	dst = s.conf.append(append(dst, stateVersion))
+	dst = command.AppendBytes(append(dst, stateVersion|hasOutline), s.outline.Append(nil))
+	dst = s.conf.append(dst)
 	dst = s.sessions.append(dst)
 	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
 	dst = s.borders.append(dst)
@@ -68,10 +75,13 @@ func decodeState(b []byte) (s groupState, err error) {
 	if len(b) == 0 { // no snapshot, or one with only keys
 		return groupState{conf: &Configuration{}, sessions: NewSessions()}, nil
 	}
-	if b[0] != stateVersion {
+	if b[0]&^hasOutline != stateVersion {
 		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0], stateVersion)
 	}
 	d := decoderOf(b[1:])
+	if b[0]&hasOutline != 0 {
+		s.outline, err = history.DecodePage(bytes.Clone(d.Bytes()))
+	}
 	s.conf, s.sessions = d.configuration(), d.sessions()
 	s.watches, s.borders = d.watches(), d.borders()
 	if s.watches != nil && s.watches.none() {
@@ -80,7 +90,7 @@ func decodeState(b []byte) (s groupState, err error) {
 	if len(d.Unread) > 0 {
 		s.participant, s.logTime = d.participant()
 	}
-	if d.Failed || len(d.Unread) != 0 {
+	if err != nil || d.Failed || len(d.Unread) != 0 {
 		return groupState{}, fmt.Errorf("%w: cut off or with bytes behind it", errState)
 	}
 	return s, nil

@@ -5,6 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -57,7 +58,7 @@ func NewGroup(commands *command.Table, id uint32, s State) *Group {
 		appliedTerm:  s.Term,
 		stamp:        s.Stamp,
 		appliedStamp: s.Stamp,
-		groupState:   groupState{sessions: NewSessions(), conf: &Configuration{}},
+		groupState:   groupState{sessions: NewSessions(), conf: &Configuration{}, outline: newOutline(s.Index)},
 		applier:      command.NewApplier(commands),
 	}
 }
@@ -69,6 +70,9 @@ func RestoreGroup(commands *command.Table, id uint32, s State, replicated []byte
 		return nil, err
 	}
 	g := NewGroup(commands, id, s)
+	if state.outline.Lineage == nil {
+		state.outline = g.outline
+	}
 	g.groupState = state
 	if b := g.participant.pending; b != nil {
 		b.tableTime = s.Stamp
@@ -78,7 +82,7 @@ func RestoreGroup(commands *command.Table, id uint32, s State, replicated []byte
 }
 
 // AppendState encodes the replicated state besides the table: the configuration, the sessions, the
-// watches, the borders and the state as a participant.
+// watches, the borders, the outline and the state as a participant.
 func (g *Group) AppendState(dst []byte) []byte {
 	state := g.groupState
 	state.logTime = g.appliedStamp
@@ -163,6 +167,11 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	}
 	invariants.Check(index == g.applied+1, "group %d applies its entries one by one: %d after %d",
 		g.id, index, g.applied)
+	if timeline := command.TimelineOf(entry); timeline != 0 {
+		g.Advance(index, term, nil)
+		g.branch(history.Timeline(timeline), index)
+		return nil
+	}
 	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
 		g.Advance(index, term, nil)
 		return ErrMoved
@@ -181,6 +190,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.appliedStamp = command.Stamp(entry)
 		t.SetTime(g.appliedStamp)
 		g.sessions.stepBack(g.appliedStamp)
+		g.outline.Changed = index
 		if g.watches != nil { // keys have disappeared without an entry of their own
 			g.watches.end()
 			g.watches = nil
@@ -222,6 +232,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.endWrite(session)
 	}
 	g.Advance(index, term, nil)
+	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
 	g.appliedStamp = max(g.appliedStamp, command.Stamp(entry))
 	t.SetTime(g.tableTime())
 	if g.last == g.applied {
@@ -338,6 +349,9 @@ func (g *Group) Watches(key []byte) bool { return g.watches != nil && g.watches.
 // Advance marks an entry as applied that changes no data. conf is the new configuration if the entry has
 // changed it, otherwise nil.
 func (g *Group) Advance(index, term uint64, conf *Configuration) {
+	if term > max(g.appliedTerm, firstTerm) && g.id != 0 {
+		g.branchForTerm(index, term)
+	}
 	g.applied, g.appliedTerm = index, term
 	g.last, g.term = max(g.last, index), max(g.term, term)
 	if conf != nil {

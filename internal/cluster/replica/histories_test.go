@@ -46,7 +46,7 @@ func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 }
 
 // A history is one random one.
-type history struct {
+type randomHistory struct {
 	w       *world
 	clients []*incrementer
 	weights []int // of the events
@@ -157,12 +157,12 @@ func (w *world) transfer(n *node) {
 	}
 }
 
-func newHistory(t *testing.T, seed uint64) *history {
+func newHistory(t *testing.T, seed uint64) *randomHistory {
 	draw := rand.New(rand.NewPCG(seed, 2))
 	one := func(of ...int) int { return of[draw.IntN(len(of))] }
 	voters, ticks := one(3, 3, 3, 5, 5, 1, 2), one(5, 6, 8, 12, 12, 12)
 	w := newWorldOf(t, voters, 5-voters+draw.IntN(2), seed, ticks, one(1, 2))
-	h := &history{w: w, weights: make([]int, len(events)), pace: one(4, 8, 15, 30)}
+	h := &randomHistory{w: w, weights: make([]int, len(events)), pace: one(4, 8, 15, 30)}
 	for i := range h.weights { // some histories are full of one thing
 		h.weights[i] = one(0, 1, 1, 1, 3, 10)
 	}
@@ -180,7 +180,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 }
 
 // event makes something happen, drawn by weight.
-func (h *history) event() {
+func (h *randomHistory) event() {
 	w, sum := h.w, 0
 	for _, weight := range h.weights {
 		sum += weight
@@ -198,7 +198,7 @@ func (h *history) event() {
 	}
 }
 
-func (h *history) run() {
+func (h *randomHistory) run() {
 	w := h.w
 	w.mustLead()
 	for range 1000 {
@@ -217,7 +217,7 @@ func (h *history) run() {
 }
 
 // load has clients write and read.
-func (h *history) load() {
+func (h *randomHistory) load() {
 	w := h.w
 	for _, c := range h.clients {
 		c.work()
@@ -245,7 +245,7 @@ func (h *history) load() {
 }
 
 // installed counts the snapshots that were installed.
-func (h *history) installed() (count int) {
+func (h *randomHistory) installed() (count int) {
 	for _, n := range h.w.nodes {
 		count += len(slices.DeleteFunc(slices.Clone(n.disk.records), func(r wal.Record) bool { return r.Type != RecordReset }))
 	}

@@ -243,6 +243,7 @@ func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedStamp, b); err != nil {
 			return err
 		}
+		g.outline.Changed = g.applied
 	}
 	g.participant = participant{}
 	t.SetTime(g.tableTime())

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -200,6 +201,8 @@ type RaftConfig struct {
 	// Campaign lets the replica start an election at once, and again with each tick until there is
 	// a leader: the other voters may not have begun yet.
 	Campaign bool
+	// Timeline is the timeline that the replica begins whenever it becomes the leader; 0: none.
+	Timeline history.Timeline
 }
 
 func newRaft(h *Host, c RaftConfig) (*Raft, error) {
@@ -345,6 +348,9 @@ func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
 	}
 	if r.role == raft.StateLeader {
 		r.term = r.rn.BasicStatus().GetTerm()
+	}
+	if r.role == raft.StateLeader && was != raft.StateLeader && r.c.Timeline != 0 {
+		r.proposeTimeline()
 	}
 	r.transferring = 0
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -385,10 +386,11 @@ func (s *watches) cleared(db int, index uint64) {
 
 // Changes are changes of a watched key or prefix.
 type Changes struct {
-	Bodies [][]byte        // encoded, see wire.Change. Never change them
-	Next   wire.Place      // the place after them
-	News   <-chan struct{} // if there are none: closed when there is something new
-	Until  int64           // log time at which the watch ends, unix ms
+	Bodies   [][]byte         // encoded, see wire.Change. Never change them
+	Next     wire.Place       // the place after them
+	News     <-chan struct{}  // if there are none: closed when there is something new
+	Until    int64            // log time at which the watch ends, unix ms
+	Timeline history.Timeline // of the last applied entry
 }
 
 // Changes returns the changes of a watched key or prefix after a place, up to about most bytes. It
@@ -402,6 +404,7 @@ func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c C
 		return c, false
 	}
 	c.Next, c.Until = wire.Place{Index: g.applied + 1}, w.Until
+	c.Timeline = g.Lineage().Newest()
 	if c.Next.Before(from) {
 		c.Next = from
 	}

@@ -32,7 +32,8 @@ type Track struct {
 	bornAt    atomic.Uint64 // the index of its split, if this process has recorded that
 
 	// Guarded by the partition's lock.
-	sealedUpTo uint64 // the entries up to this index were recorded before the start
+	sealedUpTo uint64  // the entries up to this index were recorded before the start
+	before     summary // of the entries before the present one
 	effects    command.Effects
 	record     history.Record
 	members    []history.Member
@@ -54,11 +55,21 @@ type Track struct {
 // block has the records with an index above after, up to last.
 type block struct {
 	after, last uint64
+	before      summary
 	time        int64 // the highest log time so far
 	records     []byte
 	large       *largeRecord // instead of records
 	charged     int64        // its part of Recorder.buffered
 }
+
+// summary is what a reader needs to know of the entries before a block, if their files are gone: see
+// history.Page.Changed.
+type summary struct {
+	changed uint64
+	passed  history.BatchID
+}
+
+func summaryOf(g *replica.Group) summary { return summary{g.Changed(), history.BatchID(g.Passed())} }
 
 // largeRecord is a record that is encoded when it is written.
 type largeRecord struct {
@@ -83,6 +94,7 @@ func (t *Track) Apply(g *replica.Group, table *store.Table, e *Entry, sink comma
 	pending := g.Locks()
 	splits := len(g.Splits())
 	timeBefore := g.State().Stamp
+	t.before = summaryOf(g)
 	t.effects.Reset(stamp)
 	g.SetEffects(&t.effects)
 	err := g.Apply(table, e.Index, e.Term, e.Payload, sink)
@@ -139,7 +151,7 @@ func (t *Track) add(r *history.Record) (full bool) {
 		closeTaken(&t.effects)
 		return false
 	}
-	t.skipTo(r.Index - 1)
+	t.begin(r.Index)
 	b := &t.newest
 	b.time = max(b.time, r.Time)
 	large := len(r.Ops) > largeBytes || t.effects.Taken != nil
@@ -178,6 +190,7 @@ func (t *Track) addLarge(r *history.Record) {
 	t.effects = command.Effects{}
 	r.Ops = nil
 	t.endBlock()
+	t.begin(r.Index)
 	if !t.charge(int64(cap(large.effects.Ops) + len(large.effects.Taken)*takenBytes)) {
 		closeTaken(&large.effects)
 		t.skipTo(r.Index)
@@ -216,6 +229,14 @@ func (t *Track) endBlock() {
 	}
 }
 
+// begin prepares the newest block for the entry with an index. t.mu is held.
+func (t *Track) begin(index uint64) {
+	t.skipTo(index - 1)
+	if b := &t.newest; b.last == b.after {
+		b.before = t.before
+	}
+}
+
 // skipTo leaves a gap from the end of the history up to an index, if that is later. t.mu is held.
 func (t *Track) skipTo(index uint64) {
 	if index > t.newest.last {
@@ -224,15 +245,16 @@ func (t *Track) skipTo(index uint64) {
 	}
 }
 
-// Advance records an entry that changes no data. t may be nil.
-func (t *Track) Advance(index uint64) {
+// Advance records the last entry of a group, which has changed no data. t may be nil.
+func (t *Track) Advance(g *replica.Group) {
 	if t == nil {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if index > t.newest.last {
-		t.skipTo(index - 1)
+	if index := g.State().Index; index > t.newest.last {
+		t.before = summaryOf(g)
+		t.begin(index)
 		t.newest.last = index
 	}
 }

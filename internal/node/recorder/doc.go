@@ -20,7 +20,7 @@
 // # Invariants
 //
 //   - A file has all records of its range. What could not be recorded lies between two files, and Read
-//     reports that gap. Causes: a full or slow disk, a snapshot from the leader, and the retention.
+//     reports that gap if it has a change. Causes: a full or slow disk, a snapshot from the leader, and the retention.
 //   - A file is sealed only when the log is durable up to its end. So a power cut cannot give its indexes to
 //     other writes. An open file may be ahead of the log: a reader must wait until the log is safe.
 //   - Track.Seal precedes each snapshot. So the log can make every record that is not sealed.

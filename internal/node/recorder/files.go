@@ -213,7 +213,8 @@ func (t *Track) write(b *block) (err error) {
 		head = history.AppendHeader(head, t.partition)
 	}
 	at := f.size + int64(len(head))
-	head = history.AppendBlockHead(head, history.Page{After: b.after, Last: b.last}, parts...)
+	page := history.Page{After: b.after, Last: b.last, Changed: b.before.changed, Passed: b.before.passed}
+	head = history.AppendBlockHead(head, page, parts...)
 	if err := r.writeAt(f, head, parts); err != nil {
 		f.closed = true
 		if f.size == 0 {

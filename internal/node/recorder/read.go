@@ -64,7 +64,7 @@ func (t *Track) Read(after uint64) (page history.Page, atEnd bool, err error) {
 	if after >= end {
 		return page, true, nil
 	}
-	if at := slices.IndexFunc(t.files, func(f *file) bool { return f.name.After <= after && after < f.last }); at >= 0 {
+	if at := slices.IndexFunc(t.files, func(f *file) bool { return after < f.last }); at >= 0 {
 		f := t.files[at]
 		if err := t.readFile(f, &page); err != nil && page.Last == after {
 			t.r.lose(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
@@ -76,20 +76,26 @@ func (t *Track) Read(after uint64) (page history.Page, atEnd bool, err error) {
 	return page, page.Last == end, nil
 }
 
-// readFile extends a page by blocks of a file. t.io is held.
+// readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
 func (t *Track) readFile(f *file, page *history.Page) (err error) {
 	in, err := t.r.o.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	first, err := f.locate(in, page.After)
+	first, err := f.locate(in, max(page.After, f.name.After))
 	for offset := first; err == nil && page.Last < f.last && offset-first < pageBytes; {
 		var block history.Page
 		if block, offset, err = history.ReadBlock(in, offset, f.size); err != nil {
 			break
 		}
-		if block.After > page.Last || block.Last <= page.Last {
+		isFirst := page.Last == page.After
+		switch {
+		case isFirst && block.Changed > page.After:
+			return nil
+		case isFirst:
+			page.Passed = block.Passed
+		case block.After != page.Last:
 			return history.ErrDamaged
 		}
 		block.Skip(page.Last)

@@ -141,7 +141,11 @@ func TestOpen_AfterAPowerCutTheReplayCompletesTheHistory(t *testing.T) {
 
 func TestGap_IsKnownWhateverItsCause(t *testing.T) {
 	for cause, lose := range map[string]func(g *rig){
-		"a snapshot": func(g *rig) { g.group.Advance(6, 1, nil) },
+		"a snapshot": func(g *rig) {
+			g.track = nil
+			g.put(3, key)
+			g.track = g.Track(0)
+		},
 		"a full disk": func(g *rig) {
 			g.fs.SetLimit(g.fs.Used())
 			g.put(3, make([]byte, 5000))

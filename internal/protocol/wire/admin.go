@@ -55,8 +55,9 @@ type AdminRequest struct {
 	Document string `json:"document,omitempty"` // an ACL file
 	// Seen is UsersMark of the users that a router has. If the cluster has others, the reply has them.
 	Seen string `json:"seen,omitempty"`
-	// CompleteMs is a follower's report to its standby: see StandbyStatus.
-	CompleteMs int64 `json:"complete_ms,omitempty"`
+	// CompleteMs and Problem are a follower's report to its standby: see StandbyStatus.
+	CompleteMs int64  `json:"complete_ms,omitempty"`
+	Problem    string `json:"problem,omitempty"`
 }
 
 // Errors in the body of ADMIN.
@@ -92,7 +93,7 @@ func (r *AdminRequest) Reads() bool {
 	case AdminUsers:
 		return r.Document == ""
 	case AdminStandby:
-		return r.Value == "" && r.CompleteMs == 0
+		return r.Value == "" && r.CompleteMs == 0 && r.Problem == ""
 	}
 	return false
 }
@@ -146,7 +147,7 @@ func (r *AdminRequest) check() error {
 		if r.Value == "on" || r.Value == "off" {
 			may.Value = r.Value
 		} else {
-			may.CompleteMs = r.CompleteMs
+			may.CompleteMs, may.Problem = r.CompleteMs, r.Problem
 		}
 	default:
 		return ErrAdminOp
@@ -355,8 +356,9 @@ type StandbyStatus struct {
 
 // AdminStandbyReply answers the operation standby.
 type AdminStandbyReply struct {
-	Standby *StandbyStatus `json:"standby,omitempty"` // nil: the cluster is none
-	Silent  []string       `json:"silent,omitempty"`  // for people: the nodes that have not answered, and why
+	Standby  *StandbyStatus `json:"standby,omitempty"`  // nil: the cluster is none
+	Promoted bool           `json:"promoted,omitempty"` // it has been one
+	Silent   []string       `json:"silent,omitempty"`   // for people: the nodes that have not answered, and why
 }
 
 // HistoryStatus says which earlier states can be restored from the nodes that answer.

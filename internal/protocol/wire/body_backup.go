@@ -30,29 +30,30 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 	return nil
 }
 
-// BackupPiece is the body of the reply to BACKUP: u64 token, u64 size, u64 index, u64 entries, and the
-// bytes of the file from the requested offset.
+// BackupPiece is the body of the reply to BACKUP: u64 token, u64 size, u64 index, u64 entries, u32 timeline,
+// and the bytes of the file from the requested offset.
 type BackupPiece struct {
-	Token   uint64 `json:"token"`   // for the following requests
-	Size    uint64 `json:"size"`    // of the whole file; with BackupAll, the number of partitions
-	Index   uint64 `json:"index"`   // log index of the partition at which the file is an image
-	Entries uint64 `json:"entries"` // in the file
-	Data    []byte `json:"-"`       // a view; empty at the end of the file, and with BackupEnd
+	Token    uint64 `json:"token"`    // for the following requests
+	Size     uint64 `json:"size"`     // of the whole file; with BackupAll, the number of partitions
+	Index    uint64 `json:"index"`    // log index of the partition at which the file is an image
+	Entries  uint64 `json:"entries"`  // in the file
+	Timeline uint32 `json:"timeline"` // of that index
+	Data     []byte `json:"-"`        // a view; empty at the end of the file, and with BackupEnd
 }
 
-const backupPieceHeader = 4 * 8
+const backupPieceHeader = 4*8 + 4
 
 // BackupPieceOverhead is the size of a reply without its piece of the file.
 const BackupPieceOverhead = FrameOverhead + backupPieceHeader
 
 // AppendHeader appends all fields except Data. The caller appends Data next.
 func (p *BackupPiece) AppendHeader(dst []byte) []byte {
-	return appendFields(dst, p.Token, p.Size, p.Index, p.Entries)
+	return appendFields(dst, p.Token, p.Size, p.Index, p.Entries, p.Timeline)
 }
 
 // Decode reads the body of a reply.
 func (p *BackupPiece) Decode(body []byte) error {
-	r := readFields(body, &p.Token, &p.Size, &p.Index, &p.Entries)
+	r := readFields(body, &p.Token, &p.Size, &p.Index, &p.Entries, &p.Timeline)
 	p.Data = r.rest
 	if p.Size > 1<<62 || uint64(len(p.Data)) > p.Size {
 		return ErrBackup

@@ -64,6 +64,8 @@ type Topology struct {
 	// Firsts is the first slot of each partition. Without it, partition p contains the slots s with
 	// s*len(Partitions)/16384 == p. A client that announces FeatureSlots must understand it.
 	Firsts []uint16 `json:"firsts,omitempty"`
+	// Standby is set while the cluster refuses the writes of clients, and takes those of another cluster.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Append appends the encoding.
@@ -79,8 +81,11 @@ func (t *Topology) Append(dst []byte) []byte {
 	return t.appendLater(dst)
 }
 
-// appendLater appends the fields that later versions of the protocol added: states, terms and first
-// slots. It leaves out trailing fields that contain only zeros.
+// roleStandby is the last byte of the topology of a standby.
+const roleStandby = 1
+
+// appendLater appends the fields that later versions of the protocol added: states, terms, first
+// slots and the role. It leaves out trailing fields that contain only zeros.
 func (t *Topology) appendLater(dst []byte) []byte {
 	states, terms := false, false
 	for i := range t.Nodes {
@@ -89,20 +94,24 @@ func (t *Topology) appendLater(dst []byte) []byte {
 	for i := range t.Partitions {
 		terms = terms || t.Partitions[i].Term != 0
 	}
-	slots := len(t.Firsts) > 0
-	if !states && !terms && !slots {
+	more := len(t.Firsts) > 0 || t.Standby
+	if !states && !terms && !more {
 		return dst
 	}
 	for i := range t.Nodes {
 		dst = append(dst, byte(t.Nodes[i].State))
 	}
-	if !terms && !slots {
+	if !terms && !more {
 		return dst
 	}
 	for i := range t.Partitions {
 		dst = le.AppendUint64(dst, t.Partitions[i].Term)
 	}
-	return appendFields(dst, t.Firsts)
+	dst = appendFields(dst, t.Firsts)
+	if t.Standby {
+		dst = append(dst, roleStandby)
+	}
+	return dst
 }
 
 // Decode reads a whole topology. Its allocations are limited by the number of bytes received. It ignores
@@ -147,8 +156,10 @@ func (t *Topology) decodeLater(r *fieldReader) {
 			r.read(&t.Partitions[i].Term)
 		}
 	}
-	if r.more() && len(t.Partitions) > 0 {
+	onlyRole := slices.Equal(r.rest, []byte{roleStandby})
+	if r.more() && len(t.Partitions) > 0 && !onlyRole {
 		t.Firsts = make([]uint16, len(t.Partitions))
 		r.read(t.Firsts)
 	}
+	t.Standby = r.more() && r.rest[0] == roleStandby
 }

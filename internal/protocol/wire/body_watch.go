@@ -20,19 +20,22 @@ func (p Place) Before(q Place) bool {
 //	 4  u32 how long to wait for the first change, in ms
 //	 8  u64 index and
 //	16  u32 seen: the place
-//	20  the key or prefix
+//	20  u32 the timeline of the place; 0: any
+//	24  the key or prefix
 //
 // The body of the reply is the place behind it (u64 index, u32 seen) and the changes, see Change.
+// Its version is the timeline for all places in it.
 type WatchBody struct {
 	Partition uint32
 	WaitMs    uint32
 	From      Place
+	Timeline  uint32
 	Key       []byte // a view
 }
 
 const (
 	placeBytes     = 8 + 4
-	watchBodyFixed = 4 + 4 + placeBytes
+	watchBodyFixed = 4 + 4 + placeBytes + 4
 )
 
 func appendPlace(dst []byte, p Place) []byte {
@@ -45,7 +48,8 @@ func placeAt(b []byte) Place { return Place{Index: le.Uint64(b), Seen: le.Uint32
 func (w *WatchBody) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, w.Partition)
 	dst = le.AppendUint32(dst, w.WaitMs)
-	return append(appendPlace(dst, w.From), w.Key...)
+	dst = le.AppendUint32(appendPlace(dst, w.From), w.Timeline)
+	return append(dst, w.Key...)
 }
 
 // Decode reads and validates the body.
@@ -56,6 +60,7 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	w.Partition = le.Uint32(body)
 	w.WaitMs = le.Uint32(body[4:])
 	w.From = placeAt(body[8:])
+	w.Timeline = le.Uint32(body[8+placeBytes:])
 	w.Key = body[watchBodyFixed:]
 	return CheckKey(w.Key, lim)
 }

@@ -28,6 +28,7 @@ const (
 	UnsupportedVersion Status = 22
 	ProtocolError      Status = 23
 	Compacted          Status = 24
+	OtherTimeline      Status = 25
 
 	Unauthenticated  Status = 32
 	PermissionDenied Status = 33
@@ -104,6 +105,7 @@ var statusTable = [...]StatusInfo{
 	{UnsupportedVersion, "UNSUPPORTED_VERSION", RetryNone, "ERR", "The client and the server have no protocol version in common."},
 	{ProtocolError, "PROTOCOL_ERROR", RetryNone, "ERR", "The received bytes are not valid in this protocol. The server closes the connection."},
 	{Compacted, "COMPACTED", RetryNone, "ERR", "The server no longer has all changes since the requested place. Read the keys again, and begin a new watch."},
+	{OtherTimeline, "OTHER_TIMELINE", RetryNone, "ERR", "The requested place is not in this log: the data was set back to a copy, or has lost its last writes. Read the keys again, and begin anew."},
 
 	{Unauthenticated, "UNAUTHENTICATED", RetryNone, "NOAUTH", "Wrong or missing credentials."},
 	{PermissionDenied, "PERMISSION_DENIED", RetryNone, "NOPERM", "The user has no right to run this operation, or no right to access this key."},

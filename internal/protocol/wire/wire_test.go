@@ -468,3 +468,14 @@ func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 		t.Error("a key where there is none")
 	}
 }
+
+func TestTopology_NamesAStandbyWithAndWithoutFirstSlots(t *testing.T) {
+	for _, firsts := range [][]uint16{nil, {1}} {
+		want := Topology{Nodes: []TopologyNode{{ID: "a"}}, Partitions: []TopologyPartition{{Replicas: []uint16{0}}},
+			Firsts: firsts, Standby: true}
+		var got Topology
+		if err := got.Decode(want.Append(nil)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v %v", got, err)
+		}
+	}
+}

@@ -104,7 +104,8 @@ func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.Bac
 	if err != nil {
 		return err
 	}
-	piece := wire.BackupPiece{Token: body.Token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries}
+	piece := wire.BackupPiece{Token: body.Token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries,
+		Timeline: info.Timeline}
 	w.Buf = append(piece.AppendHeader(w.Buf), buf[:n]...)
 	return nil
 }

@@ -50,6 +50,7 @@ type View struct {
 	Epoch      uint64
 	Nodes      int
 	NodesDown  int
+	Standby    bool
 	Leaderless int // partitions without a known leader
 	Limits     wire.Limits
 	Features   wire.Features

@@ -86,6 +86,7 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 		return nil, err
 	}
 	v := &View{ClusterID: t.ClusterID, Slots: slots, Epoch: t.Epoch, Nodes: len(t.Nodes), Limits: offer.Limits}
+	v.Standby = t.Standby
 	if offer.Sessions {
 		v.Features = wire.FeatureSessions
 	}

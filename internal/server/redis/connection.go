@@ -99,7 +99,7 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 			s.names.Name = newName
 		}
 		s.publishInfo()
-		writeHello(w, s.conn.ID, redisMode(s.clusterMode()))
+		writeHello(w, s.conn.ID, redisMode(s.clusterMode()), s.service.replicationRole("replica"))
 	}
 	switch {
 	case h.User != nil:
@@ -182,14 +182,14 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 }
 
 // writeHello writes HELLO's reply. mode is "standalone" or "cluster".
-func writeHello(w *resp.Writer, id uint64, mode string) {
+func writeHello(w *resp.Writer, id uint64, mode, role string) {
 	w.Pairs(
 		"server", "redis",
 		"version", Version,
 		"proto", w.Proto,
 		"id", id,
 		"mode", mode,
-		"role", "master",
+		"role", role,
 		"modules", []string{},
 	)
 }

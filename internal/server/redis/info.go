@@ -196,9 +196,10 @@ func infoStats(s infoView, b *infoText) {
 	b.Field("writes_refused_over_memory_limit", n.Memory.RefusedWrites)
 }
 
-// infoReplication reports every node as a master, because each leads partitions or could do so.
+// infoReplication reports every node as a master, because each leads partitions or could do so. On a standby, all
+// are replicas.
 func infoReplication(s infoView, b *infoText) {
-	b.Field("role", "master")
+	b.Field("role", s.replicationRole("slave"))
 	b.Field("connected_slaves", 0)
 	b.Field("master_replid", s.MyRedisID())
 	b.Field("master_repl_offset", s.logOffset())

@@ -17,9 +17,7 @@ import (
 
 func monitoringHandlers() map[string]handler {
 	return map[string]handler{
-		"role": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.out.List("master", s.service.logOffset(), []string{})
-		},
+		"role":              handleRole,
 		"wait":              handleWait,
 		"waitaof":           handleWaitAOF,
 		"latency|latest":    handleLatencyLatest,
@@ -31,6 +29,22 @@ func monitoringHandlers() map[string]handler {
 		"memory|doctor":     handleMemoryDoctor,
 		"memory|purge":      handleMemoryPurge,
 	}
+}
+
+// replicationRole returns "master", or on a standby the word that a reply has for a replica.
+func (s *Service) replicationRole(replica string) string {
+	if s.IsStandby() {
+		return replica
+	}
+	return "master"
+}
+
+func handleRole(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if s.shared.IsStandby() { // only its follower knows the source's address and the state of the link
+		s.out.List("slave", "", 0, "unknown", s.service.logOffset())
+		return
+	}
+	s.out.List("master", s.service.logOffset(), []string{})
 }
 
 // logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged.

@@ -45,3 +45,12 @@ func (s *Shared) PartitionCount() int {
 
 // HasNode reports whether this process has its own partitions. vega-router has none.
 func (s *Shared) HasNode() bool { return s.Local.Exists() }
+
+// IsStandby reports whether the cluster refuses the writes of clients. A router learns that within a second.
+func (s *Shared) IsStandby() bool {
+	if s.HasNode() {
+		return s.Local.State.IsStandby()
+	}
+	view := s.Options.Cluster.View()
+	return view != nil && view.Standby
+}

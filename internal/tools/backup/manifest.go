@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
@@ -31,13 +32,14 @@ const (
 
 // File describes the file of one partition in a backup.
 type File struct {
-	Partition int       `json:"partition"`
-	Name      string    `json:"name"`
-	Index     uint64    `json:"index"` // index of the partition's log up to which the file contains all changes
-	Entries   uint64    `json:"entries"`
-	Bytes     int64     `json:"bytes"`
-	SHA256    string    `json:"sha256"` // hexadecimal
-	Taken     time.Time `json:"taken"`
+	Partition int              `json:"partition"`
+	Name      string           `json:"name"`
+	Index     uint64           `json:"index"`              // index of the partition's log up to which the file contains all changes
+	Timeline  history.Timeline `json:"timeline,omitempty"` // of that index
+	Entries   uint64           `json:"entries"`
+	Bytes     int64            `json:"bytes"`
+	SHA256    string           `json:"sha256"` // hexadecimal
+	Taken     time.Time        `json:"taken"`
 
 	maxKind uint8 // the largest type number of its values, after Verify
 }
@@ -53,6 +55,8 @@ type Manifest struct {
 	Completed  time.Time `json:"completed,omitzero"`
 	// Moment is the time that all files show.
 	Moment time.Time `json:"moment,omitzero"`
+	// Position is where the change feed continues after that moment. A composed backup has none.
+	Position string `json:"position,omitempty"`
 	// Token names the images of that moment on the nodes. Only an incomplete backup has it.
 	Token   uint64 `json:"token,omitempty,string"`
 	Program string `json:"program,omitempty"`
@@ -166,6 +170,15 @@ func (m *Manifest) add(f File) {
 		return
 	}
 	m.Files = slices.Insert(m.Files, at, f)
+}
+
+// setPosition sets Position from the files of all partitions.
+func (m *Manifest) setPosition() {
+	var p history.Position
+	for _, f := range m.Files {
+		p = append(p, history.Cursor{Partition: f.Partition, Index: f.Index, Timeline: f.Timeline})
+	}
+	m.Position = p.Text(m.ClusterID)
 }
 
 // sum updates the sums over the files.

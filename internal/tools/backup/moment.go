@@ -32,6 +32,9 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 			}
 		}
 		err = t.keepingImages(ctx, receive)
+		if err == nil {
+			t.m.setPosition()
+		}
 		if !errors.Is(err, errGone) {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -14,7 +15,7 @@ import (
 var ErrInterrupted = errors.New("a leader has changed during the transfer: begin again")
 
 // Scan passes each entry that the cluster has at one moment to each, and stores nothing. The manifest
-// has the log index of each partition at that moment, and the function libraries. Errors: those of
+// has the position of that moment, and the function libraries. Errors: those of
 // each and of the cluster, ErrInterrupted.
 func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
@@ -46,7 +47,7 @@ func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error)
 		return nil, err
 	}
 	f := &File{Partition: partition, Name: in.Name(), Index: r.piece.Index, Entries: r.piece.Entries,
-		Bytes: int64(r.piece.Size)}
+		Timeline: history.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
 	if err := walk(ctx, in, t.m, f, each); err != nil {
 		return nil, err
 	}

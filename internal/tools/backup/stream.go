@@ -9,6 +9,8 @@ import (
 	"errors"
 	"io"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
 )
 
 // Stream writes a backup to out as a tar archive of the files that Take writes. It needs no disk.
@@ -131,5 +133,6 @@ func (m *member) pad() error {
 // file describes what was received.
 func (r *reception) file(taken time.Time) *File {
 	return &File{Partition: r.partition, Name: fileName(r.partition), Index: r.piece.Index, Entries: r.piece.Entries,
-		Bytes: r.off, SHA256: hex.EncodeToString(r.sum.Sum(nil)), Taken: taken}
+		Timeline: history.Timeline(r.piece.Timeline), Bytes: r.off, SHA256: hex.EncodeToString(r.sum.Sum(nil)),
+		Taken: taken}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -20,6 +19,9 @@ import (
 
 // ErrNotEmpty refuses a first copy that would delete data. See Follower.Replace.
 var ErrNotEmpty = errors.New("the target has data, and is not a standby of this source")
+
+// ErrWasPromoted refuses a target that was promoted, even if it is empty. See Follower.Replace.
+var ErrWasPromoted = errors.New("the target was a standby, and has been promoted")
 
 // begin gives t a state with a position.
 func (f *Follower) begin(ctx context.Context, t *target) error {
@@ -33,26 +35,29 @@ func (f *Follower) begin(ctx context.Context, t *target) error {
 	if err != nil {
 		return err
 	}
+	if role.Promoted && !f.Replace {
+		return ErrWasPromoted
+	}
 	own := role.Standby != nil && t.state != state{}
 	if own && t.state.Position != "" && !f.Replace {
 		f.tell("continuing after %s", timeOf(t.state.CompleteMs).UTC().Format(time.RFC3339))
 		return nil
 	}
 	mayDelete := own || f.Replace
-	source := &client.History{Client: f.Source}
 	err = t.retry(ctx, func() error {
-		if err := f.checkClusters(ctx, source); err != nil {
+		if err := f.checkClusters(ctx); err != nil {
 			return err
 		}
-		return f.makeStandby(ctx, mayDelete)
+		return f.makeStandby(ctx, role.Promoted, mayDelete)
 	})
 	if err != nil {
 		return err
 	}
+	f.reportProblem(ctx, ErrIncomplete)
 	f.copying.Store(true)
 	defer f.copying.Store(false)
 	for {
-		again, err := f.copy(ctx, t, source)
+		again, err := f.copy(ctx, t)
 		if !again {
 			return err
 		}
@@ -63,14 +68,15 @@ func (f *Follower) begin(ctx context.Context, t *target) error {
 	}
 }
 
-// checkClusters returns an error if no standby could work. source learns its cluster.
-func (f *Follower) checkClusters(ctx context.Context, source *client.History) error {
+// checkClusters returns an error if no standby could work.
+func (f *Follower) checkClusters(ctx context.Context) error {
 	switch role, err := admin(ctx, f.Source, wire.AdminRequest{}); {
 	case err != nil:
 		return fmt.Errorf("the source: %w", err)
 	case role.Standby != nil:
 		return errors.New("the source is a standby itself: follow the cluster that takes the writes")
 	}
+	source := &client.History{Client: f.Source}
 	if _, err := source.Ends(ctx); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
@@ -85,14 +91,18 @@ func (f *Follower) checkClusters(ctx context.Context, source *client.History) er
 	return err
 }
 
-// makeStandby lets the target refuse writes.
-func (f *Follower) makeStandby(ctx context.Context, mayDelete bool) error {
+// makeStandby lets the target refuse writes. wasPromoted is its state at the Follower's start: Replace does not
+// hold for a later promotion, which is likely while the Follower waits for a lost source.
+func (f *Follower) makeStandby(ctx context.Context, wasPromoted, mayDelete bool) error {
 	if !mayDelete {
 		if err := checkEmpty(ctx, f.Target); err != nil {
 			return err
 		}
 	}
-	_, err := adminAll(ctx, f.Target, "")
+	role, err := adminAll(ctx, f.Target, "")
+	if role.Promoted && !wasPromoted {
+		return ErrWasPromoted
+	}
 	if err == nil {
 		_, err = adminAll(ctx, f.Target, on)
 	}
@@ -131,7 +141,7 @@ type copier struct {
 }
 
 // copy replaces the data of the standby. again reports whether another attempt may succeed.
-func (f *Follower) copy(ctx context.Context, t *target, source *client.History) (again bool, err error) {
+func (f *Follower) copy(ctx context.Context, t *target) (again bool, err error) {
 	c := &copier{target: t, state: state{Copy: rand.Text()}, ops: command.AppendFlush(nil, database.All)}
 	f.keys.Store(0)
 	if err := c.commit(ctx); err != nil {
@@ -151,16 +161,7 @@ func (f *Follower) copy(ctx context.Context, t *target, source *client.History) 
 	if err := t.retry(ctx, func() error { return f.copyFunctions(ctx) }); err != nil {
 		return false, err
 	}
-	var position history.Position
-	for _, file := range m.Files {
-		position = append(position, history.Cursor{Partition: file.Partition, Index: file.Index})
-	}
-	last, err := marksAt(ctx, source, position)
-	if err != nil {
-		return false, err
-	}
-	c.state.Marks = last.String()
-	c.state.Position = source.FormatPosition(position)
+	c.state.Position = m.Position
 	c.state.CompleteMs = int64(offer.ClockMs)
 	if err := c.commit(ctx); err != nil {
 		return false, err

@@ -24,7 +24,8 @@
 //     its position. So no restart, retry or second Follower applies a transaction twice or skips one.
 //   - The standby has every write that the source has acknowledged before the reported time.
 //   - A gap in the source's history is an error, which leaves the standby as it is. So is a source that has
-//     lost writes which the standby has (marks.go).
+//     lost writes which the standby has: its log is on another timeline.
+//   - A promoted cluster stays promoted, unless a Follower with Replace starts after the promotion.
 //   - Switch never lets both clusters take writes.
 //
 // # Goroutines

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,7 +34,7 @@ var ErrNeedsCopy = errors.New("the standby needs a new copy")
 // Follower keeps Target equal to Source. Both users must be administrators.
 type Follower struct {
 	Source, Target *client.Client
-	// Replace deletes what Target has, and begins with a new copy.
+	// Replace deletes what Target has, and begins with a new copy. It also ends an earlier promotion.
 	Replace bool
 	// Tell gets the events that an operator wants to know of. It may be nil, and is called concurrently.
 	Tell func(format string, args ...any)
@@ -104,10 +103,22 @@ func (f *Follower) Run(ctx context.Context) error {
 	if err == errPromoted || ctx.Err() == nil && f.checkPromoted(ctx, t) == errPromoted {
 		return nil
 	}
-	if !errors.Is(err, ErrNeedsCopy) && (errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrTooLarge)) {
-		return fmt.Errorf("%w: %w", ErrNeedsCopy, err)
+	_, forked := errors.AsType[*history.TimelineError](err)
+	if !errors.Is(err, ErrNeedsCopy) &&
+		(forked || errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrTooLarge)) {
+		err = fmt.Errorf("%w: %w", ErrNeedsCopy, err)
+	}
+	if errors.Is(err, ErrNeedsCopy) {
+		f.reportProblem(ctx, err)
 	}
 	return err
+}
+
+// reportProblem lets the status of the standby show why it cannot be used. If that fails, its lag shows it soon.
+func (f *Follower) reportProblem(ctx context.Context, problem error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTime)
+	defer cancel()
+	_, _ = admin(ctx, f.Target, wire.AdminRequest{Problem: fmt.Sprintf("%.500v", problem)})
 }
 
 // followUntilError applies the history and the functions, and reports the progress.
@@ -155,7 +166,6 @@ type stream struct {
 	target *target
 	source *client.History
 	merger *history.Merger
-	marks  marks // of the last records in the next group, or before it
 
 	// The next group.
 	ops   []byte
@@ -173,13 +183,8 @@ func (f *Follower) follow(ctx context.Context, t *target) error {
 	if err != nil && !passes(err) {
 		return err
 	}
-	last, err := parseMarks(t.state.Marks)
-	if err != nil {
-		return err
-	}
-	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position), marks: last}
-	checked := &checkedSource{History: source, last: maps.Clone(last), checked: map[int]uint64{}}
-	return history.Follow(ctx, checked, s.merger,
+	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position)}
+	return history.Follow(ctx, source, s.merger,
 		func(t *history.Transaction) error { return s.add(ctx, t) },
 		func() error { return s.idle(ctx) })
 }
@@ -191,9 +196,6 @@ func (f *Follower) advance(completeMs int64) {
 // add puts a transaction into the group, and commits a group that is full.
 func (s *stream) add(ctx context.Context, t *history.Transaction) error {
 	s.count++
-	for _, part := range t.Parts {
-		s.marks[part.Partition] = mark{part.Index, part.Time}
-	}
 	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return p.AllKeys }) {
 		return s.addAllKeys(ctx, t)
 	}
@@ -236,7 +238,6 @@ func (s *stream) idle(ctx context.Context) error {
 func (s *stream) commit(ctx context.Context) error {
 	next := s.target.state
 	next.Position = s.source.FormatPosition(s.merger.Position())
-	next.Marks = s.marks.String()
 	next.CompleteMs = max(s.merger.Complete(), s.completeMs.Load())
 	err := s.target.commit(ctx, s.ops, next, s.count > 1)
 	switch {

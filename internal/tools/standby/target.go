@@ -29,7 +29,6 @@ type state struct {
 	Step int64  `json:"step"`
 	// Position is that of a change feed; "": the first copy is not complete.
 	Position   string `json:"position,omitempty"`
-	Marks      string `json:"marks,omitempty"`       // see marks.go
 	CompleteMs int64  `json:"complete_ms,omitempty"` // see wire.StandbyStatus
 }
 

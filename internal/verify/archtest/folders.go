@@ -72,7 +72,7 @@ var mayImport = map[string]string{
 	"cluster/nodeapi":     "cluster/ring storage/store",
 	"cluster/raftloop":    "cluster/replica cluster/ring cluster/txn command storage/wal",
 	"cluster/reconfig":    "cluster/meta cluster/replica cluster/ring",
-	"cluster/replica":     "cluster/ring cluster/txn command node/monoclock storage/store storage/wal",
+	"cluster/replica":     "cluster/ring cluster/txn command history node/monoclock storage/store storage/wal",
 	"cluster/txn":         "cluster/exchange cluster/ring",
 
 	"history":      "",

@@ -1,0 +1,188 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// site is a single node or a cluster whose files a test changes.
+type site struct {
+	*vegadb.DevCluster
+	t    *testing.T
+	dirs []string
+	db   *client.Client
+}
+
+func startSite(t *testing.T, nodes, partitions int) *site {
+	s := &site{t: t}
+	s.DevCluster, s.db = start(t, nodes, partitions)
+	for _, n := range s.Nodes() {
+		s.dirs = append(s.dirs, n.Settings().DataDir)
+	}
+	return s
+}
+
+// restart stops all nodes, calls change for each directory, and starts them again.
+func (s *site) restart(change func(i int, dir string) error) {
+	s.t.Helper()
+	var err error
+	for i := range s.dirs {
+		err = errors.Join(err, s.Stop(s.t.Context(), i))
+	}
+	for i, dir := range s.dirs {
+		err = errors.Join(err, change(i, dir))
+		_, failure := s.Restart(i)
+		err = errors.Join(err, failure)
+	}
+	if err := errors.Join(err, s.WaitSettled(s.t.Context())); err != nil {
+		s.t.Fatal(err)
+	}
+	s.db = connect(s.t, s.Addrs()...)
+}
+
+// backUp returns the position of a new backup.
+func (s *site) backUp() string {
+	s.t.Helper()
+	m, err := backup.Scan(s.t.Context(), s.db, backup.Options{}, func(backup.Entry) error { return nil })
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return m.Position
+}
+
+// nextInFeed returns the first command after a position, and the position after its transaction.
+func (s *site) nextInFeed(position string) (command, next string, err error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	feed, err := s.db.Feed(ctx, client.After(position))
+	if err != nil {
+		return "", "", err
+	}
+	for t, err := range feed.Transactions(ctx) {
+		if err != nil {
+			return "", "", err
+		}
+		command = fmt.Sprintf("%s", t.Commands[0].Args)
+		break
+	}
+	return command, feed.Position(), nil
+}
+
+func (s *site) expectInFeed(position, want string) (next string) {
+	s.t.Helper()
+	got, next, err := s.nextInFeed(position)
+	if got != want {
+		s.t.Fatalf("%d nodes, after %s: got %s, want %s: %v", len(s.dirs), position, got, want, err)
+	}
+	return next
+}
+
+// nextInWatch is nextInFeed for the value of the key k.
+func (s *site) nextInWatch(position string) (value, next string, err error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	w, err := s.db.Watch(ctx, "k", client.After(position))
+	if err != nil {
+		return "", "", err
+	}
+	for change, err := range w.Changes(ctx) {
+		return string(change.Value), w.Position(), err
+	}
+	return "", "", nil
+}
+
+func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			s, copies := startSite(t, nodes, 1), t.TempDir()
+			copyOf := func(i int) string { return filepath.Join(copies, fmt.Sprint(i)) }
+			w, err := s.db.Watch(t.Context(), "k")
+			if err != nil {
+				t.Fatal(err)
+			}
+			run(t, s.db, words("SET", "other", "in the backup"))
+			kept := s.backUp()
+			s.restart(func(i int, dir string) error { return os.CopyFS(copyOf(i), os.DirFS(dir)) })
+			run(t, s.db, words("SET", "k", "lost"))
+			lost := s.expectInFeed(kept, "[SET k lost]")
+			_, watched, err := s.nextInWatch(w.Position())
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			s.restart(func(i int, dir string) error {
+				return errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(copyOf(i))))
+			})
+			for i := range 6 { // the log ends before the positions at first, and then after them
+				_, _, feedErr := s.nextInFeed(lost)
+				_, _, watchErr := s.nextInWatch(watched)
+				_, timeline, _ := strings.Cut(lost, "@")
+				for _, err := range []error{feedErr, watchErr} {
+					if !errors.Is(err, client.ErrOtherTimeline) || !strings.Contains(err.Error(), timeline) {
+						t.Fatalf("%d nodes, %s after %d new writes: %v", nodes, lost, i, err)
+					}
+				}
+				run(t, s.db, words("SET", "k", i))
+			}
+			s.expectInFeed(kept, "[SET k 0]")
+			if value, _, err := s.nextInWatch(w.Position()); value != "0" {
+				t.Errorf("%d nodes: the watch has %q: %v", nodes, value, err)
+			}
+		}
+	})
+}
+
+func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			s := startSite(t, nodes, 2)
+			missed := s.backUp()
+			run(t, s.db, words("MSET", "a", 1, "b", 1))
+			position := s.backUp()
+
+			run(t, s.db, words("SETNX", "a", 2), words("MSETNX", "a", 2, "b", 2), words("DEL", "absent"))
+			s.backUp() // in a cluster, its barrier has a record in each partition
+			if nodes > 1 {
+				split := wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)}
+				if _, err := s.db.Admin(t.Context(), split.Append(nil)); err != nil {
+					t.Fatal(err)
+				}
+				suite.EventuallySucceeds(t, func() error {
+					if topology, err := s.db.Topology(t.Context()); len(topology.Partitions) < 3 {
+						return fmt.Errorf("the split has not happened: %v", err)
+					}
+					return s.WaitSettled(t.Context())
+				})
+				s.backUp()
+			}
+			for _, n := range s.Nodes() {
+				if err := n.Snapshot(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.restart(func(_ int, dir string) error { return os.RemoveAll(filepath.Join(dir, "history")) })
+
+			if _, _, err := s.nextInFeed(missed); !errors.Is(err, client.ErrCompacted) {
+				t.Errorf("%d nodes, with a missed change: %v", nodes, err)
+			}
+			for _, key := range []string{"a", "b", "c", "d"} { // in all partitions
+				run(t, s.db, words("SET", key, 3))
+				position = s.expectInFeed(position, "[SET "+key+" 3]")
+			}
+		}
+	})
+}
