@@ -407,3 +407,35 @@ func TestArchive_RefusesTheWritesOfAnOldCopyOfTheNode(t *testing.T) {
 		w.expect(undo.Latest(), "original")
 	})
 }
+
+func TestUpload_BeginsAgainIfTheStoreLosesIt(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.write("1")
+		loseOnce := func(part string) {
+			var lost atomic.Bool
+			w.inject(func(path string) error {
+				if strings.Contains(path, part) && strings.HasSuffix(path, ".snap") && !lost.Swap(true) {
+					return backup.ErrUploadLost
+				}
+				return nil
+			})
+		}
+		loseOnce("p00001")
+		w.set("archive", place)
+		w.awaitUploads()
+		w.expect(undo.Latest(), "1")
+
+		disk := vfs.NewMem()
+		loseOnce("taken")
+		must(backup.Take(t.Context(), w.db, faulty{backup.Local(disk, "/taken"), w}, backup.Options{}))
+		loseOnce("composed")
+		plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
+		must(plan.Write(t.Context(), faulty{backup.Local(disk, "/composed"), w}, undo.Selection{}, backup.Options{}))
+		for _, dir := range []string{"/taken", "/composed"} {
+			equal(t, contents(t, open(t, disk, dir)), map[string]string{"a": "1", "b": "1"})
+		}
+	})
+}

@@ -28,6 +28,7 @@ type Folder interface {
 	// Open opens a file for reading.
 	Open(name string) (snapshot.File, error)
 	// Put creates or replaces a file with what write writes. If that fails, the file stays as it was.
+	// After ErrUploadLost, the caller should begin again.
 	Put(name string, write func(io.Writer) error) error
 	// Rename renames a small file. After a crash, both names may exist.
 	Rename(from, to string) error
@@ -41,6 +42,9 @@ type Folder interface {
 	// Lock keeps other processes out until the result is closed. Errors: vfs.ErrLocked, errors.ErrUnsupported.
 	Lock() (io.Closer, error)
 }
+
+// ErrUploadLost means that a store has dropped an upload in parts, or has spoiled one of the parts.
+var ErrUploadLost = errors.New("the store has lost a part of the upload")
 
 // ObjectScheme begins the URL of a folder in object storage.
 const ObjectScheme = "s3://"

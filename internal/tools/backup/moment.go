@@ -12,7 +12,8 @@ import (
 )
 
 // All files of a backup show one moment, which the cluster fixes at the start (wire.BackupAll). The leaders keep
-// their images under one token. If one of them loses its image, all files are received again, of a new moment.
+// their images under one token. If one of them loses its image, or the store loses an upload, all files are
+// received again, of a new moment.
 
 const (
 	// keepEvery is how often the nodes are asked to keep the images that are not received yet. A node closes a
@@ -35,7 +36,7 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 		if err == nil {
 			t.m.setPosition()
 		}
-		if !errors.Is(err, errGone) {
+		if !errors.Is(err, errGone) && !errors.Is(err, ErrUploadLost) {
 			return err
 		}
 		t.release(ctx)

@@ -33,13 +33,20 @@ func (s *Selection) Has(stored []byte) bool {
 		(len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
 }
 
+// maxLostUploads is how often Write begins again because the store has lost an upload.
+const maxLostUploads = 3
+
 // Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
 // an error. If a base is damaged or its node is gone, Write makes a new plan without it, and begins again.
 func (p *Plan) Write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (*backup.Manifest, error) {
-	for {
+	for lost := 0; ; {
 		m, err := p.write(ctx, dir, only, o)
+		if errors.Is(err, backup.ErrUploadLost) && lost < maxLostUploads {
+			lost++
+			continue
+		}
 		bad, ok := errors.AsType[*baseError](err)
 		if !ok || ctx.Err() != nil {
 			return m, err

@@ -132,6 +132,8 @@ func (f folder) explain(err error) error {
 		return fmt.Errorf("%s has no bucket %s", store, f.bucket)
 	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
 		return fmt.Errorf("%s refuses the request (%s): check the credentials and their rights to %s", store, code, f)
+	case minio.NoSuchUpload, minio.InvalidPart:
+		return fmt.Errorf("%s: %w (%s)", store, backup.ErrUploadLost, code)
 	case minio.PreconditionFailed:
 		return errors.New("the object was replaced while it was read")
 	case "": // not an answer of the store. No %w: an io.EOF of a connection is not the end of a file

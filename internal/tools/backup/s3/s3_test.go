@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 func useStore(t *testing.T, url, secret string) {
@@ -72,6 +74,35 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 		})
 		if !errors.Is(err, io.ErrUnexpectedEOF) || completed.Load() || aborted.Load() != (size > smallBytes) {
 			t.Errorf("%d bytes: %v; completed: %t; aborted: %t", size, err, completed.Load(), aborted.Load())
+		}
+	}
+}
+
+// Garage 2.2.0 ends an upload when another client writes its key, and a cancelled attempt at a part spoils that part.
+func TestPut_ReportsAnUploadThatMustBeginAgain(t *testing.T) {
+	for code, status := range map[string]int{"NoSuchUpload": http.StatusNotFound, "InvalidPart": http.StatusBadRequest} {
+		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			switch {
+			case r.URL.Query().Has("uploads"):
+				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			case r.Method == http.MethodPost, r.Method == http.MethodPut && code == "NoSuchUpload":
+				w.WriteHeader(status)
+				fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+			}
+		}))
+		defer store.Close()
+		useStore(t, store.URL, "secret")
+		dir, err := Open(t.Context(), "s3://bucket/x")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = dir.Put("file", func(w io.Writer) error {
+			_, err := w.Write(make([]byte, smallBytes+10))
+			return err
+		})
+		if !errors.Is(err, backup.ErrUploadLost) {
+			t.Errorf("%s: the error is %v", code, err)
 		}
 	}
 }
