@@ -24,6 +24,8 @@ type Config struct {
 	// Import is a backup, an archive, or a snapshot file of Redis or Valkey, with which a new node begins.
 	// Its data directory must be new.
 	Import string
+	// ImportTimeline chooses a timeline if Import is an archive that has forked. The error of Start lists them.
+	ImportTimeline string
 	// ObjectStore opens a URL that begins with s3://. vega-server sets it, so that other programs need not
 	// link a library for S3. nil: such URLs are refused.
 	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)

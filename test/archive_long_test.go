@@ -62,7 +62,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	}
 	work.Halt()
 
-	r, err := archive.Open(t.Context(), backup.Local(vfs.OS(), place))
+	r, err := archive.Open(t.Context(), backup.Local(vfs.OS(), place), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,9 +36,14 @@ func (n *archivedNode) OpenBase(
 	return archive.Base{Base: b.Base, Needs: b.Needs, Bytes: b.Info.Bytes, Entries: b.Info.Entries}, b.File, err
 }
 
-// newArchiver returns nil for a node without a disk, and for a simulated one, which must not touch real files.
+func (n *archivedNode) Process() archive.Process {
+	timeline, addr, boots := n.Node.Process()
+	return archive.Process{Timeline: timeline, Addr: addr, Boots: boots}
+}
+
+// newArchiver returns nil for a node without a disk. A simulated node needs a simulated store.
 func (n *Node) newArchiver() archiver {
-	if inBrowser || n.cfg.InMemory || n.cfg.simulated() {
+	if inBrowser || n.cfg.InMemory || n.cfg.simulated() && n.cfg.ObjectStore == nil {
 		return nil
 	}
 	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})

@@ -67,7 +67,10 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from nod
 	if inBrowser {
 		return from, archive.ErrNoArchive
 	}
-	r, err := archive.Open(ctx, dir)
+	r, err := archive.Open(ctx, dir, c.ImportTimeline)
+	if errors.Is(err, archive.ErrFork) {
+		err = fmt.Errorf("%w\nname one with --import-timeline", err)
+	}
 	if err != nil {
 		return from, err
 	}
@@ -75,13 +78,9 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from nod
 	if err != nil {
 		return from, fmt.Errorf("%w; vega-client cluster undo --archive may restore an earlier moment", err)
 	}
-	leftOut, err := plan.LeftOut(ctx)
-	if err != nil {
-		return from, err
-	}
-	c.Logger.Info("importing an archive", "last_write", plan.Time)
-	if !leftOut.IsZero() {
-		c.Logger.Warn("writes may be left out: the archive lacks a partition, or a part of a transaction", "from", leftOut)
+	c.Logger.Info("importing " + plan.Describe())
+	if warning := plan.Warning(); warning != "" {
+		c.Logger.Warn(warning)
 	}
 	functions, err := r.Functions(ctx)
 	if functions != nil {

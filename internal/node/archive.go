@@ -74,6 +74,9 @@ func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.Nod
 		case r.Archive.Error != "":
 			all.Error = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Error)
 		}
+		if r.Archive.Problem != "" {
+			all.Problem = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Problem)
+		}
 		all.LagMs = max(all.LagMs, r.Archive.LagMs)
 		for _, p := range r.Partitions {
 			led[p.Number] = led[p.Number] || r.Archive.Whole && r.Archive.Place == all.Place
@@ -103,14 +106,27 @@ func (n *Node) Led() (numbers []int) {
 	return numbers
 }
 
-// HistoryEnd returns an index that includes all committed entries of a partition, which this node must lead.
-func (n *Node) HistoryEnd(ctx context.Context, partition int) (uint64, error) {
-	p := n.partitions[partition]
-	if err := n.awaitRead(ctx, p); err != nil {
-		return 0, fmt.Errorf("partition %d: %w", partition, err)
+// PartitionCount returns the number of the cluster's partitions.
+func (n *Node) PartitionCount() int { return n.slots.Load().Len() }
+
+// Process returns the fields of archive.Process.
+func (n *Node) Process() (timeline history.Timeline, addr string, boots []uint64) {
+	c := n.cluster
+	boots = append(boots, c.boot)
+	for _, contact := range c.peers.heard.Range {
+		boots = append(boots, contact.(*peerContact).boot)
 	}
-	_, end, err := p.History()
-	return end.Index, err
+	return n.timeline, c.addr, boots
+}
+
+// HistoryEnd returns the place that this node's replica has reached. confirmed is true if that includes each write
+// that was acknowledged before the call. It is false if the replica could not find that out before ctx ended.
+func (n *Node) HistoryEnd(ctx context.Context, partition int) (end history.End, confirmed bool, err error) {
+	p := n.partitions[partition]
+	// A batch is acknowledged before it is applied.
+	confirmed = n.awaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
+	_, end, err = p.History()
+	return end, confirmed, err
 }
 
 // ReadHistory is Partition.ReadHistory. Call SyncHistory before the records leave the node.

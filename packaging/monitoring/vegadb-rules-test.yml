@@ -89,6 +89,20 @@ tests:
               summary: "the archive lacks the last 5m 0s of the writes at a"
               runbook: docs/operations.md#a-continuous-archive
 
+  - interval: 1m
+    input_series: # the archive loses an object in minute 5
+      - {series: 'vegadb_archive_gaps_total{instance="a"}', values: '0x4 1x70'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: VegaDBArchiveGap, exp_alerts: []}
+      - eval_time: 10m
+        alertname: VegaDBArchiveGap
+        exp_alerts:
+          - exp_labels: {instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a has found a gap in the archive: run vega-client cluster backup verify"
+              runbook: docs/operations.md#a-continuous-archive
+      - {eval_time: 70m, alertname: VegaDBArchiveGap, exp_alerts: []}
+
   - interval: 1h
     input_series: # one machine backs up every day; the other one has stopped
       - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily", instance="a"}', values: '0x23 86400x23 172800x6'}

@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: "the archive lacks the last {{ humanizeDuration $value }} of the writes at {{ $labels.instance }}"
           runbook: docs/operations.md#a-continuous-archive
+      - alert: VegaDBArchiveGap
+        # The nodes mend the newest restore point by themselves, but earlier moments are lost.
+        expr: increase(vegadb_archive_gaps_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has found a gap in the archive: run vega-client cluster backup verify"
+          runbook: docs/operations.md#a-continuous-archive
 
       # Memory and connections
       - alert: VegaDBMemoryNearLimit

@@ -35,8 +35,9 @@ type world struct {
 	*testing.T
 	dir backup.Folder // without faults
 	// fault is called before each listing and each upload of a node. It may block.
-	fault atomic.Pointer[func(path string) error]
-	db    *client.Client
+	fault    atomic.Pointer[func(path string) error]
+	db       *client.Client
+	timeline string // that is read; "": the only one
 }
 
 func newWorld(t *testing.T) *world {
@@ -126,6 +127,11 @@ func (w *world) awaitError(text string) {
 	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Error, text) })
 }
 
+func (w *world) awaitProblem(text string) {
+	w.Helper()
+	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Problem, text) })
+}
+
 // awaitUploads waits until the status says that the archive has all writes so far.
 func (w *world) awaitUploads() {
 	w.Helper()
@@ -134,7 +140,7 @@ func (w *world) awaitUploads() {
 		asked, lag := time.Now(), time.Duration(0)
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 			lag = time.Duration(s.LagMs) * time.Millisecond
-			return s.Whole && s.Error == ""
+			return s.Whole && s.Error == "" && s.Problem == ""
 		})
 		if asked.Add(-lag).After(since) {
 			return
@@ -178,11 +184,11 @@ func (w *world) write(value string) time.Time {
 	return at
 }
 
-func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir)) }
+func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir, w.timeline)) }
 
 // valuesAt returns those of a and b.
 func (w *world) valuesAt(target undo.Target) (string, error) {
-	r, err := archive.Open(w.Context(), w.dir)
+	r, err := archive.Open(w.Context(), w.dir, w.timeline)
 	if err != nil {
 		return "", err
 	}
@@ -201,6 +207,36 @@ func (w *world) expectError(err error, text string) {
 	w.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		w.Errorf("the error is %v, want %q", err, text)
+	}
+}
+
+func (w *world) latest() *undo.Plan {
+	return must(undo.FromArchive(w.open()).Plan(w.Context(), undo.Latest()))
+}
+
+// awaitFork waits until readers refuse the archive, and returns the timelines that they name, newest first.
+func (w *world) awaitFork() (timelines []string) {
+	w.Helper()
+	suite.EventuallySucceeds(w, func() error {
+		_, err := archive.Open(w.Context(), w.dir, "")
+		if !errors.Is(err, archive.ErrFork) {
+			return fmt.Errorf("no fork: %v", err)
+		}
+		for _, line := range strings.Split(err.Error(), "\n")[1:] {
+			timelines = append(timelines, strings.TrimSuffix(strings.Fields(line)[1], ":"))
+		}
+		return nil
+	})
+	return timelines
+}
+
+// removeAll deletes a folder's content.
+func removeAll(dir backup.Folder) {
+	for _, name := range must(dir.List()) {
+		if dir.Remove(name) != nil {
+			removeAll(dir.Sub(name))
+			must(0, dir.Remove(name))
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -73,7 +75,7 @@ func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 	})
 }
 
-func TestArchive_OfAnIdleNodeGetsNoUploads(t *testing.T) {
+func TestArchive_OfAnIdleNodeGetsOnlyItsProgress(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -83,7 +85,7 @@ func TestArchive_OfAnIdleNodeGetsNoUploads(t *testing.T) {
 		w.awaitUploads()
 		var uploads atomic.Int64
 		w.inject(func(path string) error {
-			if strings.Contains(path, ".") { // the first run of the retention may still list folders
+			if strings.Contains(path, ".") { // folders and reports have no ending
 				uploads.Add(1)
 			}
 			return nil
@@ -304,8 +306,7 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 			}
 			return nil
 		})
-		plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
-		if must(plan.LeftOut(t.Context())).IsZero() {
+		if w.latest().Warning() == "" {
 			t.Error("a restore does not say that it may lack writes")
 		}
 	})
@@ -382,7 +383,124 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 	})
 }
 
-func TestArchive_RefusesTheWritesOfAnOldCopyOfTheNode(t *testing.T) {
+func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			w := newWorld(t)
+			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore).Addrs()...)
+			w.set("archive", place)
+			w.write("1")
+			w.awaitUploads()
+			idleSince := time.Now()
+			w.do("SET", "b", "2")
+			suite.EventuallySucceeds(w, func() error {
+				if moment, _ := w.latest().Complete(); !moment.After(idleSince) {
+					return errors.New("the idle partition holds the moment back")
+				}
+				return nil
+			})
+
+			w.refuse("p00001")
+			w.do("SET", "a", "lost")
+			lostAt := time.Now().Add(traffic.ClockError)
+			w.awaitProblem(errDown.Error())
+			suite.EventuallySucceeds(w, func() error {
+				w.do("SET", "b", "later")
+				plan := w.latest()
+				if moment, limited := plan.Complete(); !limited || moment.After(lostAt) {
+					t.Fatalf("the restore names %v, but lacks a write of %v", moment, lostAt)
+				}
+				text := plan.Describe() + plan.Warning()
+				if !strings.Contains(text, "some have later writes") || !strings.Contains(text, "partitions [1]") {
+					return errors.New(text)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
+	remove := func(f file) { must(0, f.dir.Remove(f.name)) }
+	for name, lose := range map[string]func(w *world){
+		"marker":      func(w *world) { remove(file{w.dir, must(w.dir.List())[0]}) },
+		"base":        func(w *world) { remove(w.files(1, ".base")[0]) },
+		"snapshot":    func(w *world) { remove(w.files(1, ".snap")[0]) },
+		"records":     func(w *world) { remove(w.files(1, ".records")[0]) },
+		"last object": func(w *world) { remove(w.files(1, ".records")[len(w.files(1, ".records"))-1]) },
+		"functions":   func(w *world) { removeAll(w.dir.Sub("functions")) },
+		"progress":    func(w *world) { removeAll(w.dir.Sub("progress")) },
+		"everything":  func(w *world) { removeAll(w.dir) },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			w := newWorld(t)
+			w.start(t.TempDir())
+			w.write("in the base")
+			w.set("archive", place)
+			for _, value := range []string{"1", "2", "3"} {
+				w.awaitUploads()
+				w.write(value)
+			}
+			w.awaitUploads()
+			lose(w)
+			lostAt := time.Now()
+			suite.EventuallySucceeds(w, func() error {
+				if got, err := w.valuesAt(undo.Latest()); got != "[3] [3]" {
+					return fmt.Errorf("%s, %v", got, err)
+				}
+				if moment, _ := w.latest().Complete(); !moment.After(lostAt) {
+					return fmt.Errorf("it ends at %v", moment)
+				}
+				return nil
+			})
+			if took := time.Since(lostAt); took > 10*time.Second {
+				t.Errorf("it took %v", took)
+			}
+			w.awaitUploads()
+		})
+	}
+}
+
+func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.set("archive", place)
+		w.write("1")
+		w.awaitUploads()
+		w.refuse(".snap")
+		removeAll(w.dir.Sub("p00001"))
+		w.awaitProblem("partition 1")
+		w.heal()
+		w.awaitUploads()
+		w.expect(undo.Latest(), "1")
+	})
+}
+
+// Each node has a folder of its own with the marker, as after a lost mount. So each one finds all that it has uploaded.
+func TestStatus_FailsIfTheNodesSeeDifferentFolders(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		open := func(context.Context, string) (backup.Folder, error) {
+			claimed := must(w.dir.List())
+			if len(claimed) == 0 {
+				return w.dir, nil
+			}
+			own := backup.Local(vfs.NewMem(), "/archive")
+			must(own.Make())
+			file{own, claimed[0]}.replace(file{w.dir, claimed[0]}.read())
+			return own, nil
+		}
+		cluster := vegadbtest.StartCluster(t, 2, w.useStore, func(c *vegadb.Config) { c.ObjectStore = open })
+		w.connect(cluster.Addrs()...)
+		w.set("archive", place)
+		w.awaitProblem("all nodes must see the same place")
+	})
+}
+
+func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -398,14 +516,72 @@ func TestArchive_RefusesTheWritesOfAnOldCopyOfTheNode(t *testing.T) {
 		vegadbtest.Stop(t, node)
 
 		w.refuse("") // until the log of the copy is longer than the archive
-		w.start(copied)
+		node = w.start(copied)
 		for range 3 {
 			w.write("copy")
 		}
 		w.heal()
-		w.awaitError("that its log has lost")
+		w.awaitProblem("it has forked")
+		timelines := w.awaitFork()
+		for i, value := range []string{"copy", "original"} {
+			w.timeline = timelines[i]
+			w.expect(undo.Latest(), value)
+		}
+
+		must(0, archive.Choose(t.Context(), w.dir, timelines[0]))
+		w.awaitUploads()
 		w.expect(undo.Latest(), "original")
+		vegadbtest.Stop(t, node)
+		w.start(copied)
+		w.write("chosen")
+		w.awaitUploads()
+		w.timeline = ""
+		w.expect(undo.Latest(), "chosen")
+		if err := w.problems(); err != nil {
+			t.Error(err)
+		}
 	})
+}
+
+// Each log of the copy continues that of the original, or the other way round. So no index has two writes.
+func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
+	for name, b := range map[string]string{"the original is idle": "shared", "it writes elsewhere": "original"} {
+		bubble.Run(t, name, func(t *testing.T) {
+			w := newWorld(t)
+			dataDir, copied := t.TempDir(), t.TempDir()
+			node := w.start(dataDir)
+			w.set("archive", place)
+			w.write("shared")
+			vegadbtest.Stop(t, node)
+			must(0, os.CopyFS(copied, os.DirFS(dataDir)))
+			trial := w.start(copied)
+			w.awaitUploads()
+			trialDB := w.db
+			w.start(dataDir)
+			w.awaitUploads()
+			must(trialDB.Put(t.Context(), "a", []byte("trial")))
+			if b != "shared" {
+				w.do("SET", "b", b)
+			}
+			w.awaitProblem("it has forked")
+			vegadbtest.Stop(t, trial)
+			stoppedAt := time.Now()
+			suite.EventuallySucceeds(w, func() error { // the original's report is the newest one then
+				w.timeline = w.awaitFork()[0]
+				if moment, _ := w.latest().Complete(); !moment.After(stoppedAt) {
+					return errors.New("the original has not reported since")
+				}
+				return nil
+			})
+
+			must(0, archive.Choose(t.Context(), w.dir, w.timeline))
+			w.awaitUploads()
+			w.timeline = ""
+			if got, err := w.valuesAt(undo.Latest()); got != "[shared] ["+b+"]" {
+				t.Errorf("the values are %s, %v", got, err)
+			}
+		})
+	}
 }
 
 func TestUpload_BeginsAgainIfTheStoreLosesIt(t *testing.T) {

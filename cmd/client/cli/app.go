@@ -95,6 +95,7 @@ type app struct {
 	// hasTimeLimit is set if the user has chosen timeout. Otherwise a Redis command may take any time.
 	hasTimeLimit bool
 	sending      sendFlags
+	timeline     string // of an archive; "": its only one
 }
 
 // Run runs the command in env.Args and returns the exit code.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/history"
@@ -24,7 +26,41 @@ func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, e
 	if err != nil {
 		return nil, err
 	}
-	return archive.Open(ctx, dir)
+	r, err := archive.Open(ctx, dir, a.timeline)
+	if errors.Is(err, archive.ErrFork) {
+		return nil, checkFailed(err.Error(), "name one with --timeline, or for good with: cluster backup choose")
+	}
+	return r, err
+}
+
+func (a *app) addTimelineFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.timeline, "timeline", "", "in an archive that has forked, read the timeline `ID`")
+}
+
+func (a *app) backupChooseCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "choose PLACE TIMELINE",
+		Short: "Choose the timeline of an archive that has forked",
+		Long: `An archive forks if a copy of the data is started, or if the data is set back. This command
+makes one timeline the one that verify, restore, undo and --import take. cluster backup
+verify lists the timelines, and cluster status names that of a running cluster.
+
+It needs no server, and deletes nothing: --timeline reaches the others until archive-keep
+has passed. Stop their nodes first, or the fork returns.`,
+		Example: `  vega-client cluster backup choose s3://my-bucket/vegadb 9f3c01aa`,
+		Args:    exactly("PLACE", "TIMELINE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir, err := a.backupFolder(cmd.Context(), args[0])
+			if err == nil {
+				err = archive.Choose(cmd.Context(), dir, args[1])
+			}
+			if err != nil {
+				return err
+			}
+			words := fmt.Sprintf("%s continues with timeline %s", args[0], args[1])
+			return a.printResult(words, map[string]any{"dir": args[0], "timeline": args[1]})
+		},
+	}
 }
 
 // openBackupOrArchive returns one of them.
@@ -70,12 +106,10 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	if err != nil {
 		return nil, err
 	}
-	leftOut, err := plan.LeftOut(ctx)
-	if !leftOut.IsZero() {
-		a.notef("writes from %s on may be left out: the archive lacks a partition, or a part of a "+
-			"transaction", eventTime(leftOut))
+	if warning := plan.Warning(); warning != "" {
+		a.notef("%s %s", a.errStyle().yellow("warning:"), warning)
 	}
-	return plan, err
+	return plan, nil
 }
 
 // temporaryBackup writes a state to a new directory. Call remove, also after an error.
@@ -97,7 +131,7 @@ func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Ba
 		return nil, func() {}, err
 	}
 	if !a.json {
-		fmt.Fprintln(a.env.Err, "restoring", stateWords(plan))
+		fmt.Fprintln(a.env.Err, "restoring", plan.Describe())
 	}
 	return a.temporaryBackup(ctx, plan, undo.Selection{})
 }
@@ -122,9 +156,10 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 	objects, bytes := r.Size()
 	words := fmt.Sprintf("%s of cluster %s has no gap and no damage: %s, %s, %s; it ends with %s",
 		place, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
-		byteSize(bytes), stateWords(plan))
+		byteSize(bytes), plan.Describe())
+	moment, _ := plan.Complete()
 	return a.printResult(words, map[string]any{
 		"dir": place, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
-		"history": reachOf(past), "moment": plan.Time.UTC(), "whole": true,
+		"history": reachOf(past), "moment": moment, "last_write": plan.Time.UTC(), "whole": true,
 	})
 }

@@ -38,6 +38,8 @@ func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
 		}
 		other.run(t, "cluster", "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
 		other.run(t, "cluster", "backup", "verify", place).want(t, exitOK, "~has no gap and no damage", "")
+		other.run(t, "cluster", "backup", "verify", place).want(t, exitOK, "~the last moment that all partitions have", "")
+		other.run(t, "cluster", "backup", "choose", place, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
 
 		undo := []string{"cluster", "undo", "--archive", place, "--before", "last"}
 		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")

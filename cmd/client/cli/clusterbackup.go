@@ -66,7 +66,8 @@ them are left. The systemd timer vega-backup.timer uses this.
 		"after success, write time and size to `FILE` for node_exporter's textfile collector")
 	verify := a.backupVerifyCommand()
 	verify.Flags().SortFlags = false
-	cmd.AddCommand(verify)
+	a.addTimelineFlag(verify)
+	cmd.AddCommand(verify, a.backupChooseCommand())
 	return cmd
 }
 
@@ -202,7 +203,8 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Short: "Read a backup from end to end and check every byte",
 		Long: `Read all files of a backup and compare them with their checksums. This needs no server.
 If files are damaged or missing, they are listed, and the exit code is 9. DIR can also be
-an archive (cluster settings archive). Its gaps are listed, too.
+an archive (cluster settings archive). Its gaps are listed, too, and a fork fails the check.
+The result names the last moment that all partitions have.
 
 ` + s3Help,
 		Example: `  vega-client cluster backup verify /backups/2030-01-31`,

@@ -34,6 +34,7 @@ With --archive, no server is needed, and the gaps of the archive are listed, too
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context(), place) },
 	}
 	cmd.Flags().StringVar(&place, "archive", "", archiveFlagHelp)
+	a.addTimelineFlag(cmd)
 	return cmd
 }
 

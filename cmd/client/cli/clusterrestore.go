@@ -56,6 +56,7 @@ written to the directory for temporary files (TMPDIR).
 	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false,
 		"restore although the cluster has entries; the backup replaces entries with the same key")
 	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches in progress at the same time")
+	a.addTimelineFlag(cmd)
 	return cmd
 }
 

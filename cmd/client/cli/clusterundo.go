@@ -69,6 +69,7 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
 	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
 	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
+	a.addTimelineFlag(cmd)
 	return cmd
 }
 
@@ -173,12 +174,12 @@ func (a *app) writePlan(
 	return backup.Open(dir)
 }
 
-// stateWords describes the state of a plan.
-func stateWords(plan *undo.Plan) string {
-	if plan.Time.IsZero() {
-		return "the state at the beginning"
+// momentOf returns the moment that Plan.Describe names.
+func momentOf(plan *undo.Plan, b *backup.Backup) time.Time {
+	if moment, limited := plan.Complete(); limited {
+		return moment
 	}
-	return "the state after the write of " + eventTime(plan.Time)
+	return b.Moment
 }
 
 func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error {
@@ -190,10 +191,10 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	words := fmt.Sprintf("%s is in %s: %s", stateWords(plan), job.into, countOf(b.Entries, "entry"))
+	words := fmt.Sprintf("%s is in %s: %s", plan.Describe(), job.into, countOf(b.Entries, "entry"))
 	words += "\n" + functionsNote(b)
 	return a.printResult(words, map[string]any{
-		"dir": job.into, "moment": b.Moment, "entries": b.Entries, "bytes": b.Bytes,
+		"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes,
 	})
 }
 
@@ -223,9 +224,9 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}
 	if a.json {
-		return a.printJSON(map[string]any{"moment": b.Moment, "keys": counts, "dry_run": job.dryRun})
+		return a.printJSON(map[string]any{"moment": momentOf(plan, b), "keys": counts, "dry_run": job.dryRun})
 	}
-	return a.print(stateWords(plan) + "\n" + job.summary(counts))
+	return a.print(plan.Describe() + "\n" + job.summary(counts))
 }
 
 // summary returns one line for each kind of key, with its count and the action taken.

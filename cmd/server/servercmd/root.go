@@ -20,7 +20,7 @@ func Run(env *Env) int {
 		Environ: env.Environ, ReadFile: env.ReadFile, Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr,
 	}
 	var dev *int
-	var importing *string
+	var importing, timeline *string
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
 		if cmd.Flags().Changed("dev") {
 			if *importing != "" {
@@ -29,11 +29,12 @@ func Run(env *Env) int {
 			}
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir"))
 		}
-		return runServer(env, c, p.Table.FilePath(cmd.Flags(), env.Environ), *importing)
+		return runServer(env, c, p.Table.FilePath(cmd.Flags(), env.Environ), *importing, *timeline)
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
 	importing = root.Flags().String("import", "",
 		"begin with the data of a backup or an archive, or of a snapshot file of Redis or Valkey: a path or s3://…")
+	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
 		p.Version(fmt.Sprintf("peer protocol %d", transport.NewestVersion)), p.Licenses())
@@ -67,6 +68,7 @@ variable (VEGA_MEMORY_LIMIT=2GiB); a flag overrides a variable, and a variable o
 		Flags: `  --dev n                             run n nodes in this process, on loopback, as one cluster, for experiments. Data is
                                       temporary without --data-dir; --addr is the address of the first node
   --import file                       begin with the data of a snapshot file of Redis or Valkey. The data directory must be new
+  --import-timeline id                with --import of an archive that has forked: the timeline to take
 `,
 	}
 }

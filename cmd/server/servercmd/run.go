@@ -28,8 +28,8 @@ type running struct {
 }
 
 // runServer runs a node until a signal, a client or a failure stops it. file is the configuration
-// file, and importing the data with which a new node begins; "": none.
-func runServer(env *Env, c config.Server, file, importing string) error {
+// file, and importing the data with which a new node begins; "": none. timeline is Config.ImportTimeline.
+func runServer(env *Env, c config.Server, file, importing, timeline string) error {
 	level := new(slog.LevelVar)
 	r := &running{
 		env:      env,
@@ -47,13 +47,14 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 	heap.Store(c.HeapBytes())
 	defer commandline.LimitHeap(heap.Load)()
 	node, err := r.launch(vegadb.Config{
-		Server:      c,
-		Import:      importing,
-		ObjectStore: s3.Open,
-		OnRewrite:   rewriter(file, start, c.MemoryLimit),
-		Logger:      r.logger,
-		OnFatal:     env.fatal,
-		OnShutdown:  func() { timeutil.Signal(r.asked) },
+		Server:         c,
+		Import:         importing,
+		ImportTimeline: timeline,
+		ObjectStore:    s3.Open,
+		OnRewrite:      rewriter(file, start, c.MemoryLimit),
+		Logger:         r.logger,
+		OnFatal:        env.fatal,
+		OnShutdown:     func() { timeutil.Signal(r.asked) },
 		OnSettings: func(_, now *config.Server) error {
 			level.Set(config.SlogLevel(now.LogLevel))
 			heap.Store(now.HeapBytes())

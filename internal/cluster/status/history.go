@@ -27,7 +27,7 @@ func Archive(a *wire.ArchiveStatus) string {
 	if !a.Whole {
 		text = fmt.Sprintf("archive %s is not up to date", a.Place)
 	}
-	if a.Error != "" {
+	if a.Error != "" && a.Error != a.Problem { // the verdict has the problem
 		text += ": " + a.Error
 	}
 	return text

@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -19,11 +20,13 @@ import (
 type Node interface {
 	Now() int64
 	Holder() uint32
+	Process() Process
+	PartitionCount() int
 	ArchiveSettings() (place string, keep time.Duration)
 	Led() []int
 
 	HistoryInventory() (history.Inventory, error)
-	HistoryEnd(ctx context.Context, partition int) (uint64, error)
+	HistoryEnd(ctx context.Context, partition int) (end history.End, confirmed bool, err error)
 	ReadHistory(partition int, after uint64) (page history.Page, atEnd bool, err error)
 	SyncHistory(ctx context.Context, partition int) error
 	OpenBase(ctx context.Context, partition int, atLeast uint64) (Base, snapshot.File, error)
@@ -48,6 +51,10 @@ const (
 	// lastRoundTime limits the uploads of a node that stops.
 	lastRoundTime = 2 * time.Second
 	warnEvery     = time.Minute
+	// The archive counts as unusable if uploads have failed for failureGrace, or if it lacks the writes of maxLag
+	// for any reason. An election takes less than either.
+	failureGrace = 5 * time.Second
+	maxLag       = 15 * time.Second
 )
 
 // claimTime is less than a client waits for its request, so that it learns the reason.
@@ -59,30 +66,36 @@ var errSlowStore = errors.New("the store has not answered in time: " +
 // Archiver uploads the history of the partitions that a node leads. Its methods are safe for concurrent use.
 type Archiver struct {
 	o        Options
+	started  int64           // unix ms; set by Start
 	ctx      context.Context // ends when Stop has waited for long enough
 	cancel   context.CancelFunc
 	stopping chan struct{}
 	running  sync.WaitGroup
 
 	mu       sync.Mutex
-	place    string           // guarded by mu; of the jobs
-	jobs     map[int]progress // guarded by mu; by partition, or one of the following numbers
-	counts   Counts           // guarded by mu
-	warnedAt int64            // guarded by mu; unix ms
+	place    string       // guarded by mu; of the jobs
+	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers
+	heads    map[int]head // guarded by mu; for the next report
+	reported map[int]head // guarded by mu; of the last report
+	counts   Counts       // guarded by mu
+	warnedAt int64        // guarded by mu; unix ms
 }
 
 // The jobs that belong to no partition.
 const (
 	jobOpen = -1 - iota
 	jobNode
+	jobSurvey
 	jobTrim
 )
 
-// progress is the state of a job.
-type progress struct {
+// job is the state of a goroutine.
+type job struct {
 	since int64 // it has uploaded all that is older, unix ms; 0: it does not count for the lag
 	whole bool  // see wire.ArchiveStatus
 	err   error // of its last round
+	// problem says why the archive cannot be used, however small the lag is.
+	problem string
 }
 
 // Counts are totals since the node's start.
@@ -94,18 +107,17 @@ type Counts struct {
 
 // New returns an Archiver that does nothing yet.
 func New(o Options) *Archiver {
-	a := &Archiver{o: o, stopping: make(chan struct{}), jobs: map[int]progress{}}
+	a := &Archiver{o: o, stopping: make(chan struct{}), jobs: map[int]job{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
 
 // Claim makes a place the archive of the node's cluster. It must be empty, or that archive already.
 func (a *Archiver) Claim(ctx context.Context, place string) error {
-	local, err := a.o.Node.HistoryInventory()
+	m, err := a.newMarker()
 	if err != nil {
 		return err
 	}
-	m := marker{formatName, formatVersion, local.ClusterID, local.Roots, time.UnixMilli(a.o.Node.Now()).UTC()}
 	result := make(chan error, 1)
 	go func() { // it ends soon after ctx
 		dir, err := a.o.Open(ctx, place)
@@ -126,8 +138,14 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 	}
 }
 
+func (a *Archiver) newMarker() (marker, error) {
+	local, err := a.o.Node.HistoryInventory()
+	return marker{formatName, formatVersion, local.ClusterID, local.Roots, time.UnixMilli(a.o.Node.Now()).UTC()}, err
+}
+
 // Start starts the goroutines, which follow the cluster's settings. The node must be ready.
 func (a *Archiver) Start() {
+	a.started = a.o.Node.Now()
 	a.running.Go(func() {
 		tick := time.NewTicker(uploadEvery)
 		defer tick.Stop()
@@ -159,7 +177,7 @@ func (a *Archiver) Stop() {
 func (a *Archiver) turnTo(place string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	open := progress{since: a.o.Node.Now()}
+	open := job{since: a.o.Node.Now()}
 	if place == a.place {
 		open.err = a.jobs[jobOpen].err
 		for _, p := range a.jobs {
@@ -167,24 +185,26 @@ func (a *Archiver) turnTo(place string) {
 				open.since = min(open.since, p.since)
 			}
 		}
+	} else {
+		a.heads = map[int]head{}
 	}
-	a.place = place
-	a.jobs = map[int]progress{jobOpen: open}
+	a.place, a.reported = place, nil
+	a.jobs = map[int]job{jobOpen: open}
 }
 
-// update changes the progress of a job.
-func (a *Archiver) update(job int, change func(*progress)) {
+// update changes the state of a job. change runs with mu held.
+func (a *Archiver) update(id int, change func(*job)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	p := a.jobs[job]
-	change(&p)
-	a.jobs[job] = p
+	j := a.jobs[id]
+	change(&j)
+	a.jobs[id] = j
 }
 
-func (a *Archiver) forget(job int) {
+func (a *Archiver) forget(id int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.jobs, job)
+	delete(a.jobs, id)
 }
 
 func (a *Archiver) count(more Counts) {
@@ -194,13 +214,13 @@ func (a *Archiver) count(more Counts) {
 	a.counts.Gaps += more.Gaps
 }
 
-// report stores the result of a job's round. It logs an error unless that was done recently.
-func (a *Archiver) report(job int, err error) {
+// endRound stores the result of a job's round. It logs an error unless that was done recently.
+func (a *Archiver) endRound(id int, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
-	a.update(job, func(p *progress) {
-		p.err = err
+	a.update(id, func(j *job) {
+		j.err = err
 		if err == nil {
 			return
 		}
@@ -232,16 +252,29 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 	if place != a.place {
 		return s
 	}
-	s.Whole = !slices.ContainsFunc(led, func(partition int) bool { return !a.jobs[partition].whole })
+	if slices.Contains(led, 0) {
+		led = append(led, jobSurvey)
+	}
+	s.Whole = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].whole })
 	now := a.o.Node.Now()
-	for _, job := range slices.Sorted(maps.Keys(a.jobs)) {
-		p := a.jobs[job]
-		if p.since != 0 {
-			s.Whole = s.Whole && p.whole
-			s.LagMs = max(s.LagMs, now-p.since)
+	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
+		j, lag := a.jobs[id], time.Duration(0)
+		if j.since != 0 {
+			s.Whole = s.Whole && j.whole
+			lag = time.Duration(now-j.since) * time.Millisecond
+			s.LagMs = max(s.LagMs, lag.Milliseconds())
 		}
-		if p.err != nil {
-			s.Error = p.err.Error()
+		if j.err != nil {
+			s.Error = j.err.Error()
+		}
+		switch {
+		case s.Problem != "":
+		case j.err != nil && lag > failureGrace:
+			s.Problem = s.Error
+		case j.problem != "":
+			s.Problem = j.problem
+		case lag > maxLag:
+			s.Problem = fmt.Sprintf("it may lack the writes of the last %v: check the store", lag.Truncate(time.Second))
 		}
 	}
 	return s

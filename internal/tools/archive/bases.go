@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 )
 
@@ -13,6 +12,10 @@ const (
 	maxBaseAge = 24 * time.Hour
 	// minBaseAge limits the bases of a partition with many writes.
 	minBaseAge = 5 * time.Minute
+	// The records after a base weigh their bytes, but each object at least minWeight, because each request has
+	// a price and a delay. Below minBaseWeight they are not worth a base.
+	minWeight     = 64 << 10
+	minBaseWeight = 64 << 20
 	// basePause follows each attempt, because a node whose disk is full may get one gap after another.
 	basePause = 3 * time.Second
 )
@@ -21,6 +24,7 @@ const (
 // the records do not wait for it.
 type baseUploads struct {
 	newest  baseName
+	weight  int64           // of the records after it, at the last check
 	result  chan baseResult // nil: no upload runs
 	waiting *Base           // its snapshot is uploaded, but not all records before it are
 	err     error           // of the last upload
@@ -34,20 +38,9 @@ type baseResult struct {
 
 func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
 
-// floor returns the index from which the newest records have no gap. ok is false if they reach back to
-// the partition's beginning, or to a base.
-func (u *uploader) floor() (index uint64, ok bool) {
-	for _, c := range slices.Backward(u.chapters) {
-		if c.kind == first {
-			return c.start, c.start > u.bases.newest.file.index
-		}
-	}
-	return 0, false
-}
-
+// lacksBase reports whether the newest records reach back neither to the partition's beginning nor to a base.
 func (u *uploader) lacksBase() bool {
-	_, lacks := u.floor()
-	return lacks
+	return !u.born && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
 }
 
 // isChildWithoutBase reports whether the partition began with a split, and has no base yet. Until it has one, its
@@ -58,11 +51,8 @@ func (u *uploader) isChildWithoutBase() bool {
 
 // wantsBase returns the lowest index of a snapshot that is worth an upload; 0: none is.
 func (u *uploader) wantsBase() (atLeast uint64) {
-	if floor, lacks := u.floor(); lacks {
-		return floor
-	}
-	if u.isChildWithoutBase() {
-		return u.chapters[0].start
+	if u.lacksBase() || u.isChildWithoutBase() {
+		return u.from
 	}
 	base := u.bases.newest
 	age := time.Duration(u.node.Now()-max(base.at, u.marker.Begun.UnixMilli())) * time.Millisecond
@@ -70,13 +60,12 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 	if u.cursor > base.file.index && age >= min(keep/2, maxBaseAge) {
 		return u.cursor
 	}
-	// A restore should not read more records than keys. The node may have a snapshot from their second half.
-	later := u.chapters
-	for len(later) > 0 && later[0].start <= base.file.index {
-		later = later[1:]
-	}
-	if len(later) > 0 && int64(len(later))*chapterWeight >= base.bytes && age >= minBaseAge {
-		return later[len(later)/2].start
+	// A restore should not read more records than keys, and a check should need few listings. The node may have a
+	// snapshot from the second half of these records.
+	heavy := u.bases.weight >= max(base.bytes, minBaseWeight) && age >= minBaseAge
+	if heavy || len(u.chapters) >= maxChapters {
+		half := (u.cursor - max(base.file.index, u.from)) / 2
+		return max(u.cursor-half, u.chapters[len(u.chapters)/2].start)
 	}
 	return 0
 }
@@ -98,7 +87,10 @@ func (u *uploader) tendBases(leads bool) error {
 			if err := u.putJSON(basePath(u.partition, b.waiting.name()), b.waiting); err != nil {
 				return err
 			}
-			b.newest = b.waiting.name()
+			b.newest, b.weight = b.waiting.name(), 0
+			for len(u.chapters) > 1 && u.chapters[1].start <= b.newest.file.index {
+				u.chapters = u.chapters[1:]
+			}
 		}
 		b.waiting = nil
 	}
@@ -129,7 +121,7 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 		return Base{}, err
 	}
 	defer f.Close()
-	base.At = s.node.Now()
+	base.At, base.Holder = s.node.Now(), uint32(s.process)
 	err = s.write(basePath(partition, base.name().file), func(out io.Writer) error {
 		return copyAll(s.ctx, out, f, base.Bytes)
 	})

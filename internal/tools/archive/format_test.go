@@ -15,10 +15,10 @@ import (
 )
 
 func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
-	f.Add(object{after: 1, last: 7, time: 1766080012345, bytes: 90, holder: 0xeb, events: true}.String())
-	f.Add(baseName{snapshotName{7, 0xba5e}, 1766080012345, 300}.String())
-	f.Add(snapshotName{7, 1}.String() + ".tmp")
-	f.Add(chapter{7, first}.String())
+	f.Add(object{after: 1, last: 7, complete: 1766080012345, bytes: 90, origin: origin{1, 0xeb}, events: true}.String())
+	f.Add(baseName{snapshotName{7, origin{1, 0xba5e}}, 1766080012345, 300}.String())
+	f.Add(snapshotName{index: 7}.String() + ".tmp")
+	f.Add(chapter{7, true}.String())
 	f.Fuzz(func(t *testing.T, name string) {
 		kinds := 0
 		count := func(_ any, ok bool) {
@@ -89,7 +89,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := Open(t.Context(), s.root)
+	r, err := Open(t.Context(), s.root, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	formatName    = "vega-archive"
+	formatName    = "vega-timeline-archive"
 	formatVersion = 1
 
 	markerPrefix, markerSuffix = "cluster-", ".json"
@@ -70,7 +70,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 		return m, err
 	}
 	err = json.Unmarshal(text, &m)
-	if m.Format == "vegadb-archive" {
+	if m.Format == "vegadb-archive" || m.Format == "vega-archive" {
 		return m, fmt.Errorf("%s: %w", dir, version.ErrDevelopmentFormat)
 	}
 	if m.Version > formatVersion {
@@ -101,13 +101,20 @@ func claim(dir backup.Folder, m marker) error {
 	if slices.ContainsFunc(names, func(other string) bool { return !strings.HasPrefix(other, name) }) { // a cut attempt
 		return fmt.Errorf("%s is not empty: choose an empty place", dir)
 	}
+	return putMarker(dir, m)
+}
+
+// putMarker stores a marker, and takes it back if the folder has another owner by then.
+func putMarker(dir backup.Folder, m marker) error {
 	if _, err := dir.Make(); err != nil {
 		return err
 	}
+	name := markerName(m.ClusterID)
 	if err := dir.Put(name, func(out io.Writer) error { return json.NewEncoder(out).Encode(m) }); err != nil {
 		return err
 	}
-	if names, err = dir.List(); err == nil {
+	names, err := dir.List()
+	if err == nil {
 		err = checkOwners(dir, names, m.ClusterID)
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 const (
 	functionsDir = "functions"
 	requestsDir  = "requests"
+	progressDir  = "progress"
 )
 
 func partitionDir(partition int) string { return fmt.Sprintf("p%05d", partition) }
@@ -19,34 +20,44 @@ func parsePartitionDir(name string) (partition int, ok bool) {
 	return partition, partition >= 0 && partition < history.MaxPartitions && partitionDir(partition) == name
 }
 
-// The kinds of chapters.
-const (
-	continued = ""
-	first     = "-first" // no records precede it, so it needs a base
-	born      = "-born"  // it begins with its partition
-)
-
 // chapter is a folder of objects with records.
 type chapter struct {
 	start uint64 // its first object has the records after this index
-	kind  string
+	born  bool   // it begins with its partition, so it needs no base
 }
 
-func (c chapter) String() string { return fmt.Sprintf("%020d%s", c.start, c.kind) }
+const bornSuffix = "-born"
+
+func (c chapter) String() string {
+	name := fmt.Sprintf("%020d", c.start)
+	if c.born {
+		name += bornSuffix
+	}
+	return name
+}
 
 func parseChapter(name string) (c chapter, ok bool) {
-	_, _ = fmt.Sscanf(name, "%d%s", &c.start, &c.kind) // the kind may be missing
-	return c, c.String() == name && (c.kind == continued || c.kind == first || c.kind == born)
+	c.born = strings.HasSuffix(name, bornSuffix)
+	_, _ = fmt.Sscanf(name, "%d", &c.start)
+	return c, c.String() == name
 }
+
+// origin is a part of the name of each object with records or keys.
+type origin struct {
+	timeline history.Timeline // of the object's last index
+	process  history.Timeline // that has uploaded it: two processes never write the same object
+}
+
+func (o origin) String() string { return fmt.Sprintf("%v-%v", o.timeline, o.process) }
 
 // object names the records with an index above after, up to last.
 type object struct {
 	chapter     chapter
 	after, last uint64
-	time        int64 // of its last record, or else of the upload; unix ms
+	complete    int64 // as head.Complete; 0: not known
 	bytes       int64
-	holder      uint32 // two nodes never write the same object
-	events      bool   // it has a flush or a swap
+	origin
+	events bool // it has a flush or a swap
 }
 
 func (o object) String() string {
@@ -54,29 +65,36 @@ func (o object) String() string {
 	if o.events {
 		ending = "events"
 	}
-	return fmt.Sprintf("%020d-%020d-%d-%d-%08x.%s", o.after, o.last, o.time, o.bytes, o.holder, ending)
+	return fmt.Sprintf("%020d-%020d-%d-%d-%v.%s", o.after, o.last, o.complete, o.bytes, o.origin, ending)
 }
 
 func (o object) path(partition int) string {
 	return partitionDir(partition) + "/" + o.chapter.String() + "/" + o.String()
 }
 
+// beginsPartition reports whether the object has the first records of its partition.
+func (o object) beginsPartition() bool { return o.chapter.born && o.after == o.chapter.start }
+
 func parseObject(in chapter, name string) (o object, ok bool) {
 	o = object{chapter: in, events: strings.HasSuffix(name, ".events")}
-	_, _ = fmt.Sscanf(name, "%d-%d-%d-%d-%x", &o.after, &o.last, &o.time, &o.bytes, &o.holder)
+	_, _ = fmt.Sscanf(name, "%d-%d-%d-%d-%x-%x", &o.after, &o.last, &o.complete, &o.bytes, &o.timeline, &o.process)
 	return o, o.String() == name && o.after <= o.last
 }
 
 // snapshotName names the file of a base.
 type snapshotName struct {
-	index  uint64
-	holder uint32
+	index uint64
+	origin
 }
 
-func (s snapshotName) String() string { return fmt.Sprintf("%020d-%08x.snap", s.index, s.holder) }
+func snapshotOf(b history.Base) snapshotName {
+	return snapshotName{b.Index, origin{b.Timeline, history.Timeline(b.Holder)}}
+}
+
+func (s snapshotName) String() string { return fmt.Sprintf("%020d-%v.snap", s.index, s.origin) }
 
 func parseSnapshotName(name string) (s snapshotName, ok bool) {
-	_, _ = fmt.Sscanf(name, "%d-%x", &s.index, &s.holder)
+	_, _ = fmt.Sscanf(name, "%d-%x-%x", &s.index, &s.timeline, &s.process)
 	return s, s.String() == name
 }
 
@@ -88,15 +106,15 @@ type baseName struct {
 }
 
 func (b baseName) String() string {
-	return fmt.Sprintf("%020d-%08x-%d-%d.base", b.file.index, b.file.holder, b.at, b.bytes)
+	return fmt.Sprintf("%020d-%v-%d-%d.base", b.file.index, b.file.origin, b.at, b.bytes)
 }
 
 func parseBaseName(name string) (b baseName, ok bool) {
-	_, _ = fmt.Sscanf(name, "%d-%x-%d-%d", &b.file.index, &b.file.holder, &b.at, &b.bytes)
+	_, _ = fmt.Sscanf(name, "%d-%x-%x-%d-%d", &b.file.index, &b.file.timeline, &b.file.process, &b.at, &b.bytes)
 	return b, b.String() == name
 }
 
-// Base describes a snapshot in the archive.
+// Base describes a snapshot in the archive. Its Holder is the process that has uploaded it.
 type Base struct {
 	history.Base
 	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
@@ -108,7 +126,7 @@ type Base struct {
 	Entries uint64
 }
 
-func (b *Base) name() baseName { return baseName{snapshotName{b.Index, b.Holder}, b.At, b.Bytes} }
+func (b *Base) name() baseName { return baseName{snapshotOf(b.Base), b.At, b.Bytes} }
 
 // Reaches reports whether a cursor is at one of Base.Needs, or after it.
 func Reaches(c, need history.Cursor) bool {

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -25,7 +23,7 @@ type Reader struct {
 	Ends history.Position // of all partitions; without Cursor.Passed
 
 	store
-	openedAt time.Time
+	timeline *timeline
 	tracks   []*track
 	problems []error // of the objects that Open could do without
 }
@@ -35,6 +33,8 @@ type track struct {
 	objects []object // in ascending order of both ends; none lies within another
 	bases   []Base   // in ascending order
 	end     uint64
+	// complete is as head.Complete, for the records up to end.
+	complete int64
 	// lost is set if the partition has existed for a while, and has neither records nor a base.
 	lost bool
 
@@ -42,24 +42,44 @@ type track struct {
 	ahead map[object]history.Page // guarded by mu
 }
 
-// Open lists all objects of an archive. The error matches ErrNoArchive if the folder has none.
-func Open(ctx context.Context, dir backup.Folder) (*Reader, error) {
+// Open lists all objects of a timeline of an archive; "": of its only one. The error matches ErrNoArchive if
+// the folder has no archive, and ErrFork if a timeline must be named.
+func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, error) {
 	m, err := readMarker(dir)
 	if err != nil {
 		return nil, err
 	}
 	r := &Reader{Inventory: history.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
-	r.openedAt = time.Now()
+	reports, damaged, err := r.readReports(ctx) // first, so that the listings have all that the reports name
+	if err != nil {
+		return nil, err
+	}
+	r.problems = damaged
+	r.timeline, err = r.choose(reports, timeline)
+	if err != nil {
+		return nil, err
+	}
 	count, err := r.partitions()
 	if err != nil {
 		return nil, err
 	}
+	for partition := range r.timeline.heads {
+		count = max(count, min(partition+1, history.MaxPartitions))
+	}
 	for partition := range max(count, r.Roots) {
-		t, err := r.readTrack(ctx, partition)
+		_, reported := r.timeline.heads[partition]
+		foreign := !reported && slices.ContainsFunc(reports, func(r *report) bool { return r.Heads[partition].Lineage != nil })
+		t := &track{}
+		if !foreign {
+			t, err = r.readTrack(ctx, partition)
+		}
 		if err != nil {
 			return nil, err
 		}
 		r.tracks = append(r.tracks, t)
+	}
+	for len(r.tracks) > r.Roots && r.lacks(len(r.tracks)-1) { // another timeline may have split it off
+		r.tracks = r.tracks[:len(r.tracks)-1]
 	}
 	r.findLost()
 	for partition, t := range r.tracks {
@@ -75,21 +95,18 @@ func Open(ctx context.Context, dir backup.Folder) (*Reader, error) {
 }
 
 func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
-	stored, err := r.list(partition)
+	h := r.timeline.heads[partition]
+	stored, err := r.list(partition, h)
 	if err != nil {
 		return nil, err
 	}
-	chapters := make([][]object, len(stored.chapters))
-	err = forEach(ctx, len(chapters), func(i int) (err error) {
-		chapters[i], err = r.listChapter(partition, stored.chapters[i])
-		return err
-	})
+	t := &track{}
+	t.objects, err = r.listChapters(ctx, partition, h, stored.chapters)
 	if err != nil {
 		return nil, err
 	}
-	t := &track{objects: withoutRepeats(slices.Concat(chapters...))}
-	if n := len(t.objects); n > 0 {
-		t.end = t.objects[n-1].last
+	for _, o := range t.objects {
+		t.end, t.complete = o.last, max(t.complete, o.complete)
 	}
 	bases, problems := make([]Base, len(stored.bases)), make([]error, len(stored.bases))
 	err = forEach(ctx, len(bases), func(i int) error {
@@ -108,7 +125,22 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 			r.problems = append(r.problems, problems[i])
 		}
 	}
+	if h.Index <= t.end {
+		t.complete = max(t.complete, h.Complete)
+	} else {
+		r.problems = append(r.problems, fmt.Errorf("partition %d lacks its newest records, from index %d to %d",
+			partition, t.end+1, h.Index))
+	}
 	return t, err
+}
+
+// Complete returns a time in unix ms: the archive has each write to a partition that was acknowledged before it,
+// unless it has a gap. 0: no such time is known.
+func (r *Reader) Complete(partition int) int64 {
+	if partition >= len(r.tracks) {
+		return 0
+	}
+	return r.tracks[partition].complete
 }
 
 func unlessDamaged(err error) error {
@@ -155,8 +187,8 @@ func (r *Reader) findLost() {
 	}
 }
 
-// Lacks reports whether the archive has no object of a partition.
-func (r *Reader) Lacks(partition int) bool {
+// lacks reports whether the archive has no object of a partition.
+func (r *Reader) lacks(partition int) bool {
 	return partition >= len(r.tracks) || len(r.tracks[partition].objects)+len(r.tracks[partition].bases) == 0
 }
 
@@ -166,7 +198,7 @@ func (r *Reader) readRequests() error {
 		return err
 	}
 	for _, name := range names {
-		if strings.Contains(name, ".") { // a temporary file
+		if isTemporary(name) {
 			continue
 		}
 		var some []history.Request
@@ -175,7 +207,8 @@ func (r *Reader) readRequests() error {
 		} else if err != nil {
 			r.problems = append(r.problems, err)
 		}
-		r.Requests = append(r.Requests, some...)
+		known := func(one history.Request) bool { return slices.Contains(r.Requests, one) }
+		r.Requests = append(r.Requests, slices.DeleteFunc(some, known)...)
 	}
 	return nil
 }
@@ -263,19 +296,23 @@ func (r *Reader) Base(b history.Base) Base {
 
 // OpenBase opens the snapshot of a base.
 func (r *Reader) OpenBase(_ context.Context, b history.Base) (snapshot.File, error) {
-	return r.open(basePath(b.Partition, snapshotName{b.Index, b.Holder}))
+	return r.open(basePath(b.Partition, snapshotOf(b)))
 }
 
 // Functions returns the newest libraries as the payload of FUNCTION DUMP; nil: there are none.
 func (r *Reader) Functions(context.Context) ([]byte, error) {
-	revisions, err := r.revisions()
-	if err != nil {
-		return nil, err
+	path := r.timeline.functions()
+	if path == "" { // the report of the leader of partition 0 is missing
+		revisions, err := r.revisions()
+		if err != nil {
+			return nil, err
+		}
+		if len(revisions) == 0 {
+			return nil, fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
+		}
+		path = revisions[len(revisions)-1]
 	}
-	if len(revisions) == 0 {
-		return nil, fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
-	}
-	payload, err := r.get(revisions[len(revisions)-1])
+	payload, err := r.get(path)
 	if len(payload) == 0 {
 		return nil, err
 	}

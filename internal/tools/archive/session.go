@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,8 +16,8 @@ import (
 )
 
 const (
-	// checkEvery is how often a node that uploads checks that the place is still its archive.
-	checkEvery = time.Minute
+	// checkEvery is how often the nodes look for the objects of the newest restore point, and for a fork.
+	checkEvery = 5 * time.Second
 	// maxTrimPause is the longest time between two runs of the retention.
 	maxTrimPause = time.Hour
 )
@@ -25,11 +26,15 @@ const (
 type session struct {
 	*Archiver
 	store
-	node   Node
-	marker marker
-	ctx    context.Context
-	end    context.CancelFunc
-	all    sync.WaitGroup
+	node    Node
+	process history.Timeline
+	marker  marker
+	ctx     context.Context
+	end     context.CancelFunc
+	all     sync.WaitGroup
+
+	functions string                             // the path of the last upload; jobNode uses it
+	rivals    atomic.Pointer[[]history.Timeline] // see report.Rivals
 
 	led       atomic.Pointer[[]int]
 	uploading sync.Map      // the partitions that have a goroutine
@@ -41,15 +46,18 @@ type session struct {
 // serve uploads to a place until the setting changes, the archive is gone, or the node stops.
 func (a *Archiver) serve(place string) {
 	s := &session{Archiver: a, node: a.o.Node, turns: make(chan struct{}, atOnce), baseTurn: make(chan struct{}, 1)}
+	s.process = s.node.Process().Timeline
+	s.rivals.Store(new([]history.Timeline))
 	s.buffers.New = func() any { return new(buffers) }
 	s.ctx, s.end = context.WithCancel(a.ctx)
 	defer s.end()
 	if err := s.open(place); err != nil {
-		a.report(jobOpen, err)
+		a.endRound(jobOpen, err)
 		return
 	}
 	s.startUploaders()
 	s.startNodeJob()
+	s.start(jobSurvey, 0, (&surveyor{session: s, healthyAt: time.Now()}).round)
 	s.startRetention()
 	a.forget(jobOpen)
 	s.repeat(func() (done bool, err error) {
@@ -61,6 +69,9 @@ func (a *Archiver) serve(place string) {
 		return false, nil
 	})
 	s.all.Wait()
+	if s.ctx.Err() == nil { // the node stops, and the uploaders have had their last rounds
+		s.endRound(jobNode, s.uploadReport())
+	}
 }
 
 func (s *session) open(place string) (err error) {
@@ -68,15 +79,21 @@ func (s *session) open(place string) (err error) {
 	if err != nil {
 		return err
 	}
-	local, err := s.node.HistoryInventory()
+	own, err := s.newMarker()
 	if err != nil {
 		return err
 	}
 	s.marker, err = readMarker(s.root)
 	switch {
+	case errors.Is(err, ErrNoArchive) && slices.Contains(s.node.Led(), 0):
+		// Only one node does this. The others thereby notice if they see another folder.
+		s.o.Logger.Warn("the archive has lost its marker, and perhaps all objects: it begins again", "place", place)
+		s.count(Counts{Gaps: 1})
+		s.marker = own
+		return putMarker(s.root, own)
 	case errors.Is(err, ErrNoArchive):
-		return fmt.Errorf("%w: all nodes must see the same place. If it was emptied, set the setting again", err)
-	case err == nil && s.marker.ClusterID != local.ClusterID:
+		return fmt.Errorf("%w: all nodes must see the same place", err)
+	case err == nil && s.marker.ClusterID != own.ClusterID:
 		return errForeign(s.root, s.marker.ClusterID)
 	}
 	return err
@@ -111,17 +128,17 @@ func (s *session) repeat(round func() (done bool, err error)) {
 	}
 }
 
-// start runs a job until it is done. since is that of its progress.
-func (s *session) start(job int, since int64, round func() (done bool, err error)) {
-	s.update(job, func(p *progress) { p.since = since })
+// start runs a job until it is done. since is job.since.
+func (s *session) start(id int, since int64, round func() (done bool, err error)) {
+	s.update(id, func(j *job) { j.since = since })
 	s.all.Go(func() {
 		s.repeat(func() (bool, error) {
 			done, err := round()
 			if done {
-				s.forget(job)
-				s.uploading.Delete(job)
+				s.forget(id)
+				s.uploading.Delete(id)
 			} else if s.ctx.Err() == nil {
-				s.report(job, err)
+				s.endRound(id, err)
 			}
 			return done, err
 		})
@@ -141,67 +158,106 @@ func (s *session) startUploaders() {
 	}
 }
 
-// startNodeJob uploads what belongs to no partition, and checks the marker.
+// historyEnd is Node.HistoryEnd that does not delay the next round.
+func (s *session) historyEnd(partition int) (end history.End, confirmed bool, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, uploadEvery)
+	defer cancel()
+	return s.node.HistoryEnd(ctx, partition)
+}
+
+// startNodeJob uploads what belongs to no partition, and checks that it is still there.
 func (s *session) startNodeJob() {
-	var functions string // the path of the last upload
-	var request history.Request
-	checkedAt, checkedBytes := time.Now(), s.Counts().Bytes
+	var requests string // the path of the last upload
+	checkedAt := time.Now()
 	s.start(jobNode, s.node.Now(), func() (done bool, err error) {
 		began := s.node.Now()
-		if err := errors.Join(s.uploadFunctions(&functions), s.uploadRequests(&request)); err != nil {
-			return false, err
-		}
-		if bytes := s.Counts().Bytes; bytes != checkedBytes && time.Since(checkedAt) >= checkEvery {
-			if err := s.checkMarker(); err != nil {
+		if time.Since(checkedAt) >= checkEvery {
+			if err := s.checkNodeObjects(); err != nil {
 				return false, err
 			}
-			checkedAt, checkedBytes = time.Now(), bytes
+			checkedAt = time.Now()
 		}
-		s.update(jobNode, func(p *progress) { p.since, p.whole = began, true })
+		if err := errors.Join(s.uploadFunctions(), s.uploadRequests(&requests), s.uploadReport()); err != nil {
+			return false, err
+		}
+		s.update(jobNode, func(j *job) { j.since, j.whole = began, true })
 		return false, nil
 	})
 }
 
-// checkMarker ends the session if the archive was deleted, because the uploaders rely on its objects.
-func (s *session) checkMarker() error {
-	m, err := readMarker(s.root)
-	if errors.Is(err, ErrNoArchive) || err == nil && !m.Begun.Equal(s.marker.Begun) {
+// checkNodeObjects ends the session if the marker is lost, and forgets the functions if they are.
+func (s *session) checkNodeObjects() error {
+	marked, err := s.has(markerName(s.marker.ClusterID))
+	if err == nil && !marked {
 		s.end()
+		return s.ctx.Err()
+	}
+	if err != nil || s.functions == "" || !s.leads(0) {
+		return err
+	}
+	stored, err := s.has(s.functions)
+	if err == nil && !stored {
+		s.functions = ""
 	}
 	return err
 }
 
-// uploadFunctions stores the libraries, unless uploaded is their path.
-func (s *session) uploadFunctions(uploaded *string) error {
+// uploadFunctions stores the libraries if they have changed.
+func (s *session) uploadFunctions() error {
 	if !s.leads(0) {
 		return nil
 	}
 	revision, dump, err := s.node.DumpFunctions(s.ctx)
-	path := functionsPath(revision)
-	if err != nil || path == *uploaded {
+	path := fmt.Sprintf("%s/%020d-%v", functionsDir, revision, s.process)
+	if err != nil || path == s.functions {
 		return err
 	}
-	stored, err := s.revisions()
-	if err == nil && !slices.Contains(stored, path) {
-		err = s.put(path, s2.Encode(nil, dump()))
+	if err := s.put(path, s2.Encode(nil, dump())); err != nil {
+		return err
 	}
-	if err == nil {
-		*uploaded = path
-	}
-	return err
+	s.functions = path
+	return nil
 }
 
-// uploadRequests stores the users of this node's flushes, unless uploaded is the last of them.
-func (s *session) uploadRequests(uploaded *history.Request) error {
+// uploadRequests stores the users of this node's flushes, unless uploaded is their path.
+func (s *session) uploadRequests(uploaded *string) error {
 	all := s.node.FlushRequests()
-	if len(all) == 0 || all[len(all)-1] == *uploaded {
+	if len(all) == 0 {
 		return nil
 	}
-	err := s.putJSON(fmt.Sprintf("%s/%08x", requestsDir, s.node.Holder()), all)
-	if err == nil {
-		*uploaded = all[len(all)-1]
+	path := fmt.Sprintf("%s/%08x-%d-%d", requestsDir, s.node.Holder(), all[len(all)-1].Time, len(all))
+	if path == *uploaded {
+		return nil
 	}
-	return err
+	if err := s.putJSON(path, all); err != nil {
+		return err
+	}
+	if *uploaded != "" {
+		_ = s.remove(*uploaded) // readers ignore repeated requests
+	}
+	*uploaded = path
+	return nil
+}
+
+// uploadReport stores how far this process has got with its partitions.
+func (s *session) uploadReport() error {
+	r := report{
+		Process: s.node.Process(), Started: s.started, Time: s.node.Now(), Functions: s.functions, Rivals: *s.rivals.Load(),
+	}
+	s.mu.Lock()
+	r.Heads = maps.Clone(s.heads)
+	s.mu.Unlock()
+	// A single node that was set back may differ in one partition only, so a part of its heads would hide the fork.
+	if len(r.Heads) == 0 || len(r.Boots) == 1 && len(r.Heads) < s.node.PartitionCount() {
+		return nil
+	}
+	if err := s.putJSON(r.path(), r); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reported = r.Heads
+	return nil
 }
 
 func (s *session) startRetention() {
@@ -211,7 +267,14 @@ func (s *session) startRetention() {
 		if !s.leads(0) || s.stops() || time.Since(last) < min(keep/4, maxTrimPause) {
 			return false, nil
 		}
-		if err := s.trim(s.ctx, s.node.Now()-keep.Milliseconds()); err != nil {
+		_, all, reports, err := s.ownTimeline()
+		if err == nil && all.reports == nil { // this process has not reported yet
+			return false, nil
+		}
+		if err == nil && all.others == nil { // after a fork, this cluster may be the copy
+			err = s.trim(s.ctx, all, reports, s.node.Now()-keep.Milliseconds())
+		}
+		if err != nil {
 			return false, fmt.Errorf("delete old objects: %w", err)
 		}
 		last = time.Now()

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -43,9 +42,12 @@ func (s store) folder(path string) backup.Folder {
 	return dir
 }
 
-// locate takes the path of an object in a folder.
+// locate takes the path of an object.
 func (s store) locate(path string) (dir backup.Folder, name string) {
 	slash := strings.LastIndexByte(path, '/')
+	if slash < 0 {
+		return s.root, path
+	}
 	return s.folder(path[:slash]), path[slash+1:]
 }
 
@@ -75,9 +77,18 @@ func (s store) open(path string) (snapshot.File, error) {
 	dir, name := s.locate(path)
 	f, err := dir.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%s is missing: %w", s.url(path), backup.ErrDamaged)
+		err = fmt.Errorf("%s is %w: %w", s.url(path), backup.ErrDamaged, os.ErrNotExist)
 	}
 	return f, err
+}
+
+// has reports whether an object exists. It takes one request, and downloads nothing.
+func (s store) has(path string) (bool, error) {
+	f, err := s.open(path)
+	if err != nil {
+		return false, unlessDamaged(err)
+	}
+	return true, f.Close()
 }
 
 func (s store) remove(path string) error {
@@ -188,12 +199,13 @@ type contents struct {
 	snapshots []snapshotName
 }
 
-func (s store) list(partition int) (c contents, err error) {
+// list leaves out the bases that are not in the log of a head.
+func (s store) list(partition int, in head) (c contents, err error) {
 	names, err := s.folder(partitionDir(partition)).List()
 	for _, name := range names {
 		if one, ok := parseChapter(name); ok {
 			c.chapters = append(c.chapters, one)
-		} else if one, ok := parseBaseName(name); ok {
+		} else if one, ok := parseBaseName(name); ok && in.has(one.file.index, one.file.timeline) {
 			c.bases = append(c.bases, one)
 		} else if one, ok := parseSnapshotName(name); ok {
 			c.snapshots = append(c.snapshots, one)
@@ -206,11 +218,20 @@ func (s store) chapter(partition int, c chapter) backup.Folder {
 	return s.folder(partitionDir(partition)).Sub(c.String())
 }
 
-// listChapter returns the objects in ascending order of their beginnings.
-func (s store) listChapter(partition int, c chapter) (objects []object, err error) {
+// listChapters returns the objects that are in the log of a head, as withoutRepeats does.
+func (s store) listChapters(ctx context.Context, partition int, in head, chapters []chapter) ([]object, error) {
+	objects := make([][]object, len(chapters))
+	err := forEach(ctx, len(chapters), func(i int) (err error) {
+		objects[i], err = s.listChapter(partition, in, chapters[i])
+		return err
+	})
+	return withoutRepeats(slices.Concat(objects...)), err
+}
+
+func (s store) listChapter(partition int, in head, c chapter) (objects []object, err error) {
 	names, err := s.chapter(partition, c).List()
 	for _, name := range names {
-		if o, ok := parseObject(c, name); ok {
+		if o, ok := parseObject(c, name); ok && in.has(o.last, o.timeline) {
 			objects = append(objects, o)
 		}
 	}
@@ -232,23 +253,14 @@ func (s store) partitions() (count int, err error) {
 func (s store) revisions() (paths []string, err error) {
 	names, err := s.folder(functionsDir).List()
 	for _, name := range names {
-		var revision uint64
-		_, _ = fmt.Sscanf(name, "%d", &revision)
-		if path := functionsPath(revision); path == functionsDir+"/"+name {
-			paths = append(paths, path)
+		if !isTemporary(name) {
+			paths = append(paths, functionsDir+"/"+name)
 		}
 	}
 	return paths, err
 }
 
-func functionsPath(revision uint64) string { return fmt.Sprintf("%s/%020d", functionsDir, revision) }
-
 // forEach calls do for the numbers below count, atOnce at a time. The first error ends it.
 func forEach(ctx context.Context, count int, do func(i int) error) error {
 	return timeutil.Parallel(ctx, count, atOnce, func(_ context.Context, i int) error { return do(i) })
-}
-
-// newest returns the object that ends last.
-func newest(objects []object) object {
-	return slices.MaxFunc(objects, func(a, b object) int { return cmp.Compare(a.last, b.last) })
 }

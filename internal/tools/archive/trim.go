@@ -16,15 +16,23 @@ type aged struct {
 	newest history.Cursor // of all bases
 }
 
-// trim deletes the objects that no state from a time on needs. horizon is in unix ms. Several nodes may run it at
-// once, and it may end at any point.
-func (s store) trim(ctx context.Context, horizon int64) error {
+// trim deletes the objects that no state of a timeline from a time on needs. horizon is in unix ms. Several nodes
+// may run it at once, and it may end at any point.
+func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon int64) error {
+	for _, r := range reports {
+		if r.Abandoned && r.Time < horizon {
+			if err := s.remove(r.path()); err != nil {
+				return err
+			}
+		}
+	}
 	count, err := s.partitions()
 	if err != nil {
 		return err
 	}
 	all := make([]aged, count)
-	if err := forEach(ctx, count, func(i int) error { return s.readAged(i, horizon, &all[i]) }); err != nil {
+	err = forEach(ctx, count, func(i int) error { return s.readAged(i, t.heads[i], horizon, &all[i]) })
+	if err != nil {
 		return err
 	}
 	dropUnfit(all)
@@ -39,17 +47,18 @@ func (s store) trim(ctx context.Context, horizon int64) error {
 	if err != nil {
 		return err
 	}
-	const spare = 2 // a reader may have listed the one before the newest
-	return forEach(ctx, len(revisions)-spare, func(i int) error { return s.remove(revisions[i]) })
+	const spare = 1 // a reader may still want the one before the newest
+	return forEach(ctx, slices.Index(revisions, t.functions())-spare, func(i int) error { return s.remove(revisions[i]) })
 }
 
-func (s store) readAged(partition int, horizon int64, a *aged) (err error) {
-	a.contents, err = s.list(partition)
+func (s store) readAged(partition int, own head, horizon int64, a *aged) (err error) {
+	a.contents, err = s.list(partition, head{}) // the objects of abandoned timelines go, too
 	if err != nil {
 		return err
 	}
 	for i, name := range a.bases {
-		if name.at > horizon && i < len(a.bases)-1 || !slices.Contains(a.snapshots, name.file) {
+		usable := own.Lineage.At(name.file.index) == name.file.timeline && slices.Contains(a.snapshots, name.file)
+		if name.at > horizon && i < len(a.bases)-1 || !usable {
 			continue
 		}
 		base, err := s.getBase(partition, name)
@@ -110,7 +119,7 @@ func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) erro
 		if c.start > keep.Index {
 			break
 		}
-		objects, err := s.listChapter(partition, c)
+		objects, err := s.listChapter(partition, head{}, c)
 		if err != nil {
 			return err
 		}

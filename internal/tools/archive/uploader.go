@@ -2,7 +2,6 @@ package archive
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,15 +10,14 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (
 	objectBytes = 4 << 20 // of records, from which an object ends
-	// A chapter ends at this weight. An object weighs its bytes, but at least minWeight, because each request
-	// has a price and a delay. So a chapter has at most 1,024 objects.
-	chapterWeight = 64 << 20
-	minWeight     = 64 << 10
+	// chapterObjects lets one listing have a whole chapter, also with uploads that overlap. S3 returns 1,000 names.
+	chapterObjects = 900
+	// maxChapters is the number of chapters after a base at which the partition gets the next base.
+	maxChapters = 8
 	// clockMargin allows for a split after the archive's beginning whose node has another time.
 	clockMargin = time.Minute
 )
@@ -29,21 +27,31 @@ type uploader struct {
 	*session
 	partition int
 
-	resumed  bool      // the following fields are set
-	cursor   uint64    // the archive has the records up to this index
-	chapters []chapter // the last one gets the next object
-	weight   int64     // of the last chapter; 0: it has no object yet
-	bases    baseUploads
+	end     head // of the node's log, at the beginning of the round
+	resumed bool // the following fields are set
+	// The archive has all records after from, up to cursor. born is set if the partition begins at from.
+	from, cursor uint64
+	born         bool
+	complete     int64     // as head.Complete, for cursor
+	chapters     []chapter // of the newest restore point; the last one gets the next object
+	objects      int       // in the last chapter
+	checkedAt    time.Time
+	bases        baseUploads
 }
 
 // round uploads all new records. It is done if the node no longer leads, and has uploaded what it has. The next
 // leader may lack these records, because it may have begun with a snapshot.
 func (u *uploader) round() (done bool, err error) {
 	began, leads := u.node.Now(), u.leads(u.partition)
+	end, confirmed, err := u.historyEnd(u.partition)
+	if err != nil || !u.resumed && !(leads && confirmed) {
+		return !leads, err
+	}
+	u.end = head{end.Index, end.Lineage, u.complete}
+	if confirmed {
+		u.end.Complete = began
+	}
 	if !u.resumed {
-		if !leads {
-			return true, nil
-		}
 		if err := u.resume(); err != nil {
 			return false, err
 		}
@@ -62,98 +70,138 @@ func (u *uploader) round() (done bool, err error) {
 			return false, err
 		}
 	}
-	u.advance(began)
-	return !leads && !u.bases.busy(), u.bases.err
+	if leads && !u.lacksBase() && time.Since(u.checkedAt) >= checkEvery {
+		if err := u.check(); err != nil {
+			return false, err
+		}
+	}
+	return !leads && !u.bases.busy(), cmp.Or(u.advance(), u.bases.err)
 }
 
-// advance notes that the archive has the records before a time. They count only if they have a base.
-func (u *uploader) advance(since int64) {
-	usable := !u.lacksBase()
-	whole := usable && !u.isChildWithoutBase()
-	u.update(u.partition, func(p *progress) {
-		p.whole = whole
-		if usable {
-			p.since = since
+// advance notes that the archive has the records up to the end of this round, for the status and the next report.
+func (u *uploader) advance() error {
+	if u.cursor < u.end.Index {
+		return nil
+	}
+	if err := u.node.SyncHistory(u.ctx, u.partition); err != nil {
+		return err
+	}
+	u.complete = u.end.Complete
+	u.update(u.partition, func(j *job) {
+		if u.end.Index >= u.heads[u.partition].Index { // a replica that has moved away has no log
+			u.heads[u.partition] = u.end
+		}
+		// Readers ignore the objects of a timeline that no report names.
+		known := slices.Equal(u.reported[u.partition].Lineage, u.end.Lineage)
+		if known && !u.lacksBase() {
+			j.since = cmp.Or(u.complete, j.since)
+			j.whole, j.problem = !u.isChildWithoutBase(), ""
 		}
 	})
+	return nil
 }
 
-// resume finds the end of the archive.
+// resume finds the newest restore point of the node's timeline, and its end.
 func (u *uploader) resume() error {
-	stored, err := u.list(u.partition)
+	stored, err := u.list(u.partition, u.end)
 	if err != nil {
 		return err
 	}
-	var objects []object
-	for len(stored.chapters) > 0 { // a folder may stay without objects
-		objects, err = u.listChapter(u.partition, stored.chapters[len(stored.chapters)-1])
-		if err != nil {
-			return err
-		}
-		if len(objects) > 0 {
-			break
-		}
-		stored.chapters = stored.chapters[:len(stored.chapters)-1]
-	}
-	end, err := u.node.HistoryEnd(u.ctx, u.partition)
-	if err != nil {
-		return err
-	}
-	u.chapters = stored.chapters
 	if n := len(stored.bases); n > 0 {
 		u.bases.newest = stored.bases[n-1]
 	}
 	base := u.bases.newest.file.index
-	switch {
-	case len(objects) > 0 && newest(objects).last >= base:
-		err = u.continueAfter(objects, end)
-	case base > end:
-		err = u.errOtherHistory()
+	var objects []object
+	u.chapters = nil
+	for _, c := range slices.Backward(stored.chapters) {
+		some, err := u.listChapter(u.partition, u.end, c)
+		if err != nil {
+			return err
+		}
+		if len(some) == 0 { // it may belong to another timeline
+			continue
+		}
+		if u.chapters == nil {
+			u.objects = len(some)
+		}
+		objects, u.chapters = append(objects, some...), slices.Insert(u.chapters, 0, c)
+		if c.start <= base && base > 0 || len(u.chapters) > maxChapters {
+			break
+		}
+	}
+	objects = withoutRepeats(objects)
+	switch n := len(objects); {
+	case n > 0 && objects[n-1].last >= base:
+		u.cursor = objects[n-1].last
+		u.from, u.born = unbroken(objects, u.cursor)
+		u.markIncomplete()
 	case base > 0:
-		u.begin(chapter{base, continued})
+		u.restart(chapter{start: base})
 	default:
-		err = u.beginArchive(end)
+		err = u.beginArchive()
 	}
 	u.resumed = err == nil
 	return err
 }
 
-func (u *uploader) errOtherHistory() error {
-	return fmt.Errorf("%s has writes to partition %d that its log has lost, by a repair, a power cut or "+
-		"an old copy of the data: set archive to a new place", u.root, u.partition)
+// unbroken returns the lowest index after which objects have all records up to last. They are a result of
+// withoutRepeats. born is true if the partition begins there.
+func unbroken(objects []object, last uint64) (from uint64, born bool) {
+	from = last
+	for _, o := range slices.Backward(objects) {
+		if o.after <= from && from <= o.last {
+			from, born = o.after, o.beginsPartition()
+		}
+	}
+	return from, born
 }
 
-// continueAfter continues the chapter with these objects, unless its last record differs from the node's.
-func (u *uploader) continueAfter(objects []object, end uint64) error {
-	last := newest(objects)
-	if last.last > end {
-		return u.errOtherHistory()
+// check looks for each object of the newest restore point. If one is lost, it returns an error, and the next
+// round begins a new base.
+func (u *uploader) check() error {
+	if err := u.take(u.turns); err != nil {
+		return err
 	}
-	stored, err := u.getPage(u.partition, last)
-	if errors.Is(err, backup.ErrDamaged) {
-		u.o.Logger.Warn("the archive gets a new base", "cause", err)
-		u.begin(chapter{last.last, first})
-		return nil
+	defer func() { <-u.turns }()
+	began, base := time.Now(), u.bases.newest
+	objects, err := u.listChapters(u.ctx, u.partition, u.end, u.chapters)
+	if err != nil {
+		return err
+	}
+	from, intact := unbroken(objects, u.cursor)
+	if base.at != 0 {
+		intact, err = u.checkBase(base)
+		intact = intact && from <= base.file.index
 	}
 	if err != nil {
 		return err
 	}
-	for i := len(objects) - 1; len(stored.Records) == 0 && i >= max(len(objects)-atOnce, 0); i-- {
-		stored, _ = u.getPage(u.partition, objects[i]) // after an error, an older one serves
-	}
-	if n := len(stored.Records); n > 0 {
-		want := &stored.Records[n-1]
-		local, _, err := u.node.ReadHistory(u.partition, want.Index-1)
-		same := len(local.Records) > 0 && local.Records[0].Index == want.Index && local.Records[0].Time == want.Time
-		if err == nil && !same { // after a gap, nothing can be compared
-			return u.errOtherHistory()
+	u.checkedAt, u.bases.weight = began, 0
+	for _, o := range objects {
+		if o.last > base.file.index {
+			u.bases.weight += max(o.bytes, minWeight)
 		}
 	}
-	u.cursor, u.weight = last.last, 0
-	for _, o := range objects {
-		u.weight += max(o.bytes, minWeight)
+	if intact {
+		return nil
 	}
-	return nil
+	u.count(Counts{Gaps: 1})
+	u.bases.newest = baseName{}
+	u.restart(chapter{start: u.cursor})
+	return fmt.Errorf("partition %d has lost an object, and gets a new base", u.partition)
+}
+
+// checkBase reports whether both objects of a base exist. It deletes a description whose snapshot is lost.
+func (u *uploader) checkBase(base baseName) (bool, error) {
+	described := basePath(u.partition, base)
+	stored, err := u.has(basePath(u.partition, base.file))
+	if err != nil {
+		return false, err
+	}
+	if !stored {
+		return false, u.remove(described)
+	}
+	return u.has(described)
 }
 
 // spans returns the node's history of the partition, oldest first.
@@ -166,7 +214,7 @@ func (u *uploader) spans() ([]history.Span, error) {
 
 // beginArchive chooses the first index of a partition. Records from before the archive are left out. But those of
 // a later split are needed: they continue the records of the parent until the new partition has a base.
-func (u *uploader) beginArchive(end uint64) error {
+func (u *uploader) beginArchive() error {
 	spans, err := u.spans()
 	if err != nil {
 		return err
@@ -175,7 +223,7 @@ func (u *uploader) beginArchive(end uint64) error {
 	if !root {
 		begun = begun.Add(-clockMargin)
 	}
-	start := chapter{end, first}
+	start := chapter{start: u.end.Index}
 	if n := len(spans); n > 0 {
 		span := spans[n-1]
 		page, _, err := u.node.ReadHistory(u.partition, span.After)
@@ -184,19 +232,16 @@ func (u *uploader) beginArchive(end uint64) error {
 			start.start = span.After
 		}
 		if start.start == span.After && span.Since == 0 && (span.After == 0) == root {
-			start.kind = born
+			start.born = true
 		}
 	}
-	u.begin(start)
+	u.restart(start)
 	return nil
 }
 
 // skipGap continues with the next records that the node has.
 func (u *uploader) skipGap() error {
-	next, err := u.node.HistoryEnd(u.ctx, u.partition)
-	if err != nil {
-		return err
-	}
+	next := u.end.Index
 	spans, err := u.spans()
 	if err != nil {
 		return err
@@ -210,21 +255,33 @@ func (u *uploader) skipGap() error {
 	u.o.Logger.Warn("this node lacks records for the archive: it has a gap, unless an earlier leader uploads them",
 		"partition", u.partition, "after", u.cursor, "up_to", next)
 	u.count(Counts{Gaps: 1})
-	u.begin(chapter{next, first})
-	u.advance(u.node.Now())
+	u.restart(chapter{start: next})
 	return nil
 }
 
-// begin lets the next object begin a chapter.
-func (u *uploader) begin(c chapter) {
-	u.chapters = append(u.chapters, c)
-	u.cursor, u.weight = c.start, 0
+// restart lets the next object begin a chapter that relies on no earlier records.
+func (u *uploader) restart(c chapter) {
+	c.born = c.born || c.start == 0
+	u.chapters, u.objects = []chapter{c}, 0
+	u.from, u.born = c.start, c.born
+	u.cursor = c.start
+	u.markIncomplete()
+}
+
+// markIncomplete tells the status that the partition cannot be restored up to the present, until advance is called.
+func (u *uploader) markIncomplete() {
+	u.update(u.partition, func(j *job) {
+		j.whole = false
+		if u.lacksBase() {
+			j.problem = fmt.Sprintf("partition %d has no base for its newest records: one is being uploaded", u.partition)
+		}
+	})
 }
 
 // buffers are the memory of one upload.
 type buffers struct{ page, block []byte }
 
-// uploadNext uploads one object, if there is anything new. atEnd is true if no more records were there.
+// uploadNext uploads one object, if there is anything new. atEnd is true if the round can end.
 func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if err := u.take(u.turns); err != nil {
 		return false, err
@@ -236,14 +293,18 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 			u.buffers.Put(b)
 		}
 	}()
-	if u.weight >= chapterWeight {
-		u.begin(chapter{u.cursor, continued})
+	if u.objects >= chapterObjects {
+		u.chapters, u.objects = append(u.chapters, chapter{start: u.cursor}), 0
 	}
-	o := object{chapter: u.chapters[len(u.chapters)-1], after: u.cursor, last: u.cursor, holder: u.node.Holder()}
+	o := object{chapter: u.chapters[len(u.chapters)-1], after: u.cursor, last: u.cursor, complete: u.complete}
+	o.origin = origin{u.end.Lineage.At(o.last), u.process}
 	page, atEnd, err := u.collect(&o, b)
-	// Even without records, the first object shows that the archive has the partition.
-	if err != nil || o.last == o.after && (u.weight > 0 || o.chapter.kind == continued) {
+	// Even without records, an object must show that the archive has the beginning of the partition.
+	if err != nil || o.last == o.after && (u.objects > 0 || !o.chapter.born) {
 		return atEnd, err
+	}
+	if o.last >= u.end.Index {
+		o.complete, atEnd = u.end.Complete, true
 	}
 	if err := u.node.SyncHistory(u.ctx, u.partition); err != nil {
 		return false, err
@@ -255,40 +316,41 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	}
 	u.count(Counts{Bytes: uint64(o.bytes)})
 	u.cursor = o.last
-	u.weight += max(o.bytes, minWeight)
-	if !atEnd {
-		u.advance(o.time)
-	}
+	u.objects++
 	return atEnd, nil
 }
 
 // collect extends an object by the next records, and returns them as an encoded page in b.
 func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, err error) {
-	const room = 3 * binary.MaxVarintLen64 // for the beginning of the page, which is known last
-	b.page = append(b.page[:0], make([]byte, room)...)
+	start := history.Page{After: o.after}
+	b.page = b.page[:0]
 	for !atEnd && len(b.page) < objectBytes {
 		var page history.Page
 		page, atEnd, err = u.node.ReadHistory(u.partition, o.last)
 		if err != nil && o.last == o.after {
 			return nil, false, err
 		}
-		if err != nil { // the next object meets it
+		// The next object meets an error again. Page.Passed holds only before the first record.
+		passes := page.Passed != history.BatchID{}
+		if err != nil || passes && len(b.page) > 0 {
+			atEnd = false
 			break
 		}
-		if len(page.Records) > 0 && o.time == 0 { // the lag is known better now, after a failover
-			u.update(u.partition, func(p *progress) { p.since = min(p.since, page.Records[0].Time) })
+		start.Passed = cmp.Or(page.Passed, start.Passed)
+		if len(page.Records) > 0 && u.complete == 0 { // the lag is known better now, after a failover
+			u.update(u.partition, func(j *job) { j.since = min(j.since, page.Records[0].Time) })
 		}
 		for i := range page.Records {
 			r := &page.Records[i]
 			b.page = r.Append(b.page)
-			o.time = r.Time
 			o.events = o.events || r.IsEvent()
 		}
-		o.last = page.Last
+		for _, branch := range page.Lineage {
+			start.Lineage = start.Lineage.With(branch)
+		}
+		o.last, o.timeline = page.Last, cmp.Or(page.Lineage.At(page.Last), o.timeline)
 	}
-	o.time = cmp.Or(o.time, u.node.Now())
-	head := (&history.Page{After: o.after, Last: o.last}).Append(nil)
-	encoded = b.page[room-len(head):]
-	copy(encoded, head)
-	return encoded, atEnd, nil
+	start.Last = o.last
+	b.page = slices.Insert(b.page, 0, start.Append(nil)...)
+	return b.page, atEnd, nil
 }

@@ -24,8 +24,8 @@ type span struct {
 func (t *track) spans(partition int) (joined []span) {
 	var all []span
 	for _, o := range t.objects {
-		s := span{history.Span{Partition: partition, After: o.after, Last: o.last, Since: history.NoBase}, o.time}
-		if o.chapter.kind == born && o.after == o.chapter.start {
+		s := span{history.Span{Partition: partition, After: o.after, Last: o.last, Since: history.NoBase}, o.complete}
+		if o.beginsPartition() {
 			s.Since = 0
 		}
 		all = append(all, s)
@@ -48,9 +48,11 @@ func (t *track) spans(partition int) (joined []span) {
 	return joined
 }
 
+// FormatTime formats unix ms as cluster undo --to takes them.
+func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
+
 // Gaps returns an error for each time after a partition's first base that cannot be restored.
 func (r *Reader) Gaps() (gaps []error) {
-	format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 	for partition, t := range r.tracks {
 		var before *span // the last one with a base
 		open := false    // a later one has none
@@ -61,7 +63,7 @@ func (r *Reader) Gaps() (gaps []error) {
 			}
 			if before != nil {
 				gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s to %s can be restored",
-					partition, before.Last, format(before.until), format(s.Since)))
+					partition, before.Last, FormatTime(before.until), FormatTime(s.Since)))
 			}
 			before = &s
 		}
@@ -70,7 +72,7 @@ func (r *Reader) Gaps() (gaps []error) {
 			gaps = append(gaps, fmt.Errorf("partition %d has no base", partition))
 		case before != nil && (open || before.Last < t.end):
 			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s on can be restored",
-				partition, before.Last, format(before.until)))
+				partition, before.Last, FormatTime(before.until)))
 		}
 	}
 	return gaps
@@ -111,7 +113,7 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	for partition, t := range r.tracks {
 		err := forEach(ctx, len(t.objects), func(i int) error {
 			page, err := r.getPage(partition, t.objects[i])
-			return note(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page)))
+			return note(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page, t.complete)))
 		})
 		for i := 0; i < len(t.bases) && err == nil; i++ {
 			err = cmp.Or(note(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
@@ -126,11 +128,11 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	return problems, err
 }
 
-// checkChildren returns an error if a page has the split of a partition that should have objects by now.
-func (r *Reader) checkChildren(page *history.Page) error {
+// checkChildren returns an error if a page has the split of a partition that should have objects by a time.
+func (r *Reader) checkChildren(page *history.Page, by int64) error {
 	for _, record := range page.Records {
-		overdue := r.openedAt.Sub(time.UnixMilli(record.Time)) > 5*uploadEvery
-		if child := record.Split.Into; record.Split.At != 0 && overdue && r.Lacks(child) {
+		overdue := by-record.Time > failureGrace.Milliseconds()
+		if child := record.Split.Into; record.Split.At != 0 && overdue && r.lacks(child) {
 			return fmt.Errorf("partition %d was split off, and all its objects are missing: %w", child, backup.ErrDamaged)
 		}
 	}

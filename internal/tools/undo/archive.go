@@ -2,6 +2,7 @@ package undo
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -44,39 +45,67 @@ func (p *Plan) lateInArchive() (late []int) {
 	return late
 }
 
+// completeIn returns a time in unix ms: the state has each write to a partition that was acknowledged before it and
+// before the target, unless that write follows a transaction that another partition lacks.
+func (p *Plan) completeIn(partition int) int64 {
+	return max(p.past.archive.Complete(partition), p.splitAt[partition])
+}
+
+// Complete returns the last moment that all partitions of an archive have: the state has each write that was
+// acknowledged before it. A transaction that one partition lacks was acknowledged after the moment of that
+// partition, and so were the writes that wait for it. limited is false if the state reaches its target.
+func (p *Plan) Complete() (moment time.Time, limited bool) {
+	complete := p.target.time
+	for _, c := range p.Cut {
+		if p.past.archive != nil {
+			complete = min(complete, p.completeIn(c.Partition))
+		}
+	}
+	return time.UnixMilli(complete).UTC(), complete < p.target.time
+}
+
+// Describe says which state the plan makes.
+func (p *Plan) Describe() string {
+	moment, limited := p.Complete()
+	switch {
+	case !limited && p.Time.IsZero():
+		return "the state at the beginning"
+	case !limited:
+		return "the state after the write of " + archive.FormatTime(p.Time.UnixMilli())
+	case moment.UnixMilli() == 0:
+		return "a state that may lack any write of some partitions"
+	}
+	text := "the state of " + archive.FormatTime(moment.UnixMilli()) + " (the last moment that all partitions have"
+	if p.Time.After(moment) {
+		text += "; some have later writes, up to " + archive.FormatTime(p.Time.UnixMilli())
+	}
+	return text + ")"
+}
+
 // usualDelay is more than the partitions of an archive differ while all uploads work.
 const usualDelay = 5 * time.Second
 
-// LeftOut returns the time of the oldest write that a state from an archive lacks, although the archive has it and
-// the state has much later ones. That write waits for a transaction of which a part was never uploaded, or was
-// deleted. It may also be the time of a split whose new partition has no objects. The result is zero if there is none.
-func (p *Plan) LeftOut(ctx context.Context) (oldest time.Time, err error) {
-	if p.past.archive == nil {
-		return oldest, nil
+// Warning names the partitions of an archive that end long before the others; "": there are none.
+func (p *Plan) Warning() string {
+	moment, limited := p.Complete()
+	if !limited {
+		return ""
 	}
-	for child, ms := range p.splitAt {
-		if at := time.UnixMilli(ms); p.past.archive.Lacks(child) && (oldest.IsZero() || at.Before(oldest)) {
-			oldest = at
-		}
-	}
-	ends := byPartition(p.past.Ends)
+	newest := p.Time.UnixMilli()
 	for _, c := range p.Cut {
-		if c.Index >= ends[c.Partition].Index {
-			continue
-		}
-		page, err := p.past.Source.Read(ctx, c.Partition, c.Index)
-		if err != nil {
-			return oldest, err
-		}
-		if len(page.Records) == 0 {
-			continue
-		}
-		at := time.UnixMilli(page.Records[0].Time)
-		if p.Time.Sub(at) > usualDelay && (oldest.IsZero() || at.Before(oldest)) {
-			oldest = at
+		newest = max(newest, p.completeIn(c.Partition))
+	}
+	var behind []int
+	for _, c := range p.Cut {
+		if p.completeIn(c.Partition) < min(newest, p.target.time)-usualDelay.Milliseconds() {
+			behind = append(behind, c.Partition)
 		}
 	}
-	return oldest, nil
+	if behind == nil {
+		return ""
+	}
+	return fmt.Sprintf("writes from %s on may be left out: the partitions %v end long before the others, "+
+		"because their uploads have failed, or their objects are lost", archive.FormatTime(moment.UnixMilli()), behind)
 }
 
 // BaseSize returns the entries and the bytes of the snapshots that a plan of an archive reads.

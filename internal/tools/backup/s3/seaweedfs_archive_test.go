@@ -74,7 +74,7 @@ func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
 }
 
 func (w *world) archiveProblems(t *testing.T) error {
-	r, err := archive.Open(t.Context(), w.folder(t, "archive"))
+	r, err := archive.Open(t.Context(), w.folder(t, "archive"), "")
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,136 @@
+package archive
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// idleNode leads one partition, whose log ends at an index.
+type idleNode struct {
+	end   uint64
+	bases atomic.Int64
+}
+
+var firstLineage = history.Lineage{{Timeline: history.FirstTimeline}}
+
+func (*idleNode) Now() int64                               { return time.Now().UnixMilli() }
+func (*idleNode) Holder() uint32                           { return 1 }
+func (*idleNode) Process() Process                         { return Process{Timeline: 7, Boots: []uint64{1}} }
+func (*idleNode) PartitionCount() int                      { return 1 }
+func (*idleNode) Led() []int                               { return []int{0} }
+func (*idleNode) ArchiveSettings() (string, time.Duration) { return "/archive", 1000 * time.Hour }
+func (*idleNode) SyncHistory(context.Context, int) error   { return nil }
+func (*idleNode) FlushRequests() []history.Request         { return nil }
+
+func (*idleNode) HistoryInventory() (history.Inventory, error) {
+	return history.Inventory{ClusterID: strings.Repeat("a", clusterDigits), Roots: 1}, nil
+}
+
+func (n *idleNode) HistoryEnd(context.Context, int) (history.End, bool, error) {
+	return history.End{Cursor: history.Cursor{Index: n.end}, Lineage: firstLineage}, true, nil
+}
+
+func (*idleNode) ReadHistory(_ int, after uint64) (history.Page, bool, error) {
+	return history.Page{After: after, Last: after}, true, nil
+}
+
+func (n *idleNode) OpenBase(context.Context, int, uint64) (Base, snapshot.File, error) {
+	n.bases.Add(1)
+	base := history.Base{Cursor: history.Cursor{Index: n.end, Timeline: history.FirstTimeline}}
+	return Base{Base: base}, backup.Pieces("empty", 0, nil), nil
+}
+
+func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
+	return 0, func() []byte { return nil }, nil
+}
+
+// metered counts the requests that S3 would get.
+type metered struct {
+	backup.Folder
+	requests *atomic.Int64
+}
+
+func (m metered) Sub(name string) backup.Folder { return metered{m.Folder.Sub(name), m.requests} }
+
+func (m metered) List() ([]string, error) {
+	names, err := m.Folder.List()
+	m.requests.Add(1 + int64(len(names))/1000)
+	return names, err
+}
+
+func (m metered) Put(name string, write func(io.Writer) error) error {
+	m.requests.Add(1)
+	return m.Folder.Put(name, write)
+}
+
+func (m metered) Open(name string) (snapshot.File, error) {
+	m.requests.Add(1)
+	f, err := m.Folder.Open(name)
+	return meteredFile{f, sync.OnceFunc(func() { m.requests.Add(1) })}, err
+}
+
+type meteredFile struct {
+	snapshot.File
+	download func()
+}
+
+func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
+	f.download()
+	return f.File.ReadAt(p, offset)
+}
+
+// The archive has 1,000 chapters, as after ten days with a write each second, and a base for each.
+func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
+	const chapters = 1000
+	for _, c := range []struct{ afterBase, requests, newBases int64 }{
+		// The node needs five reports, its marker, the functions, and three requests for the survey.
+		{afterBase: 1, requests: 10 + 2 + 1},
+		{afterBase: maxChapters - 1, requests: 10 + 2 + maxChapters - 1},
+		{afterBase: maxChapters, requests: 10 + 2 + 1, newBases: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			node, requests := &idleNode{end: chapters}, new(atomic.Int64)
+			s := store{backup.Local(vfs.NewMem(), "/archive")}
+			a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
+				Open: func(context.Context, string) (backup.Folder, error) { return metered{s.root, requests}, nil }})
+			if err := a.Claim(t.Context(), "/archive"); err != nil {
+				t.Fatal(err)
+			}
+			from := origin{history.FirstTimeline, 2}
+			for i := range uint64(chapters) {
+				base := Base{At: node.Now()}
+				base.Index, base.Timeline, base.Holder = i, from.timeline, uint32(from.process)
+				paths := []string{object{chapter: chapter{start: i}, after: i, last: i + 1, origin: from}.path(0)}
+				if i <= uint64(chapters-c.afterBase) {
+					paths = append(paths, basePath(0, base.name()), basePath(0, base.name().file))
+				}
+				for _, path := range paths {
+					if err := s.put(path, nil); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			a.Start()
+			defer a.Stop()
+			time.Sleep(2*checkEvery + uploadEvery/2)
+			requests.Store(0)
+			const checks = 4
+			time.Sleep(checks * checkEvery)
+			if got, s := requests.Load(), a.Status(); got > checks*c.requests || node.bases.Load() != c.newBases || !s.Whole {
+				t.Errorf("%+v: %d requests in %d checks, %d bases, %+v", c, got, checks, node.bases.Load(), s)
+			}
+		})
+	}
+}

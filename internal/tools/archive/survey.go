@@ -1,0 +1,101 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+// The leader of partition 0 reads the reports of all nodes. Only these show a fork, or nodes that see different
+// folders under the same path.
+
+// surveyor is the state of that job. One goroutine uses it.
+type surveyor struct {
+	*session
+	healthyAt time.Time                  // of the last survey that has found nothing wrong, or else of the first one
+	heads     map[int]head               // of that survey; nil: there was none
+	times     map[history.Timeline]int64 // of its reports
+}
+
+// ownTimeline returns the group of this process, and its timeline. Both are empty until its first report.
+func (s *session) ownTimeline() (own, all *timeline, reports []*report, err error) {
+	reports, _, err = s.readReports(s.ctx)
+	groups := currentGroups(reports)
+	own = groupOf(s.process.String(), groups)
+	if own == nil {
+		return &timeline{}, &timeline{}, reports, err
+	}
+	return own, follow(own, groups), reports, err
+}
+
+func (s *surveyor) round() (done bool, err error) {
+	if !s.leads(0) || s.stops() {
+		s.heads, s.times = nil, nil
+		s.healthyAt = time.Now()
+		s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, "" })
+		return false, nil
+	}
+	if s.heads != nil && time.Since(s.healthyAt) < checkEvery {
+		return false, nil
+	}
+	own, all, reports, err := s.ownTimeline()
+	if err != nil {
+		return false, err
+	}
+	if all.others != nil {
+		return false, s.reportFork(all.others)
+	}
+	silent := -1
+	for partition := range s.node.PartitionCount() {
+		if complete := own.heads[partition].Complete; complete == 0 || complete == s.heads[partition].Complete {
+			silent = partition
+		}
+	}
+	s.update(jobSurvey, func(j *job) {
+		j.whole, j.problem = silent < 0, ""
+		if silent >= 0 && time.Since(s.healthyAt) > maxLag {
+			j.problem = fmt.Sprintf("nothing of partition %d arrives in it: "+
+				"each partition needs a leader, and all nodes must see the same place", silent)
+		}
+	})
+	if silent >= 0 {
+		return false, nil
+	}
+	s.heads, s.healthyAt = own.heads, time.Now()
+	return false, s.removeOutdated(reports)
+}
+
+// reportFork names the processes of other timelines in the status, and in this node's next report.
+func (s *surveyor) reportFork(others []*report) error {
+	if _, confirmed, err := s.historyEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
+		return err
+	}
+	var rivals []history.Timeline
+	for _, r := range others {
+		rivals = append(rivals, r.Timeline)
+	}
+	s.rivals.Store(&rivals)
+	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, and lacks writes of timeline %v (node %s). "+
+		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client cluster backup choose %s %[1]v",
+		s.process, others[0].Timeline, others[0].Addr, s.root)
+	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
+	return errors.New(problem)
+}
+
+// removeOutdated deletes the reports that have not changed since the last survey. Their processes have ended, and
+// running ones have reported all partitions since.
+func (s *surveyor) removeOutdated(reports []*report) error {
+	before := s.times
+	s.times = map[history.Timeline]int64{}
+	for _, r := range reports {
+		s.times[r.Timeline] = r.Time
+		if !r.Abandoned && r.Time == before[r.Timeline] {
+			if err := s.remove(r.path()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
