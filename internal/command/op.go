@@ -108,7 +108,7 @@ var formats = [...]struct {
 	opPersist: {ReturnOld, hasKey},
 	opGet:     {0, hasKey},
 	opFlush:   {flushBits, 0},
-	opClock:   {0, 0},
+	opClock:   {hasExpiry, mayExpire},
 	opCheck:   {IfVersion, hasKey | mayCompare},
 	opCall:    {0, hasArgs},
 	opTime:    {0, hasTime},

@@ -34,6 +34,22 @@ func decodeWatch(entry []byte) (w Watch, ok bool) {
 	return Watch{Key: string(o.key), Prefix: o.flags&watchPrefix != 0, Until: o.expireAt}, ok
 }
 
+// AppendForget appends an op that changes no key. The group drops the copies of values that it has kept
+// for clients up to a log time: stored replies and watched changes. It must be the only op of its entry.
+func AppendForget(dst []byte, upTo int64) []byte {
+	return appendExpiry(append(dst, opClock, byte(expiryFlag(upTo))), upTo)
+}
+
+// ForgetOf returns the time of an entry with AppendForget.
+func ForgetOf(entry []byte) (upTo int64, ok bool) {
+	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opClock {
+		return 0, false
+	}
+	var o op
+	ok = o.decodeSole(entry, opClock)
+	return o.expireAt, ok && o.expireAt != 0
+}
+
 // Swaps returns the databases that an entry exchanges.
 func Swaps(entry []byte) (a, b int, ok bool) {
 	h, ops, err := decodeHeader(entry)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -108,6 +109,10 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 		return end.Append(nil), err
 	}
 	page, err := h.page()
+	first := slices.IndexFunc(page.Records, func(r history.Record) bool { return len(r.Ops) > 0 })
+	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.engine.Node.TooOld(page.Records[first].Time) {
+		err = &history.GapError{Partition: h.partition.Number, After: h.After}
+	}
 	if err == nil && h.flags&wire.HistoryEvents != 0 {
 		h.onlyEvents(&page)
 	}

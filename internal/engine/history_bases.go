@@ -22,6 +22,10 @@ var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base"
 
 // inventory returns this node's history.Inventory as JSON.
 func (h *historyReader) inventory() ([]byte, error) {
+	if h.flags&wire.HistoryUndo != 0 {
+		hold := history.Hold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
+		h.engine.Node.HoldHistory(hold, h.WaitMs&wire.HoldBegin != 0)
+	}
 	all, err := h.engine.Node.HistoryInventory()
 	if err != nil {
 		return nil, err

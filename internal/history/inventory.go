@@ -22,7 +22,7 @@ const NoBase = -1
 type Span struct {
 	Partition   int
 	After, Last uint64
-	// Since is the time of its oldest base in unix ms; 0: it begins with the partition.
+	// Since is the time of its oldest base in unix ms, or Inventory.Oldest if that is later; 0: it begins with the partition.
 	Since int64
 }
 
@@ -34,6 +34,13 @@ type Request struct {
 	Client  string // its address
 }
 
+// Hold keeps the history for an undo: the state at its time can be restored until it ends.
+type Hold struct {
+	Time     int64 // unix ms
+	ReadOnly bool  // it belongs to a run that does not change the cluster
+	Until    int64 // when it ends by itself, unix ms
+}
+
 // Inventory is what one node has for a restore. It is sent as JSON.
 type Inventory struct {
 	ClusterID string
@@ -41,6 +48,8 @@ type Inventory struct {
 	Bases     []Base
 	Spans     []Span
 	Requests  []Request
+	// Oldest is the earliest target that the setting history allows, in unix ms; 0: any.
+	Oldest int64 `json:",omitempty"`
 }
 
 // Reach returns the time in unix ms since which each state of the partitions can be restored; 0: since the

@@ -186,6 +186,7 @@ const (
 	callSplitReady      = 13 // has the node copied the keys for a split? See split_copy.go
 	callUsage           = 16 // the node's usageReport
 	callStandby         = 17 // see standbyCall
+	callForget          = 20 // see handleForget
 )
 
 // openCluster starts to listen for peers.

@@ -226,6 +226,7 @@
 //	snapfiles, snapshotter,           snapshots and truncation of the log
 //	truncation*, reserved_space
 //	backup*, openbackups              files for backups
+//	erase                             removal of deleted values from the files
 //	history                           the history of committed changes
 //	sweeper                           expiry
 //	keyspace, wholebatch              operations on all keys

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -32,9 +32,13 @@ func (n *Node) openHistory() (err error) {
 		Reserved:    n.snapshots.reservedFromHistory,
 		SnapshotDir: n.dir.SnapshotDir(),
 		Describe:    n.describeBase,
-		Now:         n.Now,
-		SyncLog:     func(ctx context.Context) error { return n.log.Sync(ctx) },
-		Logger:      n.logger,
+		Removed: func(partition int) bool {
+			return partition >= len(n.partitions) || n.partitions[partition].mode.Load() == modeAbsent
+		},
+		Created: n.dir.Manifest.Created.UnixMilli(),
+		Now:     n.Now,
+		SyncLog: func(ctx context.Context) error { return n.log.Sync(ctx) },
+		Logger:  n.logger,
 	})
 	if err != nil {
 		return err
@@ -67,20 +71,17 @@ func (n *Node) endHistoryRecovery() (err error) {
 	return err
 }
 
-// reservedFromHistory returns the bytes of the free space that the history must not count on.
+// reservedFromHistory returns the bytes of the free space that the history must not count on: those
+// for the next snapshots.
 func (s *snapshotter) reservedFromHistory() int64 {
-	if s.logHasNoSpace() {
-		return math.MaxInt64
-	}
-	return s.reservedBytes(int64(s.files.log.Stats().RecordBytes))
+	appended := int64(s.files.log.Stats().RecordBytes)
+	return max(s.reservedBytes(appended), s.imageBytes(appended))
 }
 
-// onNoSpace is called by the log when the disk is full.
-func (n *Node) onNoSpace() {
-	if r := n.recorder.Load(); r != nil {
-		r.GiveWay()
-	}
-	n.snapshots.requestRound()
+// TooOld reports whether clients must no longer get a change with this log time: see the setting
+// history. Watches also work without a history, so they always get the last minute.
+func (n *Node) TooOld(logTime int64) bool {
+	return logTime < n.Now()-max(n.opts.History, time.Minute).Milliseconds()
 }
 
 // track returns the partition's history; nil: the node records none.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"encoding/binary"
 	"os"
 	"slices"
@@ -16,12 +17,12 @@ import (
 // What a restore to an earlier moment needs of a node: see package undo.
 
 // describeBase is recorder.Options.Describe.
-func (n *Node) describeBase(m snapshot.Meta) (history.Base, error) {
+func (n *Node) describeBase(m snapshot.Meta) (b history.Base, oldestCopy int64, err error) {
 	g, err := n.groupOf(m)
 	if err != nil {
-		return history.Base{}, err
+		return b, 0, err
 	}
-	return n.baseOf(m, g), nil
+	return n.baseOf(m, g), g.OldestCopy(), nil
 }
 
 // groupOf returns the state of the group in a snapshot.
@@ -56,6 +57,13 @@ func (n *Node) HistoryInventory() (history.Inventory, error) {
 	all := r.Inventory()
 	all.ClusterID, all.Roots = n.dir.Cluster.String(), n.dir.Partitions
 	return all, nil
+}
+
+// HoldHistory is recorder.Recorder.Hold. It does nothing if the node records no history.
+func (n *Node) HoldHistory(h history.Hold, begin bool) {
+	if r := n.recorder.Load(); r != nil {
+		r.Hold(h, begin)
+	}
 }
 
 // ReadBase returns up to most bytes of a base from an offset, and its size. The error is os.ErrNotExist if
@@ -112,12 +120,16 @@ func newestSpans(spans []history.Span) map[int]history.Span {
 }
 
 // historyStatus returns nil if no node records.
-func historyStatus(partitions int, spans []history.Span) *wire.HistoryStatus {
+func historyStatus(partitions int, spans []history.Span, holds []history.Hold) *wire.HistoryStatus {
 	if len(spans) == 0 {
 		return nil
 	}
 	since, lacking := history.Reach(partitions, spans)
 	s := &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+	for _, h := range holds {
+		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
+		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
+	}
 	// A partition without any entry is being split off, or none of its nodes answers.
 	newest := newestSpans(spans)
 	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
@@ -128,27 +140,41 @@ func historyStatus(partitions int, spans []history.Span) *wire.HistoryStatus {
 }
 
 const (
-	// baseAfter is how long a replica may record without a base, before the node writes one. Then the node
-	// waits for baseEvery, because the history may be too small to keep it.
-	baseAfter = time.Minute
-	baseEvery = 10 * time.Minute
+	// baseEvery is the least time between two rounds that follow a gap. A slow disk causes gaps, so such
+	// rounds also take at most a tenth of the time.
+	baseEvery = 10 * time.Second
+	// stepsPerDisk says into how many steps, each a base with its records, a small disk is divided.
+	stepsPerDisk = 16
 )
 
-// wantsBase reports whether the history needs snapshots now, because it has had a gap. Only the snapshotter's
-// goroutine calls it.
+// wantsBase reports whether the history needs snapshots now. Only the snapshotter's goroutine calls it.
 func (s *snapshotter) wantsBase() bool {
-	newest := newestSpans(s.files.recorder.Load().Spans())
-	lacks := func(p *Partition) bool {
-		span := newest[p.Number]
-		return span.Since == history.NoBase && span.After < span.Last && p.mode.Load() != modeAbsent
-	}
-	now := s.files.opts.Clock()
-	if s.hadBasesAt.IsZero() || !slices.ContainsFunc(s.files.partitions, lacks) {
-		s.hadBasesAt = now
-	}
-	if now.Sub(s.hadBasesAt) < baseAfter || now.Sub(s.wroteBasesAt) < baseEvery {
+	f, r := s.files, s.files.recorder.Load()
+	if r == nil || s.nowMs() < s.truncator.schedule.notBefore {
 		return false
 	}
-	s.wroteBasesAt = now
+	now, log := f.opts.Clock(), f.log.Stats()
+	grown := s.truncator.Grown(int64(log.RecordBytes))
+	newest := newestSpans(r.Spans())
+	changed, lacks := false, false
+	for _, p := range f.partitions {
+		if span, ok := newest[p.Number]; ok && p.mode.Load() != modeAbsent {
+			changed = changed || span.Last > p.snapshotIndex.Load()
+			lacks = lacks || span.Since == history.NoBase && span.Last > 0
+		}
+	}
+	if !changed || s.unchangedAt.IsZero() {
+		s.unchangedAt = now
+	}
+	// Old records can be deleted only up to a base. For the same reason, the log and the history of a
+	// small disk need short steps, although these cost more writes.
+	step := max((r.Room()+log.DiskBytes)/stepsPerDisk, f.sizes.newest.Load()/4)
+	if now.Sub(s.unchangedAt) >= f.opts.History/2 || grown > step {
+		return true
+	}
+	if !lacks || r.Room() == 0 || now.Sub(s.filledGapAt) < max(baseEvery, 10*s.roundTook) {
+		return false
+	}
+	s.filledGapAt = now
 	return true
 }

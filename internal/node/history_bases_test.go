@@ -1,7 +1,6 @@
 package node
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,29 +12,25 @@ import (
 
 func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var skipped atomic.Int64
 		began := time.Now()
 		o := smallOptions(vfs.NewMem(), wal.Never)
 		o.History, o.HistoryDiskPercent = time.Hour, 50
 		o.Partitions, o.SnapshotLogBytes = 1, 1<<30
-		o.Clock = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 		n := open(t, o)
 		defer closeNode(t, n)
 		mustPut(t, n, "key", "lost")
 		r := n.recorder.Load()
-		suite.Eventually(t, "the history has given way", func() bool {
-			r.GiveWay()
-			return n.Stats().History.WithoutBase == 1
-		})
-		mustPut(t, n, "key", "recorded")
-		if got := n.SnapshotStatus().Written; got > 0 && time.Since(began) < baseAfter {
-			t.Errorf("%d rounds of snapshots at once", got)
+		r.Inventory() // writes the record
+		r.MakeRoom(1 << 30)
+		r.Inventory()
+		st := n.Stats()
+		if st.Node.Unusable["undo"] != 1 || historyStatus(1, r.Spans(), nil).Problem == "" {
+			t.Errorf("the gap is not reported: %v, %v", st.Node.Unusable, r.Spans())
 		}
-		suite.Eventually(t, "there is a new base", func() bool {
-			mustPut(t, n, "key", "recorded")
-			skipped.Add(int64(baseAfter / 10))
-			return n.Stats().History.WithoutBase == 0
-		})
+		suite.Eventually(t, "there is a new base", func() bool { return n.Stats().Node.Unusable["undo"] == 0 })
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("undo was away for %v", took)
+		}
 		if since := n.Stats().History.Since; since.Before(began.Truncate(time.Millisecond)) {
 			t.Errorf("the history claims to reach back to %v", since)
 		}

@@ -124,6 +124,8 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 		return n.handleChange(ctx, body)
 	case callStandby:
 		return n.handleStandby(ctx, body)
+	case callForget:
+		return nil, n.handleForget(body)
 	case callCatchUp:
 		return nil, n.cluster.handleCatchUp(ctx, body)
 	}

@@ -36,11 +36,15 @@ func (i *snapshotSizes) record(infos []snapshot.Info) {
 // number of bytes written to the log since it was opened.
 func (s *snapshotter) reservedBytes(appended int64) int64 {
 	const minBytes = 64 << 10
-	// A snapshot is at most as large as the data in memory. It is also at most as large as the last
-	// snapshot and everything that was written since.
-	image := min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.truncator.Grown(appended)))
+	image := s.imageBytes(appended)
 	return max(0, int64(s.files.opts.SnapshotKeep)*image-s.files.sizes.all.Load()) +
 		image/8 + minBytes + s.files.sideloaded.Reserved()
+}
+
+// imageBytes returns how large a round of snapshots can be: as large as the data in memory, and as the
+// last round with everything that was written since.
+func (s *snapshotter) imageBytes(appended int64) int64 {
+	return min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.truncator.Grown(appended)))
 }
 
 // requestRound starts a round of snapshots, because the log cannot grow on a full disk. A snapshot

@@ -106,6 +106,9 @@ func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *sto
 	if p.replacing || p.splitting.Load() > 0 || logNeeded || state.Index == known {
 		return snapshot.Meta{}, nil
 	}
+	if known != noSnapshot {
+		p.track().Cut()
+	}
 	// At the index of its split, the first hard state of a new replica may not be in the log yet.
 	raft := p.mode.Load() == modeRaft && (state.Index != p.forkedAt || known == noSnapshot)
 	return snapshot.Meta{

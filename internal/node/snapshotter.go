@@ -36,13 +36,18 @@ type snapshotter struct {
 	// roundCtx ends with ctx, or when the present round is cancelled. Only the snapshotter's goroutine uses it.
 	roundCtx context.Context
 
-	hadBasesAt, wroteBasesAt time.Time // see wantsBase
+	erase func(context.Context) (bytes int64, err error) // see erase.go
+
+	// For wantsBase. The newest snapshots had all writes at unchangedAt.
+	unchangedAt, filledGapAt time.Time
+	roundTook                time.Duration
 
 	mu          sync.Mutex
 	status      stats.Snapshot     // guarded by mu
 	waiters     []chan error       // guarded by mu; notified when the present round ends
 	queued      []chan error       // guarded by mu; notified when the next round ends
 	cancelRound context.CancelFunc // guarded by mu; nil between rounds
+	wantsErase  bool               // guarded by mu; the next round erases
 	closed      bool               // guarded by mu
 	truncator   *truncator         // used first by Load, then only by the snapshotter's goroutine
 }
@@ -54,6 +59,7 @@ func (s *snapshotter) init(n *Node) {
 		RetryMs: snapshotRetryAfter.Milliseconds(), NoSpaceMs: noSpaceRetryAfter.Milliseconds(),
 	})
 	s.files = n.files
+	s.erase = n.erase
 	s.memory = n.memory
 	s.logger = n.logger
 	s.request = make(chan struct{}, 1)
@@ -63,19 +69,22 @@ func (s *snapshotter) init(n *Node) {
 
 // StartSnapshot requests a snapshot of every partition and returns at once. The channel gets the result of
 // a round that started after the call.
-func (n *Node) StartSnapshot() (<-chan error, error) {
+func (n *Node) StartSnapshot() (<-chan error, error) { return n.startRound(false) }
+
+// StartErase is StartSnapshot for a round that also removes deleted values from all files: see erase.go.
+func (n *Node) StartErase() (<-chan error, error) { return n.startRound(true) }
+
+func (n *Node) startRound(erases bool) (<-chan error, error) {
 	if n.dir == nil {
 		return nil, ErrNotPersistent
 	}
-	return n.snapshots.start()
-}
-
-func (s *snapshotter) start() (<-chan error, error) {
+	s := &n.snapshots
 	done := make(chan error, 1)
 	s.mu.Lock()
 	closed := s.closed
 	if !closed {
 		s.queued = append(s.queued, done)
+		s.wantsErase = s.wantsErase || erases
 	}
 	s.mu.Unlock()
 	if closed {
@@ -114,6 +123,10 @@ func (n *Node) CancelSnapshot() bool {
 		w <- ErrSnapshotCancelled
 	}
 	s.queued = nil
+	if s.wantsErase {
+		s.wantsErase = false
+		s.status.EraseFailed = true
+	}
 	select {
 	case <-s.request:
 	default:
@@ -128,6 +141,7 @@ func (n *Node) SnapshotStatus() stats.Snapshot {
 	status := n.snapshots.status
 	// A requested round counts as running, even if it has not started yet.
 	status.Running = status.Running || len(n.snapshots.queued) > 0
+	status.Erasing = status.Erasing || n.snapshots.wantsErase
 	return status
 }
 
@@ -163,18 +177,23 @@ func (s *snapshotter) disk() diskSpace {
 	return diskSpace{LogFull: s.logHasNoSpace(), Free: func() (uint64, error) { return f.fs.Free(f.dir.SnapshotDir()) }}
 }
 
-func (s *snapshotter) begin() {
+func (s *snapshotter) begin() (erases bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiters, s.queued = append(s.waiters, s.queued...), nil
 	s.status.Running, s.status.Progress = true, 0
+	s.status.Erasing, s.wantsErase = s.wantsErase, false
 	s.roundCtx, s.cancelRound = context.WithCancel(s.ctx)
+	return s.status.Erasing
 }
 
 func (s *snapshotter) finish(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Running = false
+	if s.status.Erasing {
+		s.status.EraseFailed = err != nil
+	}
+	s.status.Running, s.status.Erasing = false, false
 	s.cancelRound()
 	s.roundCtx, s.cancelRound = s.ctx, nil
 	for _, w := range s.waiters {
@@ -196,7 +215,7 @@ func (s *snapshotter) close() {
 // the log before these snapshots.
 func (s *snapshotter) round() (err error) {
 	began := s.files.opts.Clock()
-	s.begin()
+	erases := s.begin()
 	var bytes int64
 	defer func() {
 		if err != nil && s.ctx.Err() != nil {
@@ -212,6 +231,7 @@ func (s *snapshotter) round() (err error) {
 			st.Written = st.Written + 1
 			st.LastError = ""
 			st.LastBytes = bytes
+			s.unchangedAt, s.roundTook = began, now.Sub(began)
 			st.LastOK, st.LastDurationSeconds = now, max(now.Sub(began), 0).Seconds()
 		case !errors.Is(err, ErrClosed) && err != ErrSnapshotCancelled:
 			st.Failed, st.LastError = st.Failed+1, err.Error()
@@ -219,6 +239,10 @@ func (s *snapshotter) round() (err error) {
 		s.mu.Unlock()
 		s.finish(err)
 	}()
-	bytes, err = s.truncator.Round()
+	if erases {
+		bytes, err = s.erase(s.roundCtx)
+	} else {
+		bytes, err = s.truncator.Round()
+	}
 	return err
 }

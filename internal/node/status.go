@@ -35,6 +35,7 @@ type nodeReport struct {
 	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
 	Usage        *usageReport            `json:"usage,omitempty"`
 	History      []history.Span          `json:"history,omitempty"`
+	Holds        []history.Hold          `json:"holds,omitempty"`
 	Archive      *wire.ArchiveStatus     `json:"archive,omitempty"`
 }
 
@@ -56,6 +57,7 @@ func (c *statusCollector) local() nodeReport {
 		}
 	}
 	r.History = c.recorder.Load().Spans()
+	r.Holds = c.recorder.Load().Holds()
 	if c.o.Archiver != nil {
 		r.Archive = c.o.Archiver.Status()
 	}
@@ -225,10 +227,12 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.Transactions = mergeTransactions(view, reports)
 	var spans []history.Span
+	var holds []history.Hold
 	for _, r := range reports {
 		spans = append(spans, r.History...)
+		holds = append(holds, r.Holds...)
 	}
-	s.History = historyStatus(len(s.Partitions), spans)
+	s.History = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
 	s.Standby = c.standby.status()
 	s.MovesWaiting = meta.Waiting(view)

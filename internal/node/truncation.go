@@ -28,7 +28,7 @@ import (
 //   - The log starts at the oldest kept snapshot or earlier, so that the node can start even if all
 //     snapshots but one are damaged. While a group has fewer snapshots than truncationOptions.Keep,
 //     its log is not truncated. An idle Raft replica is an exception, because it can get a snapshot
-//     from its peers.
+//     from its peers. Another exception is BGREWRITEAOF (erase.go).
 //   - The new floor is durable (truncatedNode.SetFloors) before any record is deleted. So a start
 //     can distinguish truncated records from missing ones.
 //   - The Raft hard states and the list of removed replicas must survive the truncation. They are appended
@@ -155,7 +155,10 @@ func groupTitle(group uint32) string {
 
 // Truncate deletes the part of the log that snapshots contain, up to the oldest kept snapshot of each
 // group.
-func (k *truncator) Truncate() error {
+func (k *truncator) Truncate() error { return k.TruncateKeeping(k.o.Keep) }
+
+// TruncateKeeping is Truncate with another number of kept snapshots.
+func (k *truncator) TruncateKeeping(snapshots int) error {
 	defer k.node.LockTruncation()()
 	infos, err := k.node.Snapshots()
 	if err != nil {
@@ -164,7 +167,7 @@ func (k *truncator) Truncate() error {
 	groups := k.node.Groups()
 	floors := make(map[uint32]uint64, len(groups))
 	for _, group := range groups {
-		if index := snapshot.JoinIndex(infos, group, k.o.Keep); index > 0 {
+		if index := snapshot.JoinIndex(infos, group, snapshots); index > 0 {
 			floors[group] = index
 		}
 	}

@@ -14,7 +14,11 @@ type Changes = replica.Changes
 func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.group.Changes(key, prefix, from, most)
+	c, ok = p.group.Changes(key, prefix, from, most)
+	if len(c.Bodies) > 0 && n.TooOld(c.Time) {
+		return Changes{}, false
+	}
+	return c, ok
 }
 
 // watchStats returns the number of watched keys and prefixes in all partitions, and the memory for

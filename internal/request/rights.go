@@ -116,7 +116,7 @@ func (r *Request) DecodeHistory() (body wire.HistoryBody, err error) {
 	if user := r.Rights(); !user.MayOnPrefix(auth.Get, nil) || !user.MayOnPrefix(auth.Dump, nil) {
 		return body, ErrKeyDenied
 	}
-	if r.Frame.OpFlags&(wire.HistoryInventory|wire.HistoryBase) != 0 && !r.Rights().MayAdmin() {
+	if r.Frame.OpFlags&(wire.HistoryInventory|wire.HistoryBase|wire.HistoryUndo) != 0 && !r.Rights().MayAdmin() {
 		return body, ErrKeyDenied
 	}
 	err = body.Decode(r.Frame.Body)

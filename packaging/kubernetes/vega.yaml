@@ -82,4 +82,6 @@ spec:
         - {name: secrets, secret: {secretName: vega, defaultMode: 0440}}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}
+      # For 2.4 GiB of data: twice that for snapshots, twice for the log, three times for undo, and 15 GiB
+      # for a minute of writes. Let it grow with the memory limit.
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 40Gi}}}

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -43,6 +45,9 @@ or vega-server --import. With --archive and --into, no server is needed.
 
 Functions, users and settings have no history. The cluster keeps them, and a backup gets
 the newest functions.
+
+After an interrupted run, or one with --prefix or --database, the nodes keep the history
+for another run: for an hour, or until a run for all keys has succeeded.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
 backup of the selected keys in the directory for temporary files (TMPDIR).`,
@@ -136,6 +141,25 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	if err != nil {
 		return err
 	}
+	if !past.Allows(target) {
+		return refused("that moment is older than the setting history", status.History(reachOf(past), a.env.Now()))
+	}
+	readOnly := job.dryRun || job.into != ""
+	release, err := past.Hold(ctx, target, readOnly)
+	if err != nil {
+		return err
+	}
+	err = a.undoTo(ctx, job, past, archived, target)
+	// After a failure, or after only some keys, another run may follow.
+	if readOnly || err == nil && len(job.only.Prefixes)+len(job.only.Databases) == 0 {
+		release()
+	}
+	return err
+}
+
+func (a *app) undoTo(
+	ctx context.Context, job *undoJob, past *undo.Past, archived *archive.Reader, target undo.Target,
+) error {
 	plan, err := a.plan(ctx, past, archived, target)
 	if err != nil {
 		return err

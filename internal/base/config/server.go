@@ -167,7 +167,7 @@ func Default() Server {
 		SnapshotKeep:     2,
 
 		History:            time.Hour,
-		HistoryDiskPercent: 10,
+		HistoryDiskPercent: 25,
 
 		AuthFailuresPerMinute: 30,
 		ACLPubSubDefault:      ResetChannels,

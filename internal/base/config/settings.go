@@ -330,14 +330,15 @@ func logSettings(c *Server) []*Setting {
 		{
 			Name: "history", Example: "24h",
 			Help:   "how long to keep the committed changes on the disk; 0 to record none",
-			Detail: "The change feed and cluster undo read them. Use the same value on all nodes.",
+			Detail: "The change feed and cluster undo read them, and get nothing older. Use the same value on all nodes.",
 			value:  durationValue{&c.History, time.Minute, maxDuration, true},
 		},
 		{
-			Name: "history-disk-percent", Example: "25",
-			Help:   "share of the free disk space that the history may use; the oldest changes go first",
-			Detail: "The space of the history itself counts as free, and that for the next snapshots does not.",
-			value:  intValue{&c.HistoryDiskPercent, 1, 40},
+			Name: "history-disk-percent", Example: "10",
+			Help: "share of the free disk space that the history may use; the oldest changes go first",
+			Detail: "The space of the history itself counts as free, and that for the next snapshots does not. " +
+				"What undo needs for the last minute may take up to seven eighths.",
+			value: intValue{&c.HistoryDiskPercent, 1, 40},
 		},
 	}
 }

@@ -146,6 +146,8 @@ type Snapshots interface {
 	Write(ctx context.Context) error
 	// Start begins a snapshot. wait returns its result, or the error of ctx.
 	Start() (wait func(ctx context.Context) error, err error)
+	// Erase begins a snapshot that removes deleted values from the files. Status tells its result.
+	Erase() error
 	// Cancel ends the present snapshot, and those that wait. It reports whether there were any.
 	Cancel() bool
 	Status() stats.Snapshot

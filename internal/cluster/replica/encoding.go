@@ -98,7 +98,9 @@ func decodeState(b []byte) (s groupState, err error) {
 
 // append appends each watch:
 //
-//	prefix u8 | key | began varint | until varint | from | number of changes uvarint | changes, see wire.Change
+//	prefix u8 | key | began varint | until varint | from | number of changes uvarint | changes
+//
+// A change is its time as a varint, and a wire.Change.
 func (s *watches) append(dst []byte) []byte {
 	all := s.sorted()
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
@@ -107,7 +109,7 @@ func (s *watches) append(dst []byte) []byte {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, w.began), w.Until)
 		dst = varint.Append(dst, w.from.Index, uint64(w.from.Seen), uint64(len(w.changes.items())))
 		for _, c := range w.changes.items() {
-			dst = append(dst, c.body...)
+			dst = append(binary.AppendVarint(dst, c.time), c.body...)
 		}
 	}
 	return dst
@@ -128,6 +130,7 @@ func (d *decoder) watches() *watches {
 		w.began, w.Until = d.Signed(), d.Signed()
 		w.from = wire.Place{Index: d.Number(), Seen: uint32(d.Number())}
 		for range d.Count(changeBytes) {
+			time := d.Signed()
 			var c wire.Change
 			rest, err := c.Decode(d.Unread)
 			if err != nil {
@@ -136,7 +139,7 @@ func (d *decoder) watches() *watches {
 			}
 			body := bytes.Clone(d.Unread[:len(d.Unread)-len(rest)])
 			d.Unread = rest
-			w.changes.push(change{c.At, body})
+			w.changes.push(change{c.At, time, body})
 			queue = append(queue, queued{c.At, w})
 			s.bytes += len(body) + changeOverhead
 		}

@@ -275,6 +275,9 @@ func (g *Group) endWrite(id command.Session) {
 
 // applyWatched changes the table, and records the changes that clients watch.
 func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
+	if upTo, ok := command.ForgetOf(entry); ok {
+		g.forget(upTo)
+	}
 	if _, ok := command.WatchOf(entry); !ok && g.watches == nil {
 		return g.applier.Apply(t, index, entry, sink) // nearly always
 	}

@@ -35,9 +35,9 @@ const (
 	minLargeRoom = 4 << 20
 	// resultBytes is the memory of one result of a batch, without its value.
 	resultBytes = 32
-	// protectedMs is how long a reply stays although other clients need its room, in log time. A
+	// ProtectedMs is how long a reply stays although other clients need its room, in log time. A
 	// client repeats a write at once, and a waiting write has 5 s by default.
-	protectedMs = 4000
+	ProtectedMs = 4000
 	// reclaimEveryMs limits how often a full group searches for replies that it may drop.
 	reclaimEveryMs = 100
 )
@@ -233,7 +233,7 @@ func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 		s.reclaimedAt = stamp
 	}
 	s.purge(stamp)
-	if stamp-s.since < protectedMs {
+	if stamp-s.since < ProtectedMs {
 		return
 	}
 	// Entries without a session are rare, and must not miss their turn.
@@ -280,7 +280,7 @@ func (s *Sessions) admitsLarge() bool {
 }
 
 // unprotected reports whether a reply is no longer protected at this log time.
-func (o *outcome) unprotected(stamp int64) bool { return stamp-o.at >= protectedMs || o.at > stamp }
+func (o *outcome) unprotected(stamp int64) bool { return stamp-o.at >= ProtectedMs || o.at > stamp }
 
 // dropOldOutcomes removes the writes of a session that are no longer protected, except its last one.
 func (s *Sessions) dropOldOutcomes(ses *session, stamp int64) {
@@ -304,7 +304,7 @@ func (s *Sessions) shrink(stamp int64) {
 	}
 	protected := func(o outcome) bool { return !o.unprotected(stamp) }
 	for _, ses := range s.sorted()[:len(s.byID)/8] {
-		if stamp-ses.created >= protectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
+		if stamp-ses.created >= ProtectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
 			s.floor = max(s.floor, ses.created)
 			s.drop(ses)
 		}

@@ -165,7 +165,7 @@ func TestSessions_AFullSessionStallsNobodyElse(t *testing.T) {
 	if r.groups[0].HasRoom(writeOf(1, 5, 0), 5000, r.room) || !r.groups[0].HasRoom(writeOf(1, 5, 4), 5000, r.room) {
 		t.Error("HasRoom must count the replies that the write does not acknowledge")
 	}
-	r.now += 10 * protectedMs
+	r.now += 10 * ProtectedMs
 	r.do(nil, "SET a 1")
 	if !r.stored(1, 2) {
 		t.Error("a reply was dropped although nobody needed its room")
@@ -179,12 +179,12 @@ func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
 	}
 	r.want("all room is used", r.pop(9, 1, 0, 5000), wire.Busy)
 	r.want("a small one", r.pop(9, 2, 0, 4000), wire.OK)
-	r.now, r.term = r.now+10*protectedMs, 2
+	r.now, r.term = r.now+10*ProtectedMs, 2
 	r.want("after an election", r.pop(9, 3, 2, 5000), wire.Busy)
 	if !r.stored(0, 1) {
 		t.Error("a reply was dropped before its client could ask the new leader")
 	}
-	r.now += protectedMs
+	r.now += ProtectedMs
 	r.want("later", r.pop(9, 3, 2, 5000), wire.OK)
 	id := writeOf(0, 1, 0)
 	status, _ := r.do(&id, "LPOP qa")
@@ -260,7 +260,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	r.room = command.Room{Large: 8000}
 	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
 	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
-	r.now += protectedMs
+	r.now += ProtectedMs
 	r.want("a small one", r.pop(2, 2, 0, 4000), wire.OK)
 	if !r.stored(1, 1) {
 		t.Error("a reply was dropped although the node has room")
@@ -270,7 +270,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if !r.stored(1, 1) || !r.groups[0].HasRoom(writeOf(1, 2, 1), mebibyte, r.room) {
 		t.Error("a reply must stay after an election, and its session may replace it")
 	}
-	r.now += protectedMs
+	r.now += ProtectedMs
 	r.do(nil, "SET a 1")
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
 		t.Errorf("only the large reply must be dropped: %v", kept)
@@ -285,7 +285,7 @@ func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
 	for client := range byte(100) {
 		r.do(new(writeOf(client, 1, 0)), "INCR n")
 	}
-	r.now += protectedMs
+	r.now += ProtectedMs
 	r.do(new(writeOf(0, 2, 0)), "INCR n")
 	before := r.groups[0].Kept()[KeptSessions]
 	r.room.FewerSessions = true

@@ -92,7 +92,7 @@ func (g *Group) splitWatches(s command.Split) {
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {
 		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
-			g.watches.push(w, change{c.At, body})
+			g.watches.push(w, change{c.At, g.appliedStamp, body})
 		}
 	}
 	g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them

@@ -29,6 +29,7 @@ type watches struct {
 	maxBytes int             // limit of bytes for the present entry. The newest change stays in any case
 	keyBytes int             // size of the watches themselves
 	used     []usedKey       // the watched keys of the present entry
+	stamp    int64           // of the present entry
 	seen     uint32          // changes of the present entry
 }
 
@@ -56,6 +57,7 @@ type keyWatch struct {
 // change is a change with its encoding (wire.Change).
 type change struct {
 	at   wire.Place
+	time int64 // log time
 	body []byte
 }
 
@@ -249,6 +251,7 @@ func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []b
 
 // afterApply records the changes of the entry.
 func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, stamp int64, locked bool) {
+	s.stamp = stamp
 	if db, ok := command.Flushes(entry); ok {
 		s.cleared(db, index)
 		return
@@ -332,7 +335,7 @@ func (s *watches) record(c *wire.Change, index uint64, expired int64) {
 			body = c.Append(nil)
 			s.seen++
 		}
-		s.push(w, change{c.At, body})
+		s.push(w, change{c.At, s.stamp, body})
 	})
 }
 
@@ -379,7 +382,7 @@ func (s *watches) cleared(db int, index uint64) {
 	body := c.Append(nil)
 	for _, w := range s.sorted() {
 		if of, _ := database.Split([]byte(w.Key)); db == database.All || db == of {
-			s.push(w, change{c.At, body})
+			s.push(w, change{c.At, s.stamp, body})
 		}
 	}
 }
@@ -391,6 +394,7 @@ type Changes struct {
 	News     <-chan struct{}  // if there are none: closed when there is something new
 	Until    int64            // log time at which the watch ends, unix ms
 	Timeline history.Timeline // of the last applied entry
+	Time     int64            // log time of the first change, unix ms
 }
 
 // Changes returns the changes of a watched key or prefix after a place, up to about most bytes. It
@@ -415,6 +419,9 @@ func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c C
 		}
 		return 1
 	})
+	if first < len(all) {
+		c.Time = all[first].time
+	}
 	for size := 0; first < len(all); first++ {
 		if size >= most {
 			c.Next = all[first].at

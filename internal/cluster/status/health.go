@@ -87,6 +87,7 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	}
 	if st.History != nil {
 		add("undo", st.History.Problem)
+		h.noteHold(st.History)
 	}
 	if st.Archive != nil {
 		add("the archive", st.Archive.Problem)

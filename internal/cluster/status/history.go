@@ -20,6 +20,15 @@ func History(h *wire.HistoryStatus, now time.Time) string {
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
 
+// noteHold says that the nodes keep more history than usual.
+func (h *Health) noteHold(s *wire.HistoryStatus) {
+	if s.HeldUntilMs != 0 {
+		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+		h.note("an undo holds the history since %s, as far as the disks allow, until it is complete or until %s",
+			format(s.HeldMs), format(s.HeldUntilMs))
+	}
+}
+
 // Archive describes the uploads to the archive.
 func Archive(a *wire.ArchiveStatus) string {
 	lag := (time.Duration(a.LagMs) * time.Millisecond).Round(100 * time.Millisecond)

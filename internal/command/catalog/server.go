@@ -45,7 +45,7 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript |
 				command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Starts writing a snapshot in the background, after which the log is shorter.",
+			Summary: "Starts writing a snapshot in the background, and erases deleted values from the files.",
 		},
 		{
 			Name: "sync", Arity: 1,

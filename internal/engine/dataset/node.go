@@ -26,6 +26,8 @@ type Node interface {
 	functions.Store
 
 	HistoryInventory() (history.Inventory, error)
+	HoldHistory(h history.Hold, begin bool)
+	TooOld(logTime int64) bool
 	ReadBase(b history.Base, offset int64, most int) (data []byte, size int64, err error)
 }
 

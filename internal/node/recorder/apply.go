@@ -59,7 +59,8 @@ type block struct {
 	time        int64 // the highest log time so far
 	records     []byte
 	large       *largeRecord // instead of records
-	charged     int64        // its part of Recorder.buffered
+	beginsFile  bool
+	charged     int64 // its part of Recorder.buffered
 }
 
 // summary is what a reader needs to know of the entries before a block, if their files are gone: see
@@ -243,6 +244,18 @@ func (t *Track) skipTo(index uint64) {
 		t.endBlock()
 		t.newest.after, t.newest.last = index, index
 	}
+}
+
+// Cut lets the next record begin a file, because a snapshot is taken now. So no file is needed both
+// before and after a base. It needs the partition's lock. t may be nil.
+func (t *Track) Cut() {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.endBlock()
+	t.newest.beginsFile = true
 }
 
 // Advance records the last entry of a group, which has changed no data. t may be nil.

@@ -18,9 +18,10 @@ import (
 // base is a snapshot file.
 type base struct {
 	history.Base
-	name    string
-	bytes   int64
-	retired bool // it is in Options.Dir
+	name       string
+	bytes      int64
+	retired    bool  // it is in Options.Dir
+	oldestCopy int64 // see Options.Describe
 }
 
 // allBases returns the bases in ascending order of indexes. The caller must not change them.
@@ -42,9 +43,6 @@ func (r *Recorder) FindBases() {
 
 // findBases reads only the files that are new. r.trimming is held.
 func (r *Recorder) findBases() {
-	if r.o.SnapshotDir == "" {
-		return
-	}
 	known := map[string]base{}
 	for _, b := range r.allBases() {
 		known[b.name] = b
@@ -89,7 +87,7 @@ func (r *Recorder) describe(dir, name string) (b base, ok bool) {
 	path := filepath.Join(dir, name)
 	info, err := snapshot.ReadInfo(r.o.FS, path)
 	if err == nil {
-		b.Base, err = r.o.Describe(info.Meta)
+		b.Base, b.oldestCopy, err = r.o.Describe(info.Meta)
 	}
 	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.o.Dir {
 		r.o.Logger.Warn("a useless base is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
@@ -112,40 +110,26 @@ func (r *Recorder) Retire(path string) error {
 }
 
 // removeBase deletes a retired base. r.trimming is held.
-func (r *Recorder) removeBase(old base) {
+func (r *Recorder) removeBase(old base) error {
 	r.setBases(slices.DeleteFunc(slices.Clone(r.allBases()), func(b base) bool {
 		return b.retired && b.name == old.name
 	}))
-	if err := r.o.FS.Remove(filepath.Join(r.o.Dir, old.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		r.o.Logger.Warn("an old base of the history is not deleted", "err", err)
+	err := r.o.FS.Remove(filepath.Join(r.o.Dir, old.name))
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		return nil
 	}
-}
-
-// expireBases deletes the bases that no time within Options.Keep needs. It returns an index: the records after it
-// are needed. r.trimming is held.
-func (t *Track) expireBases(before int64) (needed uint64) {
-	all := slices.DeleteFunc(slices.Clone(t.r.allBases()), func(b base) bool { return b.Partition != t.partition })
-	hasReplica := slices.ContainsFunc(all, func(b base) bool { return !b.retired })
-	for _, b := range all {
-		if b.Time < before {
-			needed = b.Index
-		}
-	}
-	t.mu.Lock()
-	if len(all) > 0 && !hasReplica && t.newest.time < before { // the replica has moved away long ago
-		needed = max(t.newest.last, all[len(all)-1].Index) + 1
-	}
-	t.mu.Unlock()
-	for _, b := range all {
-		if b.retired && b.Index < needed {
-			t.r.removeBase(b)
-		}
-	}
-	return needed
+	r.o.Logger.Warn("an old base of the history is not deleted", "err", err)
+	return err
 }
 
 // ReadBase reads a part of the base at an index, and returns its size. The error is os.ErrNotExist without one.
 func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
+	// The node may keep an older snapshot for long, in case the newest one is damaged.
+	expired := r.back(r.o.Keep) - marginMs
+	replaces := func(b base) bool { return b.Partition == partition && b.Index > index && b.Time < expired }
+	if slices.ContainsFunc(r.allBases(), replaces) {
+		return 0, 0, os.ErrNotExist
+	}
 	name := snapshot.FileName(uint32(partition+1), index)
 	f, err := r.o.FS.Open(filepath.Join(r.o.SnapshotDir, name))
 	if errors.Is(err, os.ErrNotExist) {
@@ -166,7 +150,7 @@ func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64)
 
 // Inventory returns the bases, spans and requests.
 func (r *Recorder) Inventory() history.Inventory {
-	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
+	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list(), Oldest: r.oldestTarget()}
 	for _, b := range r.allBases() {
 		all.Bases = append(all.Bases, b.Base)
 	}
@@ -208,6 +192,12 @@ func (r *Recorder) findSpans() (all []history.Span) {
 			all = append(all, history.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
 		} else if all[at].Since == history.NoBase {
 			all[at].Since = b.Time
+		}
+	}
+	oldest := r.oldestTarget()
+	for i := range all {
+		if all[i].Since != history.NoBase {
+			all[i].Since = max(all[i].Since, oldest)
 		}
 	}
 	r.mu.Lock()

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -12,15 +13,13 @@ import (
 
 const snapshotDir = "/data/snapshots"
 
-func withBases(o *Options) {
-	o.SnapshotDir = snapshotDir
-	o.Describe = func(m snapshot.Meta) (history.Base, error) {
-		return history.Base{Cursor: history.Cursor{Index: m.Index}, Time: m.Stamp}, nil
-	}
+func describe(m snapshot.Meta) (history.Base, int64, error) {
+	return history.Base{Cursor: history.Cursor{Index: m.Index}, Time: m.Stamp}, math.MaxInt64, nil
 }
 
 // snapshot does what a node does that keeps one snapshot.
 func (g *rig) snapshot() {
+	g.track.Cut()
 	g.track.Seal(g.Context())
 	err := vfs.MkdirAllSync(g.fs, snapshotDir)
 	if err == nil {
@@ -51,7 +50,7 @@ func (g *rig) expectBases(want ...uint64) {
 }
 
 func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
-	g := newRig(t, vfs.NewMem(), withBases)
+	g := newRig(t, vfs.NewMem(), nil)
 	begun, step := g.now, (25 * time.Minute).Milliseconds()
 	for range 5 {
 		g.put(10, key)
@@ -61,7 +60,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.trim()
 	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
 	g.expect(Range{30, 50})
-	if since, _ := history.Reach(1, g.Inventory().Spans); since != begun+2*step {
+	if since, _ := history.Reach(1, g.Inventory().Spans); since != begun+5*step-time.Hour.Milliseconds() {
 		t.Errorf("it reaches back to minute %d", (since-begun)/60_000)
 	}
 
@@ -77,7 +76,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.snapshot()
 	g.NoteRequest(history.Request{User: "ops"})
 	g.Close()
-	g = newRig(t, g.fs, withBases)
+	g = newRig(t, g.fs, nil)
 	g.expectBases(50, 80)
 	if got := g.Inventory().Requests; len(got) != 1 || got[0].User != "ops" {
 		t.Errorf("requests after a restart: %v", got)
@@ -87,4 +86,78 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	if names, _ := g.fs.List(g.o.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
 		t.Errorf("without room: %+v, %v", g.Stats(), names)
 	}
+}
+
+// steps writes 40 KiB and a snapshot, so many times, with a pause after each.
+func (g *rig) steps(n int, pause time.Duration) {
+	for range n {
+		g.put(1, make([]byte, 40<<10))
+		g.snapshot()
+		g.now += pause.Milliseconds()
+		g.trim()
+	}
+}
+
+func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), func(o *Options) { o.DiskPercent = 1 })
+	g.fs.SetLimit(1 << 20)
+	g.steps(10, 20*time.Second)
+	g.expect(Range{7, 10}) // base 7 is 80 s old
+
+	g.steps(30, time.Second)
+	since, lacking := history.Reach(1, g.Inventory().Spans)
+	if reach := g.now - since; lacking != nil || reach < 5000 || g.fs.Used() > 900<<10 {
+		t.Errorf("undo reaches %d ms back and lacks %v, with %d bytes", reach, lacking, g.fs.Used())
+	}
+
+	g.put(1, make([]byte, 300<<10)) // more than is free
+	g.track.Flush()
+	if gaps := g.Stats().Gaps; gaps > 0 {
+		t.Errorf("%d gaps after a large write", gaps)
+	}
+	g.steps(30, time.Second)
+
+	before := g.Stats().DiskBytes
+	g.MakeRoom(100 << 10)
+	if freed := before - g.Stats().DiskBytes; freed < 100<<10 || freed > 200<<10 {
+		t.Errorf("the log gets %d bytes", freed)
+	}
+}
+
+func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
+	change := func(o *Options) { o.Keep, o.DiskPercent = time.Minute, 1 }
+	g := newRig(t, vfs.NewMem(), change)
+	g.fs.SetLimit(1 << 20)
+	g.steps(2, 20*time.Second)
+	hold := history.Hold{Time: g.now - 25_000} // between the bases
+	g.Hold(hold, true)
+	now := g.now
+
+	g = newRig(t, g.fs, change)
+	g.now = now
+	g.group.Advance(1, 1, nil)
+	g.group.Advance(2, 1, nil)
+	g.steps(59, time.Minute)
+	g.Hold(hold, true)
+	all := g.Inventory()
+	if all.Bases[0].Index != 1 || all.Spans[0].After > 1 || all.Oldest != hold.Time || g.fs.Used() > 900<<10 {
+		t.Errorf("with %d bytes, it has %+v", g.fs.Used(), all)
+	}
+	g.steps(2, time.Minute)
+	if all = g.Inventory(); all.Bases[0].Index < 60 || len(g.Holds()) > 0 {
+		t.Errorf("after an hour, it has %+v and %v", all, g.Holds())
+	}
+}
+
+func TestErase_LeavesWhatUndoNeedsAfterThatTime(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	g.steps(2, time.Minute)
+	upTo := g.now
+	g.now += time.Minute.Milliseconds()
+	g.steps(2, time.Minute)
+	if err := g.Erase(upTo); err != nil {
+		t.Fatal(err)
+	}
+	g.expectBases(2, 3, 4) // nothing has changed from base 2 until then
+	g.expect(Range{2, 4})
 }

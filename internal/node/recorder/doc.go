@@ -24,7 +24,9 @@
 //   - A file is sealed only when the log is durable up to its end. So a power cut cannot give its indexes to
 //     other writes. An open file may be ahead of the log: a reader must wait until the log is safe.
 //   - Track.Seal precedes each snapshot. So the log can make every record that is not sealed.
-//   - The history never fails or delays a write. The oldest files go first when it exceeds its share of the disk.
+//   - The history never fails or delays a write. It leaves a part of the disk free, and gives up its oldest
+//     files before the log would lack space. trim.go has the order.
+//   - A file ends at each snapshot (Track.Cut). So the files before a base can be deleted without harm to it.
 //
 // # Order of locks
 //

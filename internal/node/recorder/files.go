@@ -22,7 +22,7 @@ const (
 
 var (
 	errOverrun  = errors.New("the disk is too slow")
-	errNoRoom   = errors.New("the history has used up its share of the disk (history-disk-percent)")
+	errNoRoom   = errors.New("the disk is too small")
 	errTooLarge = errors.New("a write has stored more than 1 GiB")
 )
 
@@ -64,7 +64,7 @@ func Discard(fs vfs.FS, dir string) error {
 	}
 	names, _ := fs.List(dir) // list has reported an error
 	for _, name := range names {
-		if _, _, isBase := snapshot.ParseName(name); isBase || name == requestsFile {
+		if _, _, isBase := snapshot.ParseName(name); isBase || name == requestsFile || name == holdsFile {
 			err = errors.Join(err, fs.Remove(filepath.Join(dir, name)))
 		}
 	}
@@ -89,7 +89,7 @@ func (t *Track) Rewind(index uint64) error {
 	defer t.r.trimming.Unlock()
 	for _, b := range t.r.allBases() {
 		if b.retired && b.Partition == t.partition && b.Index > index {
-			t.r.removeBase(b)
+			_ = t.r.removeBase(b) // it has logged the error
 		}
 	}
 	t.io.Lock()
@@ -118,9 +118,19 @@ func (t *Track) remove(f *file) error {
 
 // Flush writes the buffers to the files.
 func (t *Track) Flush() {
-	t.io.Lock()
+	t.lockToFlush()
 	defer t.io.Unlock()
 	t.flush()
+}
+
+// lockToFlush takes t.io. It first makes room for full buffers, so that a large write pushes out the
+// oldest files, and leaves no gap.
+func (t *Track) lockToFlush() {
+	r := t.r
+	if buffered := r.buffered.Load(); buffered > 0 && r.used()+buffered > r.Room() {
+		r.trimTo(max(r.measure()-buffered, 0))
+	}
+	t.io.Lock()
 }
 
 // flush returns the index up to which the files now have all that could be recorded. t.io is held.
@@ -203,8 +213,8 @@ func (t *Track) write(b *block) (err error) {
 		}
 	}
 	r.grown.Store(true)
-	// The next trim makes room. Until then, the files may have twice their share.
-	if r.onDisk.Load()+diskBytes(int64(totalBytes(parts))+1) > 2*r.limit.Load() {
+	// The next trim makes room. Until then, the files may have most of the part that should stay free.
+	if space := r.space.Load(); r.used()+diskBytes(int64(totalBytes(parts))+1) > space-space/freePart/4 {
 		return errNoRoom
 	}
 	f := t.fileFor(b)
@@ -236,7 +246,7 @@ func (t *Track) write(b *block) (err error) {
 func (t *Track) fileFor(b *block) *file {
 	if n := len(t.files); n > 0 {
 		f := t.files[n-1]
-		if !f.closed && f.last == b.after {
+		if !f.closed && f.last == b.after && !b.beginsFile {
 			return f
 		}
 		f.closed = true
@@ -292,7 +302,7 @@ func (t *Track) Seal(ctx context.Context) {
 	if t == nil {
 		return
 	}
-	t.io.Lock()
+	t.lockToFlush()
 	t.flush()
 	if n := len(t.files); n > 0 {
 		t.files[n-1].closed = true

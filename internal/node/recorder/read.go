@@ -57,7 +57,7 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 // the log yet. If the history ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
 // higher, or the error is a *history.GapError. atEnd is true if the page has all that was recorded before.
 func (t *Track) Read(after uint64) (page history.Page, atEnd bool, err error) {
-	t.io.Lock()
+	t.lockToFlush()
 	defer t.io.Unlock()
 	page = history.Page{After: after, Last: after}
 	end := t.flush()
@@ -110,7 +110,7 @@ type Range struct{ After, Last uint64 }
 
 // Ranges returns what Read can return, oldest first.
 func (t *Track) Ranges() (ranges []Range) {
-	t.io.Lock()
+	t.lockToFlush()
 	defer t.io.Unlock()
 	t.flush()
 	for _, f := range t.files {

@@ -22,15 +22,18 @@ import (
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// Keep is the time after which a file is deleted. The newest file of a partition stays.
+	// Keep is the time for which the history is kept: see trim.go.
 	Keep time.Duration
 	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
+	// Those for the last minute may have more.
 	DiskPercent int
 	Reserved    func() int64 // bytes that the node will need; may be nil
-	// SnapshotDir has the node's snapshots; "": there are no bases. With bases, the records stay beyond Keep,
-	// back to the newest base before that time. Describe returns a snapshot as a base.
+	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base, and the log time of
+	// the oldest reply or watched change in it.
 	SnapshotDir string
-	Describe    func(snapshot.Meta) (history.Base, error)
+	Describe    func(snapshot.Meta) (b history.Base, oldestCopy int64, err error)
+	Removed     func(partition int) bool // reports whether the node has no replica; may be nil
+	Created     int64                    // when the data directory was, unix ms
 
 	Now     func() int64                    // unix ms
 	SyncLog func(ctx context.Context) error // makes the log durable
@@ -44,7 +47,7 @@ const (
 	writeEvery = time.Second
 	writeBytes = 1 << 20 // so many bytes in the buffers are written at once
 	sealEvery  = 5 * time.Second
-	trimEvery  = time.Minute // while nothing is written
+	trimEvery  = 5 * time.Second // while the disk has room
 	warnEvery  = time.Minute
 )
 
@@ -57,6 +60,8 @@ type Recorder struct {
 	bases  []base         // guarded by mu; likewise
 	spans  []history.Span // guarded by mu; likewise
 
+	holds []history.Hold // guarded by mu; likewise. Changes also need trimming
+
 	requests requests
 
 	running   atomic.Bool // recovery is over
@@ -64,20 +69,20 @@ type Recorder struct {
 	buffered  atomic.Int64 // bytes
 	onDisk    atomic.Int64 // bytes
 	baseBytes atomic.Int64 // of the retired bases
-	limit     atomic.Int64 // of both
+	space     atomic.Int64 // that both could have, if they filled the disk
 	grown     atomic.Bool  // since the last trim
 	lost      atomic.Uint64
 	warnedAt  atomic.Int64 // unix ms
 
-	due, noSpace chan struct{}
-	trimming     sync.Mutex
+	due      chan struct{}
+	trimming sync.Mutex
 }
 
 // Open finds the sealed files in a directory, and deletes the open ones.
 func Open(o Options) (*Recorder, error) {
 	o.BufferBytes = cmp.Or(o.BufferBytes, 128<<20)
 	o.FileBytes = cmp.Or(o.FileBytes, 16<<20)
-	r := &Recorder{o: o, due: make(chan struct{}, 1), noSpace: make(chan struct{}, 1)}
+	r := &Recorder{o: o, due: make(chan struct{}, 1)}
 	names, err := list(o.FS, o.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("open the history: %w", err)
@@ -94,7 +99,8 @@ func Open(o Options) (*Recorder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the history: %w", err)
 	}
-	r.loadRequests()
+	r.load(requestsFile, &r.requests.all)
+	r.load(holdsFile, &r.holds)
 	r.FindBases()
 	r.trim()
 	return r, nil
@@ -131,23 +137,17 @@ func (r *Recorder) Run(ctx context.Context) {
 	defer tick.Stop()
 	for trimmedAt := time.Now(); ; {
 		r.findSpans()
-		pressed := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		case <-r.due:
-		case <-r.noSpace:
-			pressed = true
-		}
-		if pressed {
-			r.trimTo(0)
 		}
 		for _, t := range r.all() {
 			t.Flush()
 		}
 		r.saveRequests()
-		if r.grown.Swap(false) || time.Since(trimmedAt) >= trimEvery {
+		if r.grown.Swap(false) && r.used() > r.measure() || time.Since(trimmedAt) >= trimEvery {
 			r.trim()
 			trimmedAt = time.Now()
 		}
@@ -162,9 +162,6 @@ func (r *Recorder) sealRegularly(ctx context.Context) {
 		}
 	}
 }
-
-// GiveWay deletes all files soon, because the log lacks space. It does not block.
-func (r *Recorder) GiveWay() { timeutil.Signal(r.noSpace) }
 
 // Close writes the buffers, for programs that read the files. Call it after the last Apply.
 func (r *Recorder) Close() {
@@ -187,6 +184,6 @@ func (r *Recorder) lose(partition int, cause error) {
 // Stats returns the present figures.
 func (r *Recorder) Stats() *stats.History {
 	return &stats.History{
-		DiskBytes: r.used(), LimitBytes: r.limit.Load(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),
+		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),
 	}
 }

@@ -37,6 +37,7 @@ func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 	g.group = replica.NewGroup(types.Table(), 1, replica.State{})
 	o := Options{
 		FS: fs, Dir: "/data/history", Keep: time.Hour, DiskPercent: 10, Logger: slog.New(slog.DiscardHandler),
+		SnapshotDir: snapshotDir, Describe: describe,
 		Now: func() int64 { return g.now }, SyncLog: func(context.Context) error { return nil },
 	}
 	if change != nil {
@@ -192,7 +193,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Keep = 110 * time.Minute })
 	for range 5 {
 		g.put(1, make([]byte, 40<<10))
-		g.track.Seal(t.Context())
+		g.snapshot()
 		g.now += 25 * time.Minute.Milliseconds()
 	}
 	g.trim()
@@ -205,9 +206,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g.expect(Range{3, 5})
 	g.now += 24 * time.Hour.Milliseconds()
 	g.trim()
-	g.expect(Range{4, 5})
-	g.trimTo(0)
-	if g.expect(); g.fs.Used() != 0 || g.Stats().DiskBytes != 0 {
+	if g.expect(); g.Stats().DiskBytes != 0 {
 		t.Errorf("%d bytes are left: %+v", g.fs.Used(), g.Stats())
 	}
 }

@@ -49,13 +49,14 @@ func (q *requests) list() []history.Request {
 	return slices.Clone(q.all)
 }
 
-func (r *Recorder) loadRequests() {
-	f, err := r.o.FS.Open(filepath.Join(r.o.Dir, requestsFile))
+// load reads a small file with JSON, if there is one.
+func (r *Recorder) load(name string, into any) {
+	f, err := r.o.FS.Open(filepath.Join(r.o.Dir, name))
 	if err != nil {
 		return
 	}
 	defer f.Close()
-	_ = json.NewDecoder(io.LimitReader(f, maxRequestsBytes)).Decode(&r.requests.all) // a crash may have cut it short
+	_ = json.NewDecoder(io.LimitReader(f, maxRequestsBytes)).Decode(into) // a crash may have cut it short
 }
 
 // saveRequests writes the file if there are new requests.

@@ -5,16 +5,44 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// trim deletes the files that are too old, and then the oldest ones until the others fit their share.
-func (r *Recorder) trim() { r.trimTo(r.share()) }
+// A restore needs a base and all records from there to its target. So a file is needed until the time
+// of the next base of its partition, and files are deleted in the order of these times:
+//
+//	needed until                                      deleted
+//	more than Options.Keep ago                        always
+//	more than a minute ago                            above the share of Options.DiskPercent
+//	later, or until the partition's newest snapshot   only above Room
+//
+// A hold moves both limits back to its time. The files for exactly that time go last.
+
+const (
+	// recent is how far back undo reaches on any disk with enough room.
+	recent = time.Minute
+	// marginMs allows for clocks that differ, and for a base with a part of a later transaction.
+	marginMs = 10_000
+	// freePart is the part of the space that the history leaves free.
+	freePart = 8
+	// always is the time until which the records after the newest base are needed.
+	always = math.MaxInt64
+)
 
 // used returns the bytes of the files and the retired bases.
 func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 
-// share returns the bytes that the files may have.
-func (r *Recorder) share() int64 {
+// share returns the bytes that Options.DiskPercent allows.
+func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.o.DiskPercent) }
+
+// Room returns the most bytes that the history may have.
+func (r *Recorder) Room() int64 { return r.space.Load() / freePart * (freePart - 1) }
+
+// measure looks at the disk, and returns the new Room.
+func (r *Recorder) measure() int64 {
 	free, err := r.o.FS.Free(filepath.Dir(r.o.Dir))
 	if err != nil { // some systems cannot tell
 		const guess = 10 << 30
@@ -24,84 +52,127 @@ func (r *Recorder) share() int64 {
 	if r.o.Reserved != nil && r.running.Load() {
 		space -= r.o.Reserved()
 	}
-	return max(space, 0) / 100 * int64(r.o.DiskPercent)
+	r.space.Store(max(space, 0))
+	return r.Room()
 }
 
-// trimTo is trim with a limit in bytes.
-func (r *Recorder) trimTo(limit int64) {
+// MakeRoom deletes files with so many bytes, because the log needs the space. r may be nil.
+func (r *Recorder) MakeRoom(bytes int64) {
+	if r != nil {
+		r.trimTo(r.used() - bytes)
+	}
+}
+
+// trim deletes the files that are too old, or have no room.
+func (r *Recorder) trim() { r.trimTo(math.MaxInt64) }
+
+// trimTo is trim with a further limit in bytes.
+func (r *Recorder) trimTo(most int64) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	r.limit.Store(limit)
-	if r.running.Load() {
-		for _, t := range r.all() {
-			t.expire()
+	most = min(most, r.measure())
+	expired, lastMinute := r.back(r.o.Keep)-marginMs, r.back(recent)-marginMs
+	for _, old := range r.byNeed() {
+		limit := most
+		switch {
+		case old.until < expired && r.running.Load():
+			limit = 0
+		case old.until < lastMinute && !old.inLog, mutant.On(mutant.ShareFirst):
+			limit = min(most, r.share())
 		}
-	}
-	if r.used() <= limit {
-		return
-	}
-	for _, old := range r.byAge() {
 		if r.used() <= limit {
-			return
-		}
-		if old.file == nil {
-			r.removeBase(old.base)
 			continue
 		}
-		old.track.io.Lock()
-		if slices.Contains(old.track.files, old.file) {
+		if old.file == nil {
+			_ = r.removeBase(old.base) // it has logged the error
+		} else {
 			old.track.removeOld(old.file)
 		}
-		old.track.io.Unlock()
+		timeutil.Signal(r.due) // so that Spans no longer claims it
 	}
 }
 
-// agedFile is a file of a track, or else a base, with the log time of its end.
-type agedFile struct {
+// neededFile is a file of a track, or else a retired base.
+type neededFile struct {
 	track *Track
 	file  *file
 	base  base
-	time  int64
+	// It is needed for the targets between these log times.
+	from, until int64
+	inLog       bool // no snapshot but the newest follows it, so the log has its writes, too
 }
 
-// byAge returns all files, oldest first. Those of a partition are in their order.
-func (r *Recorder) byAge() (all []agedFile) {
-	for _, t := range r.all() {
-		t.io.Lock()
-		var latest int64
-		for _, f := range t.files {
-			latest = max(latest, f.time)
-			all = append(all, agedFile{track: t, file: f, time: latest})
-		}
-		t.io.Unlock()
-	}
+// byNeed returns all files in the order in which they are deleted.
+func (r *Recorder) byNeed() (all []neededFile) {
+	bases := map[int][]base{}
 	for _, b := range r.allBases() {
-		if b.retired {
-			all = append(all, agedFile{base: b, time: b.Time})
+		bases[b.Partition] = append(bases[b.Partition], b)
+	}
+	for _, t := range r.all() {
+		all = append(all, t.needs(bases[t.partition])...)
+	}
+	slices.SortStableFunc(all, func(a, b neededFile) int { return cmp.Compare(a.until, b.until) })
+	var free, held []neededFile
+	holds := r.Holds()
+	for _, f := range all {
+		isHeld := false
+		for _, h := range holds {
+			isHeld = isHeld || f.from <= h.Time+marginMs && f.until >= h.Time-marginMs
+		}
+		if isHeld {
+			held = append(held, f)
+		} else {
+			free = append(free, f)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b agedFile) int { return cmp.Compare(a.time, b.time) })
-	return all
+	return append(free, held...)
 }
 
-// expire deletes the files that are older than Options.Keep. The newest one stays, so that a reader can still
-// learn that an idle partition has had no changes.
-func (t *Track) expire() {
-	o := &t.r.o
-	needed := uint64(math.MaxUint64)
-	before := o.Now() - o.Keep.Milliseconds()
-	if o.SnapshotDir != "" {
-		needed = t.expireBases(before)
+// needs returns the retired bases of a track and then its files, each oldest first.
+func (t *Track) needs(bases []base) (all []neededFile) {
+	end := int64(always)
+	if removed := t.r.o.Removed; removed != nil && removed(t.partition) {
+		t.mu.Lock()
+		end = t.newest.time
+		t.mu.Unlock()
+		for _, b := range bases {
+			end = max(end, b.Time)
+		}
+	}
+	add := func(f neededFile, next uint64) {
+		later := 0
+		f.until = end
+		for _, b := range bases {
+			if b.Index >= next {
+				f.until = min(f.until, b.Time) // a clock may have gone back
+				later++
+			}
+		}
+		f.inLog = later <= 1 && end == always
+		all = append(all, f)
+	}
+	for _, b := range bases {
+		if b.retired {
+			add(neededFile{base: b, from: b.Time}, b.Index+1)
+		}
 	}
 	t.io.Lock()
 	defer t.io.Unlock()
-	for len(t.files) > 1 && t.files[0].time < before && t.files[0].last <= needed {
-		t.removeOld(t.files[0])
+	var from int64
+	for _, f := range t.files {
+		add(neededFile{track: t, file: f, from: from}, f.last)
+		from = f.time
 	}
+	return all
 }
 
-// removeOld deletes a file. t.io is held.
+// removeOld deletes a file, unless it is gone.
 func (t *Track) removeOld(f *file) {
+	t.io.Lock()
+	defer t.io.Unlock()
+	if !slices.Contains(t.files, f) {
+		return
+	}
 	if err := t.remove(f); err != nil {
 		t.r.o.Logger.Warn("an old file of the history is not deleted", "err", err)
 	}

@@ -101,6 +101,8 @@ type Snapshot struct {
 	LastOK              time.Time `json:"last_ok" metric:"snapshot_last_success_timestamp_seconds" help:"Time of the last successful round of snapshots; 0: none since the start."`
 	LastDurationSeconds float64   `json:"last_duration_seconds" metric:"snapshot_last_duration_seconds" help:"Time the last round took."`
 	LastBytes           int64     `json:"last_bytes" metric:"snapshot_last_size_bytes" help:"Size of the last round's files."`
+	Erasing             bool      `json:"erasing,omitempty"`      // BGREWRITEAOF runs or waits
+	EraseFailed         bool      `json:"erase_failed,omitempty"` // the last one has not removed everything
 	LastError           string    `json:"last_error,omitempty"`
 	Written             uint64    `json:"written_total" metric:"snapshots_total result=ok" help:"Rounds of snapshots that ended, by result."`
 	Failed              uint64    `json:"failed_total" metric:"snapshots_total result=failed"`
@@ -109,7 +111,7 @@ type Snapshot struct {
 // History is the state of the history on this node, for undo and the change feed.
 type History struct {
 	DiskBytes     int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the history's records and old snapshots."`
-	LimitBytes    int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now."`
+	LimitBytes    int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now. The last minute and a running undo may have more."`
 	BufferedBytes int64     `json:"buffered_bytes" metric:"history_buffered_bytes" help:"Records of the history that wait for the disk."`
 	Since         time.Time `json:"since" metric:"history_since_timestamp_seconds" help:"Time back to which this node can restore its replicas that have a base; 0: the beginning."`
 	WithoutBase   int       `json:"replicas_without_base" metric:"history_replicas_without_base" help:"Replicas on this node without a snapshot since their history's last gap."`

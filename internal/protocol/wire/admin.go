@@ -365,6 +365,9 @@ type AdminStandbyReply struct {
 type HistoryStatus struct {
 	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
 	Lacking []int `json:"lacking,omitempty"` // partitions whose present history has no base
+	// While an undo holds the history, HeldMs is its target and HeldUntilMs the latest end, in unix ms.
+	HeldMs      int64 `json:"held_ms,omitempty"`
+	HeldUntilMs int64 `json:"held_until_ms,omitempty"`
 	// Problem says why undo cannot be used, and what to do; "": it can.
 	Problem string `json:"problem,omitempty"`
 }

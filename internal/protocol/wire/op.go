@@ -182,6 +182,17 @@ const (
 	// These are for administrators, and come with HistoryHere.
 	HistoryInventory uint8 = 1 << 5 // the reply is a history.Inventory as JSON
 	HistoryBase      uint8 = 1 << 6 // the reply is a piece of the base at the index After. WaitMs has its holder
+
+	// HistoryUndo is for administrators. A page may have records that are older than the setting history,
+	// because undo begins at a base before its target. With HistoryInventory, the request ends a hold
+	// (history.Hold) for the time After. WaitMs has the options of a hold.
+	HistoryUndo uint8 = 1 << 7
+)
+
+// Options of a hold: see HistoryUndo.
+const (
+	HoldBegin    uint32 = 1 << 0 // begin it instead
+	HoldReadOnly uint32 = 1 << 1
 )
 
 const scanKindShift = 4
@@ -214,7 +225,7 @@ func (o Op) flagMask() int {
 		return int(WatchPrefix | WatchBegin | WatchEvents)
 	case OpHistory:
 		return int(HistoryCommands | HistoryConfirm | HistoryEnd | HistoryHere |
-			HistoryEvents | HistoryInventory | HistoryBase)
+			HistoryEvents | HistoryInventory | HistoryBase | HistoryUndo)
 	case OpSnapshot:
 		return int(SnapshotWait)
 	case OpCommand:

@@ -22,6 +22,7 @@ type Node interface {
 	NoteFlush(command, user, client string)
 	Snapshot(ctx context.Context) error
 	StartSnapshot() (<-chan error, error)
+	StartErase() (<-chan error, error)
 	CancelSnapshot() bool
 	SnapshotStatus() stats.Snapshot
 	BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
@@ -89,6 +90,11 @@ func (s snapshots) Unsaved() (entries uint64) {
 func (s snapshots) Write(ctx context.Context) error { return withStatus(s.node.Snapshot(ctx)) }
 func (s snapshots) Cancel() bool                    { return s.node.CancelSnapshot() }
 func (s snapshots) Status() stats.Snapshot          { return s.node.SnapshotStatus() }
+
+func (s snapshots) Erase() error {
+	_, err := s.node.StartErase()
+	return withStatus(err)
+}
 
 func (s snapshots) Start() (wait func(context.Context) error, err error) {
 	done, err := s.node.StartSnapshot()

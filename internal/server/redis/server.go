@@ -28,13 +28,11 @@ func handleSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
 	}, nil)
 }
 
-// handleRewrite starts snapshots, after which the log is shortened.
+// handleRewrite starts snapshots, after which the files have no old deleted values.
 func handleRewrite(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	if !s.shared.Local.Snapshots.Status().Running {
-		if _, err := s.shared.Local.Snapshots.Start(); err != nil {
-			request.WriteError(s.out, err)
-			return
-		}
+	if err := s.shared.Local.Snapshots.Erase(); err != nil {
+		request.WriteError(s.out, err)
+		return
 	}
 	s.out.Simple("Background append only file rewriting started")
 }

@@ -48,7 +48,7 @@ type Options struct {
 	FS  vfs.FS
 	Dir string
 	// SegmentBytes is the size of a new segment file. Default 64 MiB; at least two records of
-	// maximum size. A record that needs more gets a larger file.
+	// maximum size. A record that needs more gets a larger file. On a small disk, files are smaller.
 	SegmentBytes int64
 	// MaxRecordBytes is the largest payload that [Log.Append] accepts. Default 16 MiB, at most
 	// [FormatRecordBytes].
@@ -65,7 +65,10 @@ type Options struct {
 	// log calls both, possibly before Open has returned; they must not wait for the log. May be nil.
 	SpareBytes func(appended int64) int64
 	OnNoSpace  func()
-	Policy     SyncPolicy
+	// MakeRoom is called when a new segment needs so many more free bytes. It may delete files of
+	// less importance before it returns. It runs like OnNoSpace. May be nil.
+	MakeRoom func(bytes int64)
+	Policy   SyncPolicy
 	// Replicated reports whether the node is in a cluster. With a slow disk, policy Always then waits
 	// longer for more appends. May be nil.
 	Replicated func() bool
@@ -80,6 +83,9 @@ type Options struct {
 	Clock func() time.Time
 	// Logger receives rare events, such as a cut after a crash or a full disk. Default: discarded.
 	Logger *slog.Logger
+
+	appendBytes int64 // limits the records of one Append, with the segment that they need
+	aheadBytes  int64 // limits the segments that are prepared as a precaution
 }
 
 // FormatRecordBytes is the largest payload that the log format allows. [Log.AppendReserved] and
@@ -91,7 +97,9 @@ const (
 	defaultSegmentBytes   = 64 << 20
 	defaultMaxRecordBytes = 16 << 20
 	defaultQueueBytes     = 64 << 20
-	maxBatchBytes         = 1 << 20 // a batch is closed when it is larger; a single larger Append is its own batch
+	segmentsPerDisk       = 32       // a segment has at most this part of the free space at the start,
+	smallSegmentBytes     = 16 << 20 // or this size
+	maxBatchBytes         = 1 << 20  // a batch is closed when it is larger; a single larger Append is its own batch
 )
 
 // withDefaults fills in the defaults and rejects invalid options.
@@ -112,6 +120,14 @@ func (o Options) withDefaults() (Options, error) {
 	frame := recordSize(int(o.MaxRecordBytes)) + commitBytes
 	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*frame), headerBytes)
 	o.QueueBytes = max(o.QueueBytes, frame)
+	o.appendBytes = o.SegmentBytes
+	o.aheadBytes = 2 * max(o.QueueBytes, o.SegmentBytes)
+	// The log is freed and allocated in whole segments, so a few of them must not fill the disk.
+	free, err := o.FS.Free(o.Dir)
+	if small := max(free/segmentsPerDisk, smallSegmentBytes); err == nil && small < uint64(o.SegmentBytes) {
+		o.SegmentBytes = alignUp(int64(small), headerBytes)
+		o.aheadBytes = 3 * o.SegmentBytes
+	}
 	o.ReserveBytes = max(0, min(o.ReserveBytes, o.SegmentBytes/4))
 	if o.Clock == nil {
 		o.Clock = time.Now

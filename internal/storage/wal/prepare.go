@@ -107,7 +107,7 @@ func (l *Log) needsSegment() bool {
 	if l.closing {
 		return false
 	}
-	most := 2 * max(l.o.QueueBytes, l.o.SegmentBytes)
+	most := l.o.aheadBytes
 	want := max(l.o.SegmentBytes/2, min(l.sinceOpen, most-l.o.SegmentBytes))
 	switch {
 	case l.wantMore, l.wantBytes > l.o.SegmentBytes: // no prepared segment is large enough
@@ -191,6 +191,10 @@ func (l *Log) spare(size int64) error {
 	l.mu.Unlock()
 	spare := l.o.SpareBytes(appended)
 	free, err := l.o.FS.Free(l.o.Dir)
+	if err == nil && free < uint64(size+spare) && l.o.MakeRoom != nil {
+		l.o.MakeRoom(size + spare - int64(free))
+		free, err = l.o.FS.Free(l.o.Dir)
+	}
 	if err != nil || free >= uint64(size+spare) {
 		// if the free space is unknown, creating the segment will show whether there is enough
 		return nil

@@ -62,7 +62,7 @@ func (l *Log) append(maxRecord, reserve, queue int64, recs []*Record) (pos uint6
 		}
 		size += recordSize(len(r.Payload))
 	}
-	if len(recs) > 1 && segmentFor(size) > l.o.SegmentBytes {
+	if len(recs) > 1 && segmentFor(size) > l.o.appendBytes {
 		return 0, ErrTooLarge
 	}
 	l.mu.Lock()
@@ -81,6 +81,29 @@ func (l *Log) append(maxRecord, reserve, queue int64, recs []*Record) (pos uint6
 	l.open.lastPos = l.pos
 	l.appended.Store(l.pos)
 	return l.pos, nil
+}
+
+// EndSegment lets the next record begin a new segment, so that truncation can remove all earlier
+// records after the next sync. It returns that segment's number. The errors are those of Append.
+func (l *Log) EndSegment() (next uint64, err error) {
+	l.mu.Lock()
+	if l.tailEnd > headerBytes && !l.roll(0) {
+		l.wantMore = true
+		err = l.refuseForRoom(0)
+	}
+	next = l.tail().number
+	l.mu.Unlock()
+	if err == nil {
+		_, err = l.AppendReserved() // only a durable batch in the new segment frees the one before
+	}
+	return next, err
+}
+
+// FirstSegment returns the number of the oldest segment.
+func (l *Log) FirstSegment() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.segments[0].number
 }
 
 // badRecord is a separate function so that Append does not pay for formatting.

@@ -154,3 +154,35 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 		}
 	})
 }
+
+func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
+	m := vfs.NewMem()
+	l, _ := mustOpen(t, small(m, Never))
+	mustAppend(t, l, rec(1, 1, 10))
+	var next uint64
+	retry(t, func() (err error) {
+		next, err = l.EndSegment()
+		return err
+	})
+	mustSync(t, l)
+	l.SetFloor(1, 1)
+	if _, err := l.Truncate(); err != nil || next != 2 || l.FirstSegment() != next {
+		t.Fatalf("the log begins with segment %d, want %d: %v", l.FirstSegment(), next, err)
+	}
+	mustClose(t, l)
+	l, left := mustOpen(t, small(m, Never))
+	wantRecords(t, left, nil)
+	mustClose(t, l)
+}
+
+func TestOptions_SmallDiskGetsSmallSegmentsAndTheSameLimits(t *testing.T) {
+	m := vfs.NewMem()
+	m.SetLimit(1 << 30)
+	if err := m.MkdirAll("log"); err != nil {
+		t.Fatal(err)
+	}
+	o, err := Options{FS: m, Dir: "log", SegmentBytes: 256 << 20}.withDefaults()
+	if err != nil || o.SegmentBytes > 32<<20 || o.appendBytes != 256<<20 {
+		t.Errorf("segments of %d bytes, and appends of %d: %v", o.SegmentBytes, o.appendBytes, err)
+	}
+}

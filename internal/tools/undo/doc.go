@@ -30,6 +30,12 @@
 //   - A gap between a base and the target is an error. Write then leaves no backup.
 //   - Instead of a base that cannot be read, Write takes that of another replica, or an older one.
 //
+// # The age of a target
+//
+// The nodes refuse records that are older than the setting history, except to this package, because
+// its base is older than its target. So a caller first checks Past.Allows. It then calls Past.Hold,
+// because its own writes could push the base out of the history.
+//
 // # Left out
 //
 // The history has no function libraries, users or settings. A backup gets the newest libraries.

@@ -56,6 +56,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 		}
 		after = page.Last
 	}
+	events = slices.DeleteFunc(events, func(e Event) bool { return !p.Allows(e.Before()) })
 	return p.withUsers(events), nil
 }
 

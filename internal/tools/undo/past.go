@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -41,12 +42,14 @@ type Past struct {
 
 // Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
-	source := &running{client.History{Client: db}}
+	source := &running{client.History{Client: db, Flags: wire.HistoryUndo}}
 	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
 		return nil, err
 	}
-	p := &Past{Source: source, events: &client.History{Client: db, Flags: wire.HistoryEvents | wire.HistoryCommands}}
+	events := &client.History{Client: db, Flags: wire.HistoryUndo | wire.HistoryEvents | wire.HistoryCommands}
+	p := &Past{Source: source, events: events}
+	p.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one history.Inventory
@@ -54,6 +57,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 				return nil, fmt.Errorf("the list of a node's history: %w", err)
 			}
 			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, history.MaxPartitions)
+			p.Oldest = min(p.Oldest, one.Oldest)
 			p.Bases = append(p.Bases, one.Bases...)
 			p.Spans = append(p.Spans, one.Spans...)
 			p.Requests = append(p.Requests, one.Requests...)
@@ -61,6 +65,31 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	}
 	p.Ends, err = source.Ends(ctx)
 	return p, err
+}
+
+// Allows reports whether the setting history allows a target. The records may reach further back, to a base.
+func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
+
+// Hold asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
+// run out of disk space. release ends that, also for earlier runs with the same target and readOnly.
+// An archive needs no hold.
+func (p *Past) Hold(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
+	source, ok := p.Source.(*running)
+	if !ok {
+		return func() {}, nil
+	}
+	body := wire.HistoryBody{After: uint64(target.time)}
+	if readOnly {
+		body.WaitMs = wire.HoldReadOnly
+	}
+	ask := func(ctx context.Context, body wire.HistoryBody) error {
+		_, err := source.askAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
+		return err
+	}
+	begin := body
+	begin.WaitMs |= wire.HoldBegin
+	// A hold that is not released ends by itself.
+	return func() { _ = ask(context.WithoutCancel(ctx), body) }, ask(ctx, begin)
 }
 
 // running is a running cluster as a Source.

@@ -1,0 +1,78 @@
+package recorder
+
+import (
+	"cmp"
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+const (
+	holdsFile = "holds.json"
+	holdFor   = time.Hour
+	maxHolds  = 64
+)
+
+// Holds returns a copy of the holds that have not ended, in the order in which they began. r may be nil.
+func (r *Recorder) Holds() []history.Hold {
+	if r == nil {
+		return nil
+	}
+	now := r.o.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(r.holds), func(h history.Hold) bool {
+		return h.Until <= now || h.Until > now+holdFor.Milliseconds()+marginMs // the clock was set back
+	})
+}
+
+// Hold begins or ends a hold, whose Until is ignored. To begin it again does not prolong it. A
+// hold cannot bring back a time that is already too old.
+func (r *Recorder) Hold(h history.Hold, begin bool) {
+	r.trimming.Lock()
+	defer r.trimming.Unlock()
+	all := r.Holds()
+	same := func(other history.Hold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
+	if !begin {
+		all = slices.DeleteFunc(all, same)
+	} else if !slices.ContainsFunc(all, same) && h.Time >= r.back(r.o.Keep)-marginMs {
+		h.Until = r.o.Now() + holdFor.Milliseconds()
+		all = append(all[max(len(all)+1-maxHolds, 0):], h)
+	}
+	if err := r.setHolds(all); err != nil {
+		r.o.Logger.Warn("after a restart, this node will not keep the history for the running undo", "err", err)
+	}
+}
+
+// setHolds replaces the holds, also in their file. r.trimming is held.
+func (r *Recorder) setHolds(all []history.Hold) error {
+	r.mu.Lock()
+	r.holds = all
+	r.mu.Unlock()
+	text, err := json.Marshal(all)
+	if err := cmp.Or(err, r.makeDir()); err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(r.o.FS, filepath.Join(r.o.Dir, holdsFile), string(text))
+}
+
+// back returns the time so long ago, or that of an older hold, in unix ms.
+func (r *Recorder) back(age time.Duration) int64 {
+	oldest := r.o.Now() - age.Milliseconds()
+	for _, h := range r.Holds() {
+		oldest = min(oldest, h.Time)
+	}
+	return oldest
+}
+
+// oldestTarget returns history.Inventory.Oldest.
+func (r *Recorder) oldestTarget() int64 {
+	if oldest := r.back(r.o.Keep); oldest > r.o.Created {
+		return oldest
+	}
+	return 0
+}

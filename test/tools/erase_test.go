@@ -1,0 +1,143 @@
+package tools
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// secret has no repetition, so a compressed snapshot has it as it is.
+const secret = "q7Zp-please-erase-K3xw9"
+
+// filesWithSecret searches all bytes of a directory.
+func filesWithSecret(dir string) (found []string) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(secret)) {
+			found = append(found, path)
+		}
+		return nil
+	})
+	return found
+}
+
+// rewriteAOF sends BGREWRITEAOF to a node, and waits for its end.
+func rewriteAOF(t *testing.T, node *vegadb.Node) {
+	t.Helper()
+	conn := must(bubble.Dial(t, node.Addr()))
+	defer conn.Close()
+	must(conn.Write([]byte("BGREWRITEAOF\r\n")))
+	must(conn.Read(make([]byte, 100)))
+	suite.Eventually(t, "the rewrite has ended", func() bool { return !node.Facts().Snapshot.Erasing })
+	if s := node.Facts().Snapshot; s.EraseFailed {
+		t.Fatal(s.LastError)
+	}
+}
+
+// startWithHistory starts nodes whose log segments are small enough to be searched.
+func startWithHistory(t *testing.T, nodes int, history time.Duration) (*vegadb.DevCluster, *client.Client) {
+	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
+		c.Partitions, c.History = 2, history
+		c.LogSegmentBytes, c.MaxValueBytes = 1<<20, 64<<10
+	})
+	return cluster, connect(t, cluster.Addrs()...)
+}
+
+func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		nodes   int
+		history time.Duration
+	}{"single": {1, time.Minute}, "single without history": {1, 0}, "cluster without history": {3, 0}} {
+		bubble.Run(t, name, func(t *testing.T) {
+			cluster, db := startWithHistory(t, c.nodes, c.history)
+			must(db.Watch(t.Context(), "person"))
+			for range 3 {
+				must(db.Do(t.Context(), "SET", "person", secret))
+				for _, node := range cluster.Nodes() {
+					must(0, node.Snapshot(t.Context()))
+				}
+			}
+			must(db.Do(t.Context(), "GETDEL", "person")) // its reply is stored for a retry
+			<-time.After(c.history + time.Millisecond)
+			must(db.Do(t.Context(), "SET", "other", "stays"))
+			for _, node := range cluster.Nodes() {
+				dir := node.Settings().DataDir
+				if filesWithSecret(dir) == nil {
+					t.Fatal("the search does not find the value")
+				}
+				rewriteAOF(t, node)
+				if found := filesWithSecret(dir); found != nil {
+					t.Errorf("the value is in %v", found)
+				}
+			}
+			for i := range c.nodes {
+				must(0, cluster.Stop(t.Context(), i))
+				must(cluster.Restart(i))
+			}
+			if e, err := connect(t, cluster.Addrs()...).Get(t.Context(), "other"); err != nil {
+				t.Errorf("after a restart: %v, %v", e, err)
+			}
+		})
+	}
+}
+
+func TestHistory_ReadersGetNothingOlderThanTheSetting(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, db := startWithHistory(t, 1, time.Minute)
+		watch := must(db.Watch(t.Context(), "person"))
+		source := &client.History{Client: db}
+		start := must(source.Ends(t.Context()))
+		must(db.Do(t.Context(), "MSET", "person", secret, "other", "old", "b", "old"))
+		written := time.Now()
+		<-time.After(time.Second)
+		must(db.Do(t.Context(), "DEL", "person"))
+		<-time.After(61 * time.Second)
+
+		for _, at := range start {
+			if page, err := source.Read(t.Context(), at.Partition, at.Index); !errors.Is(err, client.ErrCompacted) {
+				t.Errorf("the feed gets %v, %v", page, err)
+			}
+		}
+		for change, err := range watch.Changes(t.Context()) {
+			if !errors.Is(err, client.ErrCompacted) {
+				t.Errorf("a watcher gets %v, %v", change, err)
+			}
+			break
+		}
+		if must(undo.Open(t.Context(), db)).Allows(undo.At(written)) {
+			t.Error("undo may restore the value")
+		}
+	})
+}
+
+func TestUndo_BeginsAtABaseThatIsOlderThanTheSetting(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster, db := startWithHistory(t, 1, time.Minute)
+		must(db.Do(t.Context(), "MSET", "a", "old", "other", "old", "b", "old"))
+		<-time.After(61 * time.Second)
+		must(db.Do(t.Context(), "FLUSHALL"))
+		for range 2 { // BGREWRITEAOF leaves the base, because it has no value that was deleted long ago
+			past := must(undo.Open(t.Context(), db))
+			state := must(checker.Restored(t.Context(), past, must(past.Events(t.Context()))[0].Before()))
+			if strings.Join(state["other"], "") != "old" {
+				t.Errorf("before the flush: %v", state)
+			}
+			rewriteAOF(t, cluster.Nodes()[0])
+		}
+	})
+}
