@@ -38,7 +38,23 @@ type disk struct {
 }
 
 func newDisk(w *World, number int) *disk {
-	return &disk{w: w, mem: vfs.NewMem(), rng: w.cfg.stream(streamDisk + uint64(number)<<32)}
+	d := &disk{w: w, mem: vfs.NewMem(), rng: w.cfg.stream(streamDisk + uint64(number)<<32)}
+	d.fill(false)
+	return d
+}
+
+// The sizes of disks with featureRetention. Only the second has room for all the history of a run.
+const (
+	tightDisk = 768 << 10
+	roomyDisk = 8 << 20
+)
+
+// diskBytes returns the size of each disk.
+func (w *World) diskBytes() int64 {
+	if !w.cfg.uses(featureRetention) {
+		return unlimited
+	}
+	return pick(w.cfg.random(featureRetention), []int64{tightDisk, roomyDisk})
 }
 
 // use returns the disk for a new process.
@@ -122,7 +138,7 @@ func (d *disk) sync() {
 
 // fill fills the disk, or frees the space again.
 func (d *disk) fill(full bool) {
-	limit := int64(unlimited)
+	limit := d.w.diskBytes()
 	if full {
 		limit = d.mem.Used()
 	}

@@ -99,6 +99,8 @@
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap
 //	undo          with serial, and transfers of a bank: restore points, and states of the replayed history as a standby
 //	              shows them, are prefixes of a serial order. They have no later write, and lack no earlier one
+//	retention     on small disks, the oldest moment that the status promises is restored, and with enough room it is as
+//	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
 //	              that the policy protects. Copies count, so the keys that are left fit after a restart
 //	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged

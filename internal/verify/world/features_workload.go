@@ -22,9 +22,10 @@ const (
 	featureScans        = "scans"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
-	featureUndo         = "undo"    // only with serial
-	featureBackups      = "backups" // and a restore into a second cluster
-	featureCache        = "cache"   // and a small memory limit with eviction
+	featureUndo         = "undo"      // only with serial
+	featureBackups      = "backups"   // and a restore into a second cluster
+	featureCache        = "cache"     // and a small memory limit with eviction
+	featureRetention    = "retention" // and small disks with a short history
 )
 
 // workloadFeatures are things that the clients do besides reading and writing single keys. A run
@@ -51,6 +52,7 @@ var workloadFeatures = []feature{
 	{featureUndo, 1, ""},
 	{featureBackups, 8, ""},
 	{featureCache, 8, "settings,large,expiry,backups,serial,databases"},
+	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache"},
 }
 
 // small is a cluster with little to do besides its workloads.
@@ -90,5 +92,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.TornHistory:        across + "-faults none -features feed",
 	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
 	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
+	mutant.ShareFirst:         small + "-faults none -features retention",
+	mutant.KeptSegment:        small + "-faults none -features retention",
 	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }

@@ -78,6 +78,9 @@ func (m *machine) adjust(o *node.Options) {
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
 	}
 	o.HistoryFileBytes = 8 << 10
+	if m.w.cfg.uses(featureRetention) {
+		o.History, o.HistoryDiskPercent = shortHistory, 1
+	}
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.BeforeDrop = m.w.delayDrop
 	if m.w.cfg.uses(featureAutoSplits) {

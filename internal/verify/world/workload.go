@@ -90,6 +90,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			if w.cfg.uses(featureSerial) {
 				start(newPasts(replayed()))
 			}
+		case featureRetention:
+			start(&retention{user: w.newUser(name, 0)})
 		case featureBackups:
 			w.workloads.backups = newBackups(book())
 			start(w.workloads.backups)

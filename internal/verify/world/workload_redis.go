@@ -3,6 +3,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -22,6 +23,7 @@ const proxyPort = "8345"
 type redisConn struct {
 	u     *user
 	port  string
+	only  *machine // nil: any
 	conn  net.Conn // nil: not connected
 	in    *resp.ReplyReader
 	to    *machine
@@ -41,7 +43,7 @@ func (c *redisConn) connect(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	c.to = pick(c.u.rng, c.u.w.machines)
+	c.to = cmp.Or(c.only, pick(c.u.rng, c.u.w.machines))
 	c.life = c.to.life
 	if c.life == nil {
 		return errors.New("the node is down")

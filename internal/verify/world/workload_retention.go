@@ -1,0 +1,159 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+const (
+	shortHistory = 20 * time.Second // the setting history
+	counterKey   = "retention"
+	secretKey    = "secret"
+	secretValue  = "q7Zp-please-erase-K3xw9"
+)
+
+// retention is a workload for small disks. It overwrites a key with rising numbers, and restores the oldest
+// moment that the status claims. At the end it deletes a value, and searches all disks for it.
+type retention struct {
+	*user
+	writes []timedWrite // by their number
+}
+
+type timedWrite struct {
+	sent, acknowledged time.Time // the second is zero without a reply
+}
+
+func (l *retention) run(ctx context.Context) {
+	l.repeat(ctx, func(ctx context.Context) {
+		write := timedWrite{sent: time.Now()}
+		value := fmt.Sprint(len(l.writes), ",", strings.Repeat("x", 7000))
+		if l.send(ctx, counterKey, false, "set", counterKey, value).Outcome == history.OK {
+			write.acknowledged = time.Now()
+		}
+		l.writes = append(l.writes, write)
+		l.send(ctx, secretKey, false, "getset", secretKey, secretValue)
+	})
+}
+
+func (l *retention) check(ctx context.Context) {
+	if l.w.skew != (skew{}) { // the times in the history are not true
+		return
+	}
+	l.w.eventually(ctx, "the restore that the status promises", func() error { return l.restoreOldest(ctx) })
+	l.checkErasure()
+}
+
+// restoreOldest returns an error if it is worth another try: the history may move on meanwhile.
+func (l *retention) restoreOldest(ctx context.Context) error {
+	w := l.w
+	st, err := w.operator.status()
+	if err != nil {
+		return err
+	}
+	if len(st.History.Lacking) > 0 {
+		return fmt.Errorf("undo lacks the partitions %v", st.History.Lacking)
+	}
+	now, since := time.Now(), time.UnixMilli(st.History.SinceMs)
+	if w.diskBytes() == roomyDisk && !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) &&
+		since.After(l.writes[0].sent) {
+		w.fail("undo reaches back only %v, although the disks have room", now.Sub(since))
+	}
+	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortHistory), l.writes[0].sent.Add(beat)},
+		time.Time.Compare)
+	past, err := undo.Open(ctx, l.client)
+	if err != nil {
+		return err
+	}
+	release, err := past.Hold(ctx, undo.At(target), true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	state, err := checker.Restored(ctx, past, undo.At(target))
+	if err != nil {
+		if after, _ := w.operator.status(); after.History != nil && after.History.SinceMs <= target.UnixMilli() {
+			w.fail("the status promises undo since %v, but: %v", since.Sub(w.began), err)
+		}
+		return err
+	}
+	restored := -1
+	if fields := state[counterKey]; fields != nil {
+		restored, _ = strconv.Atoi(fields[0])
+	}
+	// A write without a reply may take effect after later ones. A transaction of another workload
+	// can keep a partition's last writes out.
+	const slack = requestTime
+	for number, write := range l.writes {
+		tooNew := number == restored && write.sent.After(target.Add(2*time.Millisecond))
+		missed := number > restored && !write.acknowledged.IsZero() && write.acknowledged.Before(target.Add(-slack))
+		if tooNew || missed && (restored < 0 || !l.writes[restored].acknowledged.IsZero()) {
+			w.fail("the state at %v has write %d, which write %d contradicts", target.Sub(w.began), restored, number)
+		}
+	}
+	w.happened("retention: restores")
+	return nil
+}
+
+func (l *retention) checkErasure() {
+	w := l.w
+	ctx, cancel := timeLimit(shortHistory + time.Minute)
+	defer cancel()
+	w.eventually(ctx, "the deletion", func() error {
+		l.send(ctx, secretKey, false, "set", secretKey, secretValue)
+		return errorOf(l.send(ctx, secretKey, false, "getdel", secretKey))
+	})
+	time.Sleep(shortHistory + time.Second)
+	for _, m := range w.present() {
+		conn := &redisConn{u: l.user, port: dataPort, only: m}
+		erased := w.eventually(ctx, "BGREWRITEAOF", func() error {
+			if err := errorOf(conn.do(ctx, "bgrewriteaof")); err != nil {
+				return err
+			}
+			for m.life.node.Facts().Snapshot.Erasing {
+				time.Sleep(20 * time.Millisecond)
+			}
+			if s := m.life.node.Facts().Snapshot; s.EraseFailed {
+				return fmt.Errorf("node %d: %s", m.number, s.LastError)
+			}
+			return nil
+		})
+		conn.close()
+		if found := fileWith(m.disk.mem, dataDir, secretValue); erased && found != "" && !m.disk.damaged {
+			w.fail("after BGREWRITEAOF, node %d has a deleted value in %s", m.number, found)
+		}
+		w.happened("retention: disks searched")
+	}
+}
+
+// fileWith returns a file at or below a path that contains a text, or "".
+func fileWith(fs vfs.FS, name, text string) string {
+	names, _ := fs.List(name) // a file has none
+	for _, child := range names {
+		if found := fileWith(fs, path.Join(name, child), text); found != "" {
+			return found
+		}
+	}
+	f, err := fs.Open(name)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	if content, _ := io.ReadAll(io.NewSectionReader(f, 0, unlimited)); bytes.Contains(content, []byte(text)) {
+		return name
+	}
+	return ""
+}
