@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -59,7 +60,10 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 	if err != nil {
 		return node.ImportSource{}, err
 	}
-	return node.ImportSource{Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources()}, nil
+	return node.ImportSource{
+		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
+		VersionOffset: b.NextVersionOffset(time.Now()),
+	}, nil
 }
 
 // importArchive opens the newest state of an archive.
@@ -86,7 +90,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from nod
 	if functions != nil {
 		from.Libraries, err = rdb.RestoreLibraries(functions)
 	}
-	from.Load = plan.Load
+	from.Load, from.VersionOffset = plan.Load, plan.NextVersionOffset(time.Now())
 	from.Entries, from.Bytes = plan.BaseSize()
 	return from, err
 }

@@ -148,7 +148,8 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Permit(spec, args, 0)
 			needs := cmp.Or(least[spec.Access], 3)
-			if spec.Name == "replay" { // it counts as a write, because it would flood the audit log
+			// They count as writes, because they would flood the audit log.
+			if spec.Name == "replay" || spec.Name == "stage" || spec.Name == "install" {
 				needs = 3
 			}
 			if (err == nil) != (level >= needs) {

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -32,6 +33,8 @@ type Call struct {
 	W   *resp.Writer
 	// MaxValue is the largest string that the command may build, in bytes.
 	MaxValue int64
+	// VersionOffset is for VEGA VERSION. It is 0 in a log entry.
+	VersionOffset wire.VersionOffset
 	// InScript is set for the reads of a script.
 	InScript bool
 	// Limits are for each call of Read or Write. Account pays for the reply and the scratch memory

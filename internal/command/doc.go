@@ -29,7 +29,8 @@
 //   - While Apply executes a batch, it holds the locks of all stripes involved. So no reader sees half of a
 //     batch within a partition.
 //
-// Apply can also collect the ops that have taken effect, for the history: see Effects.
+// Apply can also collect the ops that have taken effect, for the history: see Effects. A value that is too large for
+// an entry is written in steps: see Stage.
 //
 // # Entry
 //

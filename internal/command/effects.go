@@ -23,7 +23,7 @@ type Effects struct {
 	Ops     []byte
 	AllKeys bool   // Ops flush or swap
 	Flushed uint16 // has a bit for each database that a script or transaction has flushed, key by key
-	// Taken has the sideloaded values, which are not in Ops yet. The owner must close them.
+	// Taken has the sideloaded and staged values, which are not in Ops yet. The owner must close them.
 	Taken []Taken
 	now   int64 // the time of the last op
 }
@@ -72,7 +72,7 @@ func (a *Applier) recordKeyed(existed bool) {
 		return
 	}
 	removed := o.code == opDelete || o.code == opExpire && r.ExpireAt == 0 || Expired(r.ExpireAt, a.now)
-	if removed && !existed {
+	if removed && (!existed || database.IsStaging(o.key)) {
 		return
 	}
 	e := a.noteChange()
@@ -98,9 +98,14 @@ func (a *Applier) recordKeyed(existed bool) {
 	case o.code == opTake:
 		var taken store.Entry
 		if _, _, found := a.Find(o.key, &taken); found {
-			e.Taken = append(e.Taken, Taken{store.Hold(&taken), len(e.Ops), slices.Clone(o.key), o.kind, o.expireAt})
+			e.take(o.key, &taken)
 		}
 	}
+}
+
+// take adds the large collection that was just stored at key.
+func (e *Effects) take(key []byte, stored *store.Entry) {
+	e.Taken = append(e.Taken, Taken{store.Hold(stored), len(e.Ops), slices.Clone(key), stored.Kind, stored.ExpireAt})
 }
 
 // recordAllKeys records the flush or swap in a.op.

@@ -152,7 +152,7 @@ func (rd *reader) watch(keys [][]byte) {
 	w.Array(len(keys))
 	for _, key := range keys {
 		_, _, found := rd.Find(key, &rd.entry)
-		version := rd.version
+		version := rd.call.VersionOffset.Version(rd.version)
 		if !found {
 			version = rd.engine.absences.issue(key)
 		}

@@ -36,7 +36,7 @@ func (w *write) encode(r *request.Request) ([]node.Part, error) {
 	for _, check := range r.Checks {
 		n := w.partOf(r, e.Partitions[slots.Of(check.Key)])
 		part := &w.encoder.parts[n]
-		part.Entry = command.AppendCheck(part.Entry, check.Key, check.Version)
+		part.Entry = command.AppendCheck(part.Entry, check.Key, e.Node.VersionOffset().Index(check.Version))
 		w.sinks[n].items = append(w.sinks[n].items, noItem)
 	}
 	for i := range r.Commands {
@@ -250,7 +250,7 @@ func (w *write) encodeOps(r *request.Request) error {
 		}
 		n := w.partOf(r, p)
 		part := &w.encoder.parts[n]
-		part.Entry = appendOp(w.conn.engine.Commands, part.Entry, op, r.Now)
+		part.Entry = e.appendOp(part.Entry, op, r.Now)
 		w.sinks[n].items = append(w.sinks[n].items, int32(i))
 	}
 	if prefetch {
@@ -283,7 +283,7 @@ func restores(code wire.Op, flags uint8) bool {
 }
 
 // appendOp appends the log's form of a native write.
-func appendOp(table *command.Table, entry []byte, op *request.Op, now int64) []byte {
+func (e *Engine) appendOp(entry []byte, op *request.Op, now int64) []byte {
 	var expireAt int64
 	switch {
 	case op.Flags&wire.WriteTTL != 0:
@@ -291,16 +291,17 @@ func appendOp(table *command.Table, entry []byte, op *request.Op, now int64) []b
 	case op.Flags&wire.WriteExpireAt != 0:
 		expireAt = int64(op.Expiry)
 	}
+	ifVersion := e.Node.VersionOffset().Index(op.IfVersion)
 	switch op.Code {
 	case wire.OpPut:
 		if restores(op.Code, op.Flags) {
 			replace := op.Flags&wire.WriteIfAbsent == 0
-			return table.AppendRestore(entry, op.Key, op.Value, expireAt, replace)
+			return e.Commands.AppendRestore(entry, op.Key, op.Value, expireAt, replace)
 		}
-		put := command.PutOp{Flags: opFlags(op.Flags, putFlags), ExpireAt: expireAt, IfVersion: op.IfVersion}
+		put := command.PutOp{Flags: opFlags(op.Flags, putFlags), ExpireAt: expireAt, IfVersion: ifVersion}
 		return command.AppendPut(entry, op.Key, op.Value, put)
 	case wire.OpDelete:
-		del := command.DeleteOp{Flags: opFlags(op.Flags, putFlags), IfVersion: op.IfVersion}
+		del := command.DeleteOp{Flags: opFlags(op.Flags, putFlags), IfVersion: ifVersion}
 		return command.AppendDelete(entry, op.Key, del)
 	case wire.OpIncrement:
 		return command.AppendIncr(entry, op.Key, op.Delta, command.IncrOp{ExpireAt: expireAt})

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -144,11 +145,27 @@ func (w *write) appendReply(it *item, r *command.Result) {
 		request.WriteError(&w.replies, request.ErrReplyDropped)
 		return
 	}
-	if isRead {
-		w.replies.Buf = append(w.replies.Buf, r.Bytes...)
-	} else {
+	switch {
+	case !isRead:
 		it.spec.Reply(&w.replies, r, it.mode)
+	case it.spec != w.conn.engine.specs.version || !w.appendVersions(r.Bytes):
+		w.replies.Buf = append(w.replies.Buf, r.Bytes...)
 	}
+}
+
+// appendVersions adds the version offset to the reply of a VEGA VERSION in a log entry. The entry cannot, because
+// all replicas must get the same result. appendVersions returns false if the reply is an error.
+func (w *write) appendVersions(reply []byte) bool {
+	indexes, err := resp.ParseValue(reply)
+	if err != nil {
+		return false
+	}
+	w.replies.Array(len(indexes.Elements))
+	for _, text := range indexes.Elements {
+		index, _ := strconv.ParseUint(string(text.Bulk), 10, 64) // the command has formatted it
+		w.replies.BulkString(strconv.FormatUint(w.conn.engine.Node.VersionOffset().Version(index), 10))
+	}
+	return true
 }
 
 // replyRoom returns the size that the next reply of a transaction may have. finish copies all
@@ -292,11 +309,11 @@ func (w *write) writeBatch() {
 		out.Err = request.ErrOldValues
 		return
 	}
-	start := len(out.W.Buf)
+	start, offset := len(out.W.Buf), w.conn.engine.Node.VersionOffset()
 	body := wire.BeginBatch(out.W.Buf)
 	for i := range w.items {
 		it := &w.items[i]
-		body = wire.AppendItem(body, it.status, it.version, w.replies.Buf[it.from:it.to])
+		body = wire.AppendItem(body, it.status, offset.Version(it.version), w.replies.Buf[it.from:it.to])
 	}
 	wire.FinishBatch(body, start, len(w.items))
 	out.W.Buf = body
@@ -322,7 +339,7 @@ func (w *write) reportWritten() {
 	for _, k := range w.written {
 		for i := range w.sinks {
 			if s := &w.sinks[i]; s.partition == k.partition {
-				w.tracker.Wrote(k.key, s.index)
+				w.tracker.Wrote(k.key, w.conn.engine.Node.VersionOffset().Version(s.index))
 			}
 		}
 	}

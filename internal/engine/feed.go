@@ -59,7 +59,8 @@ type feedReader struct {
 	key       string
 	prefix    bool
 	from      wire.Place
-	timeline  history.Timeline // of from, and then that of the reply
+	timeline  history.Timeline   // of from, and then that of the reply
+	offset    wire.VersionOffset // the places of clients have it, like versions
 }
 
 // readFeed executes a native WATCH.
@@ -134,6 +135,11 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 	defer end.Stop()
 	leaderCheck := time.NewTicker(feedLeaderCheck)
 	defer leaderCheck.Stop()
+	f.offset = e.Node.VersionOffset()
+	if f.offset > 0 && f.from.Index <= uint64(f.offset) { // the watch began before a restore
+		return nil, errCompacted
+	}
+	f.from.Index = f.offset.Index(f.from.Index)
 	for over := false; ; {
 		changes, err := f.changes()
 		if err != nil {
@@ -143,7 +149,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 		if len(changes.Bodies) > 0 || over {
 			f.timeline = changes.Timeline
 			e.feeds.sent.Add(uint64(len(changes.Bodies)))
-			return wire.AppendWatchReply(nil, changes.Next, changes.Bodies), nil
+			return f.reply(&changes)
 		}
 		select {
 		case <-changes.News:
@@ -155,6 +161,24 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 			over = !e.Node.Leads(f.partition) // the next request goes to the leader
 		}
 	}
+}
+
+// reply encodes changes with the versions that clients see.
+func (f *feedReader) reply(changes *node.Changes) ([]byte, error) {
+	changes.Next.Index = f.offset.Version(changes.Next.Index)
+	reply := wire.AppendWatchReply(nil, changes.Next, nil)
+	for _, body := range changes.Bodies {
+		var c wire.Change
+		if _, err := c.Decode(body); err != nil {
+			return nil, err
+		}
+		c.At.Index = f.offset.Version(c.At.Index)
+		if c.Type != wire.ChangeSplit { // it has the number of a partition there
+			c.Previous = f.offset.Version(c.Previous)
+		}
+		reply = c.Append(reply)
+	}
+	return reply, nil
 }
 
 // readEvents is read for the keyspace events that a proxy relays to its clients.

@@ -208,6 +208,8 @@ func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consis
 			return wire.Linearizable, 0
 		}
 		arg = c.seenIndex(p)
+	} else if level == wire.SessionReads {
+		arg -= min(arg, uint64(c.engine.Node.VersionOffset()))
 	}
 	return level, arg
 }

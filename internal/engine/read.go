@@ -135,6 +135,7 @@ func (rd *reader) runCommands(r *request.Request) {
 	before := out.W.Buf
 	call.SetCheckpoint(rd)
 	call.Limits = rd.engine.ReadLimits()
+	call.VersionOffset = rd.engine.Node.VersionOffset()
 	// A plain GET copies one value, which is not worth a second copy.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
 	rd.shortReply = rd.long == nil && !isGet && call.Limits.Reply > shortReplyBytes
@@ -188,7 +189,7 @@ func (rd *reader) runTransaction(r *request.Request) {
 	rd.counts = false
 	for _, check := range r.Checks {
 		rd.Find(check.Key, &rd.entry)
-		if rd.version != check.Version {
+		if rd.call.VersionOffset.Version(rd.version) != check.Version {
 			w.NullArray()
 			return
 		}

@@ -27,14 +27,16 @@ func timingStart(frame *wire.Request) time.Time {
 	return time.Now()
 }
 
-// addReceipt completes the header of a native reply. Call it after the execution and without locks,
-// so that the index includes everything that was read. A client uses it as the token of its session.
+// addReceipt completes the header of a native reply, whose version is a log index so far. Call it
+// once, after the execution and without locks, so that the index includes everything that was read.
+// A client uses it as the token of its session.
 func (e *Engine) addReceipt(frame *wire.Request, out *request.Reply, r receipt) {
 	const wishes = wire.FlagReceipt | wire.FlagTiming | wire.FlagConsistency
+	head, offset := &out.Head, e.Node.VersionOffset()
+	head.Version = offset.Version(head.Version)
 	if frame.Flags&wishes == 0 || out.Err != nil {
 		return
 	}
-	head := &out.Head
 	if frame.Flags&wire.FlagTiming != 0 {
 		head.Flags |= wire.ReplyTiming
 		head.SyncNs = uint64(r.waited)
@@ -62,7 +64,7 @@ func (e *Engine) addReceipt(frame *wire.Request, out *request.Reply, r receipt) 
 	head.Flags |= wire.ReplyIndex
 	if p := r.partition; p != nil {
 		head.Term = e.Node.Term(p)
-		head.Index = max(e.Node.Applied(p), head.Version)
+		head.Index = max(offset.Version(e.Node.Applied(p)), head.Version)
 		out.Position = max(out.Position, p.Latest()) // after a power cut, the index could name another write
 	}
 }

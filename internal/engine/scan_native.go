@@ -27,6 +27,7 @@ var (
 type page struct {
 	table   *command.Table
 	request *request.Request
+	offset  wire.VersionOffset
 	prefix  []byte
 	buf     []byte
 	end     int // buf must not grow beyond it
@@ -54,6 +55,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 	}
 	start, frameRoom := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
 	p := page{table: e.Commands, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
+	p.offset = e.Node.VersionOffset()
 	p.end = start + min(request.ScanPageBytes, frameRoom)
 
 	// The scan takes small steps. A step that does not fit into the page is undone.
@@ -146,9 +148,9 @@ func (p *page) add(e *store.Entry) {
 	case keysOnly:
 		p.buf = wire.AppendScanKey(p.buf, e.Key)
 	case isString:
-		p.buf = wire.AppendScanEntry(p.buf, e.Key, value, e.Version, uint64(e.ExpireAt))
+		p.buf = wire.AppendScanEntry(p.buf, e.Key, value, p.offset.Version(e.Version), uint64(e.ExpireAt))
 	default:
-		p.buf = wire.AppendScanTyped(p.buf, e.Key, value, e.Version, uint64(e.ExpireAt))
+		p.buf = wire.AppendScanTyped(p.buf, e.Key, value, p.offset.Version(e.Version), uint64(e.ExpireAt))
 	}
 	p.entries++
 }

@@ -3,6 +3,8 @@ package history
 import (
 	"cmp"
 	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Base is a snapshot of a partition, from which its records lead to any later state. The cursor's index
@@ -50,6 +52,8 @@ type Inventory struct {
 	Requests  []Request
 	// Oldest is the earliest target that the setting history allows, in unix ms; 0: any.
 	Oldest int64 `json:",omitempty"`
+	// VersionOffset is that of the cluster.
+	VersionOffset wire.VersionOffset
 }
 
 // Reach returns the time in unix ms since which each state of the partitions can be restored; 0: since the

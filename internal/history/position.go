@@ -101,3 +101,11 @@ func DecodeEnd(b []byte) (e End, err error) {
 	}
 	return e, nil
 }
+
+// MaxIndex returns the highest index of any partition.
+func (p Position) MaxIndex() (index uint64) {
+	for _, c := range p {
+		index = max(index, c.Index)
+	}
+	return index
+}

@@ -29,6 +29,9 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 	if err := r.Decode(request); err != nil {
 		return nil, err
 	}
+	if r.Op == wire.AdminRestore {
+		return n.adminRestore(ctx, &r)
+	}
 	if n.cluster == nil {
 		return nil, ErrNotClustered
 	}

@@ -457,9 +457,11 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 		return err
 	}
 	n.meta.changed = func() {
+		n.seeVersionOffset(n.meta.view.Load().VersionOffset()) // before a promoted standby takes writes
 		n.standby.update(n.meta.view.Load())
 		n.cluster.metaChanged()
 	}
+	n.seeVersionOffset(n.meta.view.Load().VersionOffset())
 	n.standby.update(n.meta.view.Load())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	n.sharding.metaChanged()

@@ -227,6 +227,7 @@
 //	truncation*, reserved_space
 //	backup*, openbackups              files for backups
 //	erase                             removal of deleted values from the files
+//	versions                          the offset between log indexes and the versions that clients see
 //	history                           the history of committed changes
 //	sweeper                           expiry
 //	keyspace, wholebatch              operations on all keys

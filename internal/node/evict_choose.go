@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -96,6 +97,8 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	switch {
 	case command.Expired(c.ExpireAt, now):
 		return math.Inf(-1)
+	case database.IsStaging(c.Key): // it has an early expiry, but its client is still writing it
+		return math.MaxFloat64
 	case p.order == "random":
 		return rand.Float64()
 	case p.order == "ttl":

@@ -56,6 +56,7 @@ func (n *Node) HistoryInventory() (history.Inventory, error) {
 	}
 	all := r.Inventory()
 	all.ClusterID, all.Roots = n.dir.Cluster.String(), n.dir.Partitions
+	all.VersionOffset = n.VersionOffset()
 	return all, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -41,6 +42,8 @@ type importer struct {
 	workers    int
 	maxValue   int64    // bytes
 	libraries  [][]byte // the sources of the functions in the file
+
+	versionOffset wire.VersionOffset // see ImportSource
 }
 
 // importIndex is the log index of all imported entries.
@@ -77,7 +80,18 @@ func (n *Node) importFile(ctx context.Context, loaded []snapshot.Loaded) (err er
 		err = i.run(ctx, loaded)
 	}
 	n.imported = i.libraries
+	n.seeVersionOffset(uint64(i.versionOffset))
 	return err
+}
+
+// endImport makes an import durable. The meta group must run, because it stores the version offset.
+func (n *Node) endImport(ctx context.Context) error {
+	if offset := n.versionOffset.Load(); offset > 0 {
+		if err := n.raiseVersionOffset(ctx, offset); err != nil {
+			return fmt.Errorf("import: %w", err)
+		}
+	}
+	return n.dir.EndImport()
 }
 
 // ImportedLibraries returns the sources of the function libraries in the file of Options.Import.

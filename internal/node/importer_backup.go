@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,13 +20,15 @@ type ImportSource struct {
 	Entries   uint64 // an estimate
 	Bytes     int64
 	Libraries [][]byte // source code
+	// VersionOffset puts the versions of the new cluster above those of the old one.
+	VersionOffset wire.VersionOffset
 }
 
 // readBackup stores the entries of a backup in the tables, whatever partitions the backup has.
 func (i *importer) readBackup(ctx context.Context, from *ImportSource) (keys int, err error) {
 	i.progress.total.Store(from.Bytes)
 	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
-	i.libraries = from.Libraries
+	i.libraries, i.versionOffset = from.Libraries, from.VersionOffset
 	err = from.Load(ctx, i.workers, i.backupSink, func(bytes int64) { i.progress.done.Add(bytes) })
 	for _, p := range i.partitions {
 		keys += p.Table.Len()
@@ -38,6 +42,9 @@ func (i *importer) backupSink() snapshot.Sink {
 	var used []int
 	return func(entries []store.Entry) (err error) {
 		for _, e := range entries {
+			if database.IsStaging(e.Key) {
+				continue
+			}
 			if err := command.CheckKey(e.Key); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
 			}

@@ -122,6 +122,8 @@ type Node struct {
 	sweeper      sweeper
 	evictor      evictor
 	standby      standby
+	// versionOffset is that of the meta group. An in-memory node has only this copy.
+	versionOffset atomic.Uint64
 	// observation reports changes of keys to the server.
 	observation store.Observation
 

@@ -117,13 +117,13 @@ func (n *Node) load(ctx context.Context) error {
 		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
 			"err", err)
 	}
-	if n.opts.Import != "" {
-		if err := n.dir.EndImport(); err != nil {
-			return err
-		}
-	}
 	if err := n.setUpGroups(ctx); err != nil {
 		return err
+	}
+	if n.opts.Import != "" {
+		if err := n.endImport(ctx); err != nil {
+			return err
+		}
 	}
 	if err := n.snapshots.truncator.Truncate(); err != nil { // the node can still work, for example if the disk is full
 		n.logger.Warn("the log is not shortened", "err", err)

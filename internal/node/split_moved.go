@@ -47,9 +47,6 @@ func (p *Partition) Databases() [database.Count]store.Count {
 
 // Len returns the sum of the entries in Databases.
 func (p *Partition) Len() (keys int) {
-	if p.splitting.Load() == 0 {
-		return p.Table.Len()
-	}
 	for _, count := range p.Databases() {
 		keys += count.Entries
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // A Request travels as the arguments of one command, its envelope. A proxy sends it so to the leader,
@@ -154,6 +155,12 @@ func (r *Request) decodeCommands(table *command.Table, args [][]byte) error {
 		if role := RoleInTransaction(spec); role == Refused || role == NeedsConnection {
 			return ErrNotInMulti
 		}
+		keys := spec.KeysOf(args[:n])
+		for i := range keys.Len() {
+			if database.IsStaging(keys.At(i)) {
+				return wire.ErrReservedKey
+			}
+		}
 		r.Commands = append(r.Commands, Command{Spec: spec, Args: args[:n:n]})
 		args = args[n:]
 	}
@@ -237,6 +244,8 @@ var roles = map[string]Role{
 // RoleInTransaction returns who executes a command inside a transaction.
 func RoleInTransaction(spec *command.Spec) Role {
 	switch {
+	case spec.Kind == command.KindWrite && spec.Flags&command.FlagNoMulti != 0:
+		return Refused
 	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite, IsScript(spec):
 		return OnData
 	case spec.Kind == command.KindEngine:

@@ -170,13 +170,19 @@ func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 	}
 }
 
-func TestRestore_ThatTheClusterRefusesNamesTheEntry(t *testing.T) {
+func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 	from, dir := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }), filepath.Join(t.TempDir(), "b")
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
 	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t) // its limit is 1 MiB
-	to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitError, "", "~entry large: TOO_LARGE")
+	to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
+	to.run(t, "strlen", "large").want(t, exitOK, "1572864\n", "")
+	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
+	r := to.run(t, "cluster", "restore", dir, "--into-other-cluster", "--overwrite")
+	if r.code == exitOK || !strings.Contains(r.err, "entry large: ") {
+		t.Errorf("without the right to the key: %+v", r)
+	}
 }
 
 func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {

@@ -30,7 +30,8 @@ func (a *app) clusterRestoreCommand() *cobra.Command {
 		Short: "Write a backup's entries into a cluster of any size",
 		Long: `Write the entries and function libraries of a backup into a cluster of any size.
 All files are verified first; if one is damaged, nothing is written. Entries keep their
-expiry and get new versions. Expired entries are skipped. If a restore was interrupted,
+expiry, and each appears whole. All versions in the cluster rise above those of the backup,
+so fencing tokens stay valid. Expired entries are skipped. If a restore was interrupted,
 repeat it with --overwrite.
 
 Two flags prevent mistakes. If the backup belongs to another cluster, --into-other-cluster
@@ -88,6 +89,13 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	if err := b.Readable(); err != nil {
 		return refused(err.Error(), "nothing was written")
+	}
+	_, err = loader.Announce(ctx, db, "backup of cluster "+b.ClusterID, b.NextVersionOffset(a.env.Now()))
+	if errors.Is(err, client.ErrPermission) {
+		a.notef("%s only an administrator can raise the versions of keys, so fencing tokens may fall",
+			a.errStyle().yellow("warning:"))
+	} else if err != nil {
+		return fmt.Errorf("raise the versions of keys: %w", err)
 	}
 	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
 		return refused(err.Error(), "with --overwrite, the backup replaces libraries with the same name")
@@ -188,6 +196,6 @@ func (next backupReader) Read(rec *loader.Record) error {
 	case err != nil:
 		return err
 	}
-	*rec = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, ExpireAt: e.ExpireAt}
+	*rec = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
 	return nil
 }

@@ -248,7 +248,14 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}
 	if a.json {
-		return a.printJSON(map[string]any{"moment": momentOf(plan, b), "keys": counts, "dry_run": job.dryRun})
+		kept := []map[string]any{}
+		for _, stored := range counts.Kept {
+			db, key := database.Split([]byte(stored))
+			kept = append(kept, map[string]any{"database": db, "key": string(key)})
+		}
+		return a.printJSON(map[string]any{
+			"moment": momentOf(plan, b), "keys": counts, "kept": kept, "dry_run": job.dryRun,
+		})
 	}
 	return a.print(plan.Describe() + "\n" + job.summary(counts))
 }
@@ -266,6 +273,7 @@ func (j *undoJob) summary(c putback.Counts) string {
 	}
 	add(c.Missing, "missing now", true, "written", "")
 	add(c.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
+	out.WriteString(keptKeys(c))
 	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
 	if c.Expired > 0 {
 		add(c.Expired, "expired", false, "", "left out")
@@ -274,4 +282,21 @@ func (j *undoJob) summary(c putback.Counts) string {
 		add(c.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
 	}
 	return out.String()
+}
+
+// keptKeys returns a line for each of the first keys that have not got their old values.
+func keptKeys(c putback.Counts) (lines string) {
+	const most = 20
+	for _, stored := range c.Kept[:min(len(c.Kept), most)] {
+		db, key := database.Split([]byte(stored))
+		lines += fmt.Sprintf("    %.100q", key)
+		if db != 0 {
+			lines += fmt.Sprintf(" in database %d", db)
+		}
+		lines += "\n"
+	}
+	if len(c.Kept) > most {
+		lines += fmt.Sprintf("    and %d more; --json names up to %d\n", c.Present-most, putback.MaxKept)
+	}
+	return lines
 }

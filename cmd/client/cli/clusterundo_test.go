@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
@@ -87,5 +89,45 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
 			w.run(t, "cluster", "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
 		})
+	}
+}
+
+func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
+	dir, log := t.TempDir(), filepath.Join(t.TempDir(), "log")
+	file, err := os.Create(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { file.Close() })
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory, c.DataDir = false, dir
+		c.Fsync, c.Partitions = "never", 1
+		c.Logger = slog.New(slog.NewTextHandler(file, nil))
+	})
+	w.run(t, "-n", "3", "rpush", "queue", "1", "2")
+	w.run(t, "flushall")
+	w.run(t, "-n", "3", "rpush", "queue", "3")
+	undo := []string{"cluster", "undo", "--before", "last"}
+	w.run(t, undo...).want(t, exitOK, "~1 key, kept (see --overwrite)\n    \"queue\" in database 3\n", "")
+	w.run(t, append(undo, "--json")...).want(t, exitOK, `~"kept":[{"database":3,"key":"queue"}]`, "")
+	w.run(t, append(undo, "--exact", "--dry-run")...)
+	w.run(t, append(undo, "--overwrite")...)
+
+	saved, lines := filepath.Join(t.TempDir(), "saved"), filepath.Join(t.TempDir(), "keys.txt")
+	if err := os.WriteFile(lines, []byte("key\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "load", lines)
+	w.run(t, "cluster", "backup", saved)
+	w.run(t, "cluster", "restore", saved, "--overwrite")
+	if r := w.run(t, "vega", "version", "key"); len(r.out) < len("1000000000") {
+		t.Errorf("the version after a restore has no margin: %s", r.out)
+	}
+	text, _ := os.ReadFile(log)
+	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "backup": 1} {
+		line := regexp.MustCompile(`subject="restore ` + subject + `.* user=default remote=127`)
+		if got := len(line.FindAll(text, -1)); got != want {
+			t.Errorf("%d lines about %s, want %d:\n%s", got, subject, want, text)
+		}
 	}
 }

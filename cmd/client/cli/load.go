@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -151,6 +152,10 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	defer in.Close()
 	db, err := a.db(ctx)
 	if err != nil {
+		return err
+	}
+	// For other users, a load is only a series of writes.
+	if _, err := loader.Announce(ctx, db, "load "+name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
 		return err
 	}
 	var p loader.Progress

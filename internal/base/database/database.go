@@ -4,7 +4,7 @@
 //	database 3   user:1   is stored as   \x00db3user:1     the digit is hexadecimal
 //
 // Two keys of different databases never have the same stored key, and every stored key is a key of
-// one database: a key of database 0 that looks like the stored key of another database gets one
+// one database, or a staging key (see StagingKeys). A key of database 0 that looks like the stored key of another database gets one
 // more prefix, with the digit 0.
 //
 // The functions of package ring ignore the prefix, so equal keys of all databases have the same slot.
@@ -35,11 +35,13 @@ func AppendKey(dst []byte, db int, key []byte) []byte {
 // Plain reports whether a key of database 0 is stored as it is.
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != mark[0] || !ambiguous(key) }
 
-// ambiguous reports whether key is the stored key of another database, after any number of prefixes
+// ambiguous reports whether key is a staging key or the stored key of another database, after any number of prefixes
 // of database 0.
 func ambiguous(key []byte) bool {
 	for {
 		switch digit := prefixOf(key); {
+		case IsStaging(key):
+			return true
 		case digit < 0:
 			return false
 		case digit > 0:
@@ -62,6 +64,9 @@ func Split(stored []byte) (db int, key []byte) {
 	if Plain(stored) {
 		return 0, stored
 	}
+	if IsStaging(stored) {
+		return Count + int(stored[len(stagingMark)]), stored[len(stagingMark)+1:]
+	}
 	return prefixOf(stored), stored[prefixLen:]
 }
 
@@ -71,4 +76,33 @@ func Prefix(db int) []byte {
 		return nil
 	}
 	return AppendKey(nil, db, nil)
+}
+
+// A large value is built under staging keys, before one step gives it its real name: see
+// command.Stage. A table, a snapshot and a split treat these keys like any others. But they belong to no
+// database of the clients, so no client can name, list or count them.
+//
+//	the key user:1 of database 3 has the staging keys   \x00db-staging-\x03user:1   and   \x00db-staging-\x13user:1
+//
+// For such a key, Split returns Count or a higher number. So it has the slot of its real key.
+
+const (
+	stagingMark = mark + "-staging-"
+	// stagingNumbers is how many numbers Split can return for staging keys: two for each database.
+	stagingNumbers = 2 * Count
+)
+
+// StagingKeys returns the two staging keys of a stored key.
+func StagingKeys(stored []byte) (first, second []byte) {
+	db, key := Split(stored)
+	first = append(append([]byte(stagingMark), byte(db)), key...)
+	second = bytes.Clone(first)
+	second[len(stagingMark)] += Count
+	return first, second
+}
+
+// IsStaging reports whether a stored key is one of StagingKeys.
+func IsStaging(stored []byte) bool {
+	return len(stored) > len(stagingMark) && stored[0] == mark[0] &&
+		string(stored[:len(stagingMark)]) == stagingMark && stored[len(stagingMark)] < stagingNumbers
 }

@@ -45,7 +45,7 @@ func newOp(kind string) Op {
 	for _, op := range []Op{
 		&Join{}, &UpdateMember{}, &MarkDown{}, &MarkUp{}, &Drain{}, &Undrain{}, &Remove{}, &Forget{},
 		&SetTargets{}, &Split{}, &Report{}, &Pause{}, &Resume{}, &SetReplicas{}, &RequestRebalance{},
-		&SetSetting{}, &SetUsers{}, &SetLibraries{},
+		&SetSetting{}, &RaiseVersionOffset{}, &SetUsers{}, &SetLibraries{},
 	} {
 		if op.Type() == kind {
 			return op

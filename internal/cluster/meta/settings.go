@@ -2,6 +2,7 @@ package meta
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -82,6 +83,30 @@ const SettingStandby = "standby"
 
 // Standby reports whether the cluster refuses the writes of clients.
 func (s *State) Standby() bool { return s.Setting(SettingStandby) == "on" }
+
+const settingVersionOffset = "version-offset"
+
+// VersionOffset returns what the nodes add to log indexes to make the versions of keys. s may be nil.
+func (s *State) VersionOffset() uint64 {
+	if s == nil {
+		return 0
+	}
+	offset, _ := strconv.ParseUint(s.Setting(settingVersionOffset), 10, 64) // error: not set
+	return offset
+}
+
+// RaiseVersionOffset sets State.VersionOffset, unless that is higher already.
+type RaiseVersionOffset struct {
+	Offset uint64 `json:"offset"`
+}
+
+// Type is "raise-version-offset".
+func (c *RaiseVersionOffset) Type() string { return "raise-version-offset" }
+
+func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
+	offset := strconv.FormatUint(max(c.Offset, s.VersionOffset()), 10)
+	return (&SetSetting{Key: settingVersionOffset, Value: offset}).apply(s)
+}
 
 // SetUsers replaces the users of the whole cluster, unless they have changed since the proposer has read
 // them (compare-and-swap). The proposer must check the text.

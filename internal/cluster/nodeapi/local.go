@@ -88,6 +88,8 @@ type State interface {
 	NoteOneShardClient()
 	// Observation reports changes of keys.
 	Observation() *store.Observation
+	// VersionOffset returns what clients see added to a log index.
+	VersionOffset() wire.VersionOffset
 }
 
 // Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.

@@ -89,7 +89,7 @@ func (x *watchIndex) each(key []byte, f func(*keyWatch)) {
 		f(w)
 	}
 	for _, n := range x.lengths {
-		if n > len(key) {
+		if n > len(key) || database.IsStaging(key) {
 			return
 		}
 		if w := x.prefixes[string(key[:n])]; w != nil {

@@ -83,6 +83,24 @@ func vegaCommands() []*command.Spec {
 					"if the key has the expected value. Returns whether it had. vega-client follow sends it.",
 			},
 			{
+				// A node checks only the structure of a chunk, so the command is for administrators.
+				Name: "stage", Arity: 5, Flags: command.GrowingWrite | command.FlagNoScript | command.FlagNoMulti,
+				Categories: "admin dangerous", Since: "7.2.0", Complexity: "O(N), N being the size of the chunk",
+				Syntax: "key checksum:integer chunk", Do: doStage, RightsOf: "acl|setuser",
+				FirstKey: 2, LastKey: 2, KeyStep: 1, KeyFlags: "OW update",
+				MayBeLong: func(place int) bool { return place == 4 },
+				Summary: "Adds a chunk to a large value that no client sees before VEGA INSTALL. " +
+					"vega-client sends it when it restores or loads data.",
+			},
+			{
+				Name: "install", Like: "stage", Arity: 6, Complexity: "O(1) for collections",
+				Flags:  command.FlagWrite | command.FlagNoScript | command.FlagNoMulti,
+				Syntax: "key checksum:integer unix-time-milliseconds:unix-time condition:(NX | REPLACE)", Do: doInstall,
+				Events: [2]string{"restore"}, GenericEvents: true,
+				Summary: "Gives a key the value of VEGA STAGE and an expiry (0: none), and returns whether it did. " +
+					"The checksum 0 only discards the value.",
+			},
+			{
 				Name: "trace", Arity: -2, Flags: flags, Categories: "connection",
 				Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",
 				Summary: "Sets the trace (W3C Trace Context) that this connection's next commands belong to, " +
@@ -97,7 +115,7 @@ func doVersion(c *command.Call) {
 	c.W.Array(len(c.Args) - 2)
 	for _, key := range c.Args[2:] {
 		if e := c.Entry(key); e != nil {
-			c.W.BulkString(strconv.FormatUint(e.Version, 10))
+			c.W.BulkString(strconv.FormatUint(c.VersionOffset.Version(e.Version), 10))
 		} else {
 			c.W.BulkString("0")
 		}

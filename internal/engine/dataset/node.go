@@ -36,6 +36,7 @@ type tables interface {
 	Slots() *atomic.Pointer[ring.Table]
 	Memory() *store.Memory
 	Now() int64
+	VersionOffset() wire.VersionOffset
 	Observation() *store.Observation
 	Changes(p *node.Partition, key string, prefix bool, from wire.Place, most int) (node.Changes, bool)
 }

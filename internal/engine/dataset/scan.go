@@ -106,8 +106,12 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 }
 
 // belongs reports whether an entry in a partition's table is still its own. After a split, the table
-// has copies of the moved entries until it has deleted them. A single node has no splits.
+// has copies of the moved entries until it has deleted them. A single node has no splits. A staging key is
+// not part of the data.
 func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
+	if database.IsStaging(entry.Key) {
+		return false
+	}
 	return !d.Node.Clustered() || d.Slots.Load().Of(entry.Key) == partition
 }
 

@@ -205,7 +205,7 @@ func (d *directRun) unchanged(checks []request.Check) (bool, error) {
 		if _, _, found := d.tables.Find(check.Key, e); !found {
 			e.Version = 0
 		}
-		if e.Version != check.Version {
+		if d.ws.runner.Node.VersionOffset().Version(e.Version) != check.Version {
 			return false, nil
 		}
 	}

@@ -303,7 +303,7 @@ func (j *job) reportKeys(indexOf func(key []byte) uint64) {
 	}
 	for _, key := range j.statistics.written {
 		if !j.failed {
-			j.request.Tracker.Wrote(key, indexOf(key))
+			j.request.Tracker.Wrote(key, j.conn.runner.Node.VersionOffset().Version(indexOf(key)))
 		}
 	}
 }

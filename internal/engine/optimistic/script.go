@@ -114,8 +114,8 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	db, number := database.Split(args[2]) // see request.Keyspace.StoreKeys
 	n, ok := resp.ParseInt(number)
 	switch {
-	case !ok:
-		return db, 0, request.ErrNotInteger
+	case !ok || db >= database.Count:
+		return 0, 0, request.ErrNotInteger
 	case n > int64(len(args)-3):
 		return db, 0, errManyScriptKeys
 	case n < 0:

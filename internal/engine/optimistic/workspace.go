@@ -358,12 +358,12 @@ func (ws *workspace) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64
 	return s, h, s.Find(h, key, e) && !command.Expired(e.ExpireAt, ws.now)
 }
 
-// versionOf returns the version that a key had in the node's data; 0: it was absent.
+// versionOf returns the version that a key had in the node's data, as clients see it; 0: it was absent.
 func (ws *workspace) versionOf(key []byte) (uint64, error) {
 	if err := ws.copy(key); err != nil {
 		return 0, err
 	}
-	return ws.used[ws.usedAt[string(key)]].version, nil
+	return ws.runner.Node.VersionOffset().Version(ws.used[ws.usedAt[string(key)]].version), nil
 }
 
 // unchanged reports whether keys still have their versions, and no earlier job has written them.

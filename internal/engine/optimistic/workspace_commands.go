@@ -278,6 +278,7 @@ func (ws *workspace) read(w *resp.Writer, cmd request.Command) error {
 	}
 	ws.finder = finder{ws: ws, cmd: cmd, counts: !cmd.Spec.Uncounted}
 	ws.call.InScript = ws.inScript
+	ws.call.VersionOffset = ws.runner.Node.VersionOffset()
 	ws.call.SetCheckpoint(ws)
 	ws.call.Account = jobAccount{ws}
 	ws.call.Limits = ws.runner.ReadLimits()
@@ -313,6 +314,9 @@ func (f *finder) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, fo
 		f.err = ws.endAttempt(ws.view.BringHere(key))
 	}
 	s, h, found = ws.Find(key, e)
+	if f.cmd.Spec.Name == "version" && f.err == nil && ws.direct == nil { // a copy has no real version
+		e.Version = ws.used[ws.usedAt[string(key)]].version
+	}
 	statistics := &ws.job.statistics
 	switch {
 	case !f.counts:

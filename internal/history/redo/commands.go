@@ -76,7 +76,7 @@ func commandOf(commands *command.Table, e *command.Effect) (c history.Command, e
 		c.Args = words("SET", key, e.Value)
 		if e.Kind != store.KindString {
 			var payload []byte
-			payload, err = dump(commands, e)
+			payload, err = Dump(commands, e)
 			c.Args = words("RESTORE", key, number(e.At), payload, []byte("ABSTTL"), []byte("REPLACE"))
 		} else if e.At != 0 {
 			c.Args = append(c.Args, []byte("PXAT"), number(e.At))
@@ -110,8 +110,8 @@ func callOf(commands *command.Table, args [][]byte) (c history.Command, err erro
 	return c, nil
 }
 
-// dump returns the value of a store as DUMP does.
-func dump(commands *command.Table, e *command.Effect) ([]byte, error) {
+// Dump returns the value of a store as DUMP does.
+func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	scratch := store.New(store.Options{Stripes: 1})
 	defer scratch.Close()
 	entry := command.AppendStore(command.Begin(nil), e.Key, e.Kind, e.Value, 0)

@@ -33,12 +33,16 @@ const (
 	AdminUsers     AdminOp = "users"     // reply: AdminUsersReply; with document: replaces all users first
 	AdminToken     AdminOp = "token"     // reply: AdminTokenReply
 	AdminStandby   AdminOp = "standby"   // reply: AdminStandbyReply; with value "on" or "off": first changes that
+	// AdminRestore announces that a client puts data back: value describes it for the audit log. With
+	// version_offset, it raises the versions of keys. Reply: AdminRestoreReply.
+	AdminRestore AdminOp = "restore"
 )
 
 // AdminOps lists every administrative operation.
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
-		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby}
+		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
+		AdminRestore}
 }
 
 // AdminRequest is the body of an ADMIN request. Operations without a reply type above are answered with an
@@ -58,6 +62,8 @@ type AdminRequest struct {
 	// CompleteMs and Problem are a follower's report to its standby: see StandbyStatus.
 	CompleteMs int64  `json:"complete_ms,omitempty"`
 	Problem    string `json:"problem,omitempty"`
+	// VersionOffset is the least number that the cluster adds to log indexes to make versions.
+	VersionOffset uint64 `json:"version_offset,omitempty"`
 }
 
 // Errors in the body of ADMIN.
@@ -92,6 +98,8 @@ func (r *AdminRequest) Reads() bool {
 		return r.Key == ""
 	case AdminUsers:
 		return r.Document == ""
+	case AdminRestore:
+		return r.Value == "" && r.VersionOffset == 0
 	case AdminStandby:
 		return r.Value == "" && r.CompleteMs == 0 && r.Problem == ""
 	}
@@ -143,6 +151,8 @@ func (r *AdminRequest) check() error {
 		if r.Document == "" {
 			may.Seen = r.Seen
 		}
+	case AdminRestore:
+		may.Value, may.VersionOffset = r.Value, r.VersionOffset
 	case AdminStandby:
 		if r.Value == "on" || r.Value == "off" {
 			may.Value = r.Value
@@ -352,6 +362,11 @@ type StandbyStatus struct {
 	CompleteMs int64 `json:"complete_ms"`
 	// Problem says why the standby cannot be used, and what to do; "": it can.
 	Problem string `json:"problem,omitempty"`
+}
+
+// AdminRestoreReply answers the operation restore.
+type AdminRestoreReply struct {
+	VersionOffset uint64 `json:"version_offset"`
 }
 
 // AdminStandbyReply answers the operation standby.

@@ -15,8 +15,14 @@ func CheckKey(key []byte, lim *Limits) error {
 	if uint64(len(key)) > uint64(lim.MaxKey) {
 		return ErrKeyTooLarge
 	}
+	if database.IsStaging(key) {
+		return ErrReservedKey
+	}
 	return nil
 }
+
+// ErrReservedKey refuses a key of database.StagingKeys. Never change it.
+var ErrReservedKey = &Error{InvalidArgument, "the key's prefix is reserved for values that are being restored"}
 
 // EntryMeta is the metadata of an entry. The reply to a GET with the flag GetMeta begins with it.
 type EntryMeta struct {
@@ -99,7 +105,7 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	if uint64(len(p.Value)) > uint64(lim.MaxValue) {
 		return ErrValueTooLarge
 	}
-	return nil
+	return CheckKey(p.Key, lim)
 }
 
 // DeleteBody is the body of DELETE.

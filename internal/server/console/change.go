@@ -154,6 +154,9 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 	case wire.AdminStandby:
 		return &Consequences{Question: fmt.Sprintf("Turn standby %s?", r.Value), Button: "Change",
 			Text: "A standby refuses all writes of clients. vega-client follow and promote change this safely."}
+	case wire.AdminRestore:
+		return &Consequences{Question: "Announce a restore?", Button: "Announce",
+			Text: "With a version offset, the versions of all keys rise. vega-client does this before a restore."}
 	case wire.AdminToken:
 		return &Consequences{Question: "Show the cluster's secret?", Button: "Show",
 			Text: "A new node needs it to join. A person who has it can add nodes, and so read and write everything."}

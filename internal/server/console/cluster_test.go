@@ -81,7 +81,7 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 			r.Key, r.Value = "replicas", "5"
 		case wire.AdminUsers:
 			r.Document = "user ann"
-		case wire.AdminStandby:
+		case wire.AdminStandby, wire.AdminRestore:
 			r.Value = "on"
 		case wire.AdminStatus:
 			continue

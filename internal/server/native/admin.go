@@ -35,6 +35,12 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
+// announcesRestore reports whether a request is the one ADMIN that proxies take too. Data can be put back there.
+func announcesRestore(req *wire.Request) bool {
+	var r wire.AdminRequest
+	return req.Op == wire.OpAdmin && r.Decode(req.Body) == nil && r.Op == wire.AdminRestore
+}
+
 func serveStats(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err

@@ -85,7 +85,7 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	default:
 		var partitions int
 		piece.Token, partitions, err = s.Local.Backups.BeginAll(ctx, body.Token)
-		piece.Size = uint64(partitions)
+		piece.Size, piece.Index = uint64(partitions), uint64(s.Local.State.VersionOffset())
 	}
 	if err == nil {
 		w.Buf = piece.AppendHeader(w.Buf)

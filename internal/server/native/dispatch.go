@@ -131,7 +131,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	case wire.OpPublish:
 		return s.publish(req)
 	}
-	if s.conn.UsesProxy() {
+	if s.conn.UsesProxy() && !announcesRestore(req) {
 		return s.service.errAskANode()
 	}
 	switch req.Op {

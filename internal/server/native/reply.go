@@ -16,6 +16,8 @@ type frameID struct {
 	epoch uint64 // the server's, if the client's topology is older; otherwise 0
 	// command is set for a COMMAND, reads if it only reads, and repeatable if it has an idempotency key.
 	command, reads, repeatable bool
+	// searches is set for a HISTORY. Its client asks several nodes until it has found one with the data.
+	searches bool
 }
 
 // frameIDOf returns the frameID of a pending reply.
@@ -31,6 +33,7 @@ func frameIDOf(w *session.PendingReply) *frameID {
 // identify returns the frameID of a request.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
+	id.searches = frame.Op == wire.OpHistory
 	if frame.Flags&wire.FlagEpoch != 0 {
 		// The clients of the proxy port know only one node.
 		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && s.conn.Proxy == nil {
@@ -90,8 +93,11 @@ func (s *frontEnd) writeReply(body []byte) {
 // reply is a failure.
 func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
 	if w.Reply.Err != nil {
-		s.writeFailure(frameIDOf(w), w.Reply.Err)
-		return true
+		id := frameIDOf(w)
+		s.writeFailure(id, w.Reply.Err)
+		status, _ := request.StatusOf(w.Reply.Err)
+		elsewhere := status == wire.Compacted || status == wire.NotLeader || status == wire.Unavailable
+		return !(id.searches && elsewhere)
 	}
 	return s.finishFrame(frameIDOf(w), &w.Reply.Head, start)
 }

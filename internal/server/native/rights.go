@@ -16,9 +16,14 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 		s.conn.Login.AuditOperation("native."+req.Op.Name(), "")
 	case wire.OpAdmin:
 		var r wire.AdminRequest
-		if r.Decode(req.Body) == nil && !r.Reads() && r.CompleteMs == 0 { // a follower reports several times a second
-			s.conn.Login.AuditOperation("native.admin", strings.TrimSpace(string(r.Op)+" "+r.Key+r.Node))
+		if r.Decode(req.Body) != nil || r.Reads() || r.CompleteMs != 0 { // a follower reports several times a second
+			return
 		}
+		subject := r.Key + r.Node
+		if r.Op == wire.AdminRestore || r.Op == wire.AdminStandby { // the value of a setting may be a secret
+			subject = r.Value
+		}
+		s.conn.Login.AuditOperation("native.admin", strings.TrimSpace(string(r.Op)+" "+subject))
 	}
 }
 

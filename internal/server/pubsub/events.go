@@ -58,7 +58,7 @@ func (h *Hub) emit(c *store.Change) {
 	if (c.Class == command.ClassOverwritten || c.Class == command.ClassTypeChanged) && !hasClass(letters, c.Class) {
 		return // they would double the feed of a cache
 	}
-	e := wire.Event{Key: c.Key, Name: c.Event, Class: c.Class, Version: c.Version}
+	e := wire.Event{Key: c.Key, Name: c.Event, Class: c.Class, Version: h.versionOf(c)}
 	h.emitEvent(letters, &e, c)
 	if len(c.Fields) > 0 && publishes(letters, wire.ClassFields) {
 		e.Class, e.Fields = wire.ClassFields, c.Fields

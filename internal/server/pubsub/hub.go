@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -22,6 +23,7 @@ type Node interface {
 	HasReplica(partition int) bool
 	// LogPosition returns the position that must be safe before a client learns of a version.
 	LogPosition(partition int, version uint64) uint64
+	VersionOffset() wire.VersionOffset
 	// Observation decides whether the node reports changes at all.
 	Observation() *store.Observation
 }
@@ -79,6 +81,9 @@ func (h *Hub) Close() {
 
 // KeyChanged reports a change in one of this node's replicas. The key's stripe is locked.
 func (h *Hub) KeyChanged(c *store.Change) {
+	if database.IsStaging(c.Key) { // it has expired, or was evicted
+		return
+	}
 	if invalidates(c.Class) {
 		h.invalidate(&h.local, c)
 		if h.proxied.clients.Load() > 0 && !h.forwards() {
@@ -121,9 +126,12 @@ func invalidates(class byte) bool {
 
 func (h *Hub) invalidate(t *table, c *store.Change) {
 	if t.concerns(c.Key) {
-		t.invalidate(invalidation{key: string(c.Key), version: c.Version, after: h.positionOf(c)})
+		t.invalidate(invalidation{key: string(c.Key), version: h.versionOf(c), after: h.positionOf(c)})
 	}
 }
+
+// versionOf returns the version of a change as the writer's reply has it.
+func (h *Hub) versionOf(c *store.Change) uint64 { return h.node.VersionOffset().Version(c.Version) }
 
 // positionOf returns the log position that must be safe before a client learns of a change.
 func (h *Hub) positionOf(c *store.Change) uint64 {

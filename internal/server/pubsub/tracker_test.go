@@ -30,6 +30,7 @@ func (*testNode) MaxPartitions() int                { return 1 }
 func (*testNode) PartitionOf([]byte) int            { return 0 }
 func (*testNode) Leads(int) bool                    { return true }
 func (*testNode) HasReplica(int) bool               { return true }
+func (*testNode) VersionOffset() wire.VersionOffset { return 0 }
 func (*testNode) LogPosition(int, uint64) uint64    { return 0 }
 func (n *testNode) Observation() *store.Observation { return &n.observation }
 

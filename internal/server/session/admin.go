@@ -16,6 +16,9 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
+	if !s.HasNode() {
+		return s.Options.Cluster.Admin(ctx, r)
+	}
 	if r.Op != wire.AdminUsers {
 		return s.Local.Admin.Execute(ctx, body)
 	}

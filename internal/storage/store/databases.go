@@ -8,6 +8,16 @@ type Count struct {
 	Expiring int // entries that have an expiry time
 }
 
+// prefixes is the number of prefixes that a table tells apart: one for each database, and the last one for all
+// staging keys (database.IsStaging).
+const prefixes = database.Count + 1
+
+// prefixOf is database.Split with a number below prefixes.
+func prefixOf(stored []byte) (prefix int, key []byte) {
+	prefix, key = database.Split(stored)
+	return min(prefix, prefixes-1), key
+}
+
 // Generation identifies the entries of one database of a table. It follows them to another database in
 // SwapLocked, and the database gets a new one when they are cleared.
 type Generation uint64
@@ -38,8 +48,12 @@ func (t *Table) Generations() [database.Count]Generation {
 	return t.generations.of
 }
 
-// GenerationLocked returns the generation of a key's database. The caller holds the lock of any stripe.
+// GenerationLocked returns the generation of a key's database; 0 for a staging key. The caller holds the lock
+// of any stripe.
 func (t *Table) GenerationLocked(key []byte) Generation {
+	if database.IsStaging(key) {
+		return 0
+	}
 	db, _ := database.Split(key)
 	return t.generations.of[db]
 }
@@ -57,22 +71,22 @@ func (s *shard) tally(key []byte, entries, expiring int) {
 	if database.Plain(key) {
 		return
 	}
-	db, _ := database.Split(key)
+	db, _ := prefixOf(key)
 	s.others[db].Entries += entries
 	s.others[db].Expiring += expiring
 }
 
 // databaseBit returns the bit of a key in segmentHeader.databases.
-func databaseBit(key []byte) uint16 {
+func databaseBit(key []byte) uint32 {
 	if database.Plain(key) {
 		return 1
 	}
-	db, _ := database.Split(key)
+	db, _ := prefixOf(key)
 	return 1 << db
 }
 
 // databaseIn is databaseBit for an entry of a segment. Usually it need not read the key.
-func (s *shard) databaseIn(g segment, ref uint32) uint16 {
+func (s *shard) databaseIn(g segment, ref uint32) uint32 {
 	if bits := g.header().databases; bits&(bits-1) == 0 {
 		return bits
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // fieldScan finds hashes with expired fields. A table in which no fields expire does not pay for
@@ -72,7 +74,7 @@ func (t *Table) ExpiredFields(now int64, budget int) (key []byte, n int) {
 	}
 	var c Collection
 	next := t.Scan(s.cursor, budget, func(e *Entry) {
-		if key != nil || !e.hasExpiring(&c) {
+		if key != nil || !e.hasExpiring(&c) || database.IsStaging(e.Key) {
 			return
 		}
 		s.note()

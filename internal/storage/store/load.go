@@ -15,7 +15,7 @@ func (t *Table) Load(e *Entry) error {
 	s := t.Stripe(h)
 	s.Lock()
 	defer s.Unlock()
-	return s.load(h, e)
+	return s.Load(h, e)
 }
 
 // LoadAtOnce is the number of entries with which LoadAll is fastest.
@@ -86,7 +86,7 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 			s.shard.prefetchForInsert(l.hashes[ahead])
 			fetched++
 		}
-		if err := s.load(l.hashes[i], &entries[i]); err != nil {
+		if err := s.Load(l.hashes[i], &entries[i]); err != nil {
 			return err
 		}
 		fetched--
@@ -94,7 +94,8 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 	return nil
 }
 
-func (s *Stripe) load(h uint64, e *Entry) error {
+// Load is Table.Load for a key with the hash h.
+func (s *Stripe) Load(h uint64, e *Entry) error {
 	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
 	if e.Part == Whole {
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {

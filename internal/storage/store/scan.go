@@ -92,7 +92,7 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 // visits no entry from the cell until on.
 func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
 	g, at, ok := s.segmentAt(cell)
-	wanted := ^uint16(0)
+	wanted := ^uint32(0)
 	if f.Database != database.All {
 		wanted = 1 << s.layout.liesAt(f.Database)
 		if s.countOf(f.Database).Entries == 0 {

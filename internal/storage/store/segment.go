@@ -33,7 +33,7 @@ func (s *shard) enter(g segment, at place) {
 }
 
 // insert adds an entry whose key does not exist yet. database is the result of databaseBit.
-func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint16, newest uint32) {
+func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, newest uint32) {
 	for {
 		g, at, ok := s.segmentAt(cellOf(h))
 		if !ok {

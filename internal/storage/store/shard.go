@@ -6,8 +6,6 @@ import (
 	"math/bits"
 	"sync/atomic"
 	"unsafe"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // shard is the content of one stripe: a directory, its segments, and the heap that holds segments and
@@ -39,10 +37,10 @@ type shard struct {
 	atDepth  [cellBits + 1]uint32 // segments by depth
 	count    int
 	expiring int
-	kinds    [kindMask + 1]int     // entries by kind
-	others   [database.Count]Count // entries of the databases above 0
-	bytes    int64                 // in use
-	unbooked int64                 // part of bytes that is not yet added to mem
+	kinds    [kindMask + 1]int // entries by kind
+	others   [prefixes]Count   // entries of the databases above 0, and staging keys
+	bytes    int64             // in use
+	unbooked int64             // part of bytes that is not yet added to mem
 	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only images keep.
 	extra         int64
 	unbookedExtra int64

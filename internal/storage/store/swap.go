@@ -17,9 +17,9 @@ import (
 // keys that come in, show those that go out. Images have the callers' keys too, so no layout is
 // ever stored. A layout never changes.
 type layout struct {
-	lies  [database.Count]uint8  // prefix by database
-	owner [database.Count]uint8  // database by prefix
-	since [database.Count]uint64 // by prefix: version of the last swap
+	lies  [prefixes]uint8  // prefix by database
+	owner [prefixes]uint8  // database by prefix
+	since [prefixes]uint64 // by prefix: version of the last swap
 }
 
 // SwapLocked exchanges the entries of two databases, in a time that does not depend on their
@@ -70,7 +70,7 @@ func (s *shard) own(h uint64, key []byte) (uint64, []byte) {
 }
 
 func (s *shard) translate(h uint64, key []byte) (uint64, []byte) {
-	db, plain := database.Split(key)
+	db, plain := prefixOf(key)
 	at := int(s.layout.lies[db])
 	if at == db {
 		return h, key
@@ -82,7 +82,7 @@ func (s *shard) translate(h uint64, key []byte) (uint64, []byte) {
 // show changes an entry of the table into what callers see.
 func (l *layout) show(e *Entry) {
 	if l != nil {
-		at, _ := database.Split(e.Key)
+		at, _ := prefixOf(e.Key)
 		e.Key, e.Version = l.shown(e.Key), max(e.Version, l.since[at])
 	}
 }
@@ -92,7 +92,7 @@ func (l *layout) shown(key []byte) []byte {
 	if l == nil {
 		return key
 	}
-	at, plain := database.Split(key)
+	at, plain := prefixOf(key)
 	if db := int(l.owner[at]); db != at {
 		return database.AppendKey(nil, db, plain)
 	}

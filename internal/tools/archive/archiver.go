@@ -22,6 +22,7 @@ type Node interface {
 	Holder() uint32
 	Process() Process
 	PartitionCount() int
+	VersionOffset() wire.VersionOffset
 	ArchiveSettings() (place string, keep time.Duration)
 	Led() []int
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Process describes one run of a node's program.
@@ -50,6 +51,7 @@ type report struct {
 	Started, Time int64        // unix ms
 	Heads         map[int]head // of the partitions that it leads, or has led
 	Functions     string       // the path of the libraries that it has uploaded last
+	VersionOffset wire.VersionOffset
 	// Rivals are the processes with writes that this one lacked while it was running. Without them, the writes of
 	// a copy would seem to continue the log of an idle original.
 	Rivals []history.Timeline

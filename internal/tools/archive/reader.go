@@ -55,6 +55,9 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 		return nil, err
 	}
 	r.problems = damaged
+	for _, report := range reports {
+		r.VersionOffset = max(r.VersionOffset, report.VersionOffset)
+	}
 	r.timeline, err = r.choose(reports, timeline)
 	if err != nil {
 		return nil, err

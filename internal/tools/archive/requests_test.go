@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
@@ -27,6 +28,7 @@ var firstLineage = history.Lineage{{Timeline: history.FirstTimeline}}
 
 func (*idleNode) Now() int64                               { return time.Now().UnixMilli() }
 func (*idleNode) Holder() uint32                           { return 1 }
+func (*idleNode) VersionOffset() wire.VersionOffset        { return 0 }
 func (*idleNode) Process() Process                         { return Process{Timeline: 7, Boots: []uint64{1}} }
 func (*idleNode) PartitionCount() int                      { return 1 }
 func (*idleNode) Led() []int                               { return []int{0} }

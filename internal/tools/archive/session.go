@@ -243,6 +243,7 @@ func (s *session) uploadRequests(uploaded *string) error {
 func (s *session) uploadReport() error {
 	r := report{
 		Process: s.node.Process(), Started: s.started, Time: s.node.Now(), Functions: s.functions, Rivals: *s.rivals.Load(),
+		VersionOffset: s.node.VersionOffset(),
 	}
 	s.mu.Lock()
 	r.Heads = maps.Clone(s.heads)

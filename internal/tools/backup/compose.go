@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -53,8 +54,8 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 }
 
 // Finish completes the backup. functions is the payload of FUNCTION DUMP; nil: there are none.
-func (c *Composer) Finish(functions []byte) (*Manifest, error) {
-	c.t.m.Functions = functions
+func (c *Composer) Finish(functions []byte, offset wire.VersionOffset) (*Manifest, error) {
+	c.t.m.Functions, c.t.m.VersionOffset = functions, offset
 	return c.t.finish()
 }
 

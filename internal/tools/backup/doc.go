@@ -29,6 +29,7 @@
 //	entries, bytes     sums over the files
 //	files        a list: partition, name, index (of the partition's log), entries,
 //	             bytes, sha256, taken (a time)
+//	version_offset   versions of keys were log indexes plus this number; missing if it is 0
 //	functions    the function libraries, if there are any: the payload of FUNCTION DUMP in base64
 //
 // # Invariants

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 const (
@@ -63,6 +64,8 @@ type Manifest struct {
 	Entries uint64 `json:"entries"`
 	Bytes   int64  `json:"bytes"`
 	Files   []File `json:"files"` // in the order of partitions
+	// VersionOffset is what the cluster has added to log indexes to make the versions of keys.
+	VersionOffset wire.VersionOffset `json:"version_offset,omitempty"`
 	// Functions are the function libraries as FUNCTION DUMP returns them; nil: there are none.
 	Functions []byte `json:"functions,omitempty"`
 }
@@ -179,6 +182,15 @@ func (m *Manifest) setPosition() {
 		p = append(p, history.Cursor{Partition: f.Partition, Index: f.Index, Timeline: f.Timeline})
 	}
 	m.Position = p.Text(m.ClusterID)
+}
+
+// NextVersionOffset returns the version offset for a cluster that gets the backup's data now.
+func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
+	var index uint64
+	for i := range m.Files {
+		index = max(index, m.Files[i].Index)
+	}
+	return m.VersionOffset.Next(index, now.Sub(m.Moment))
 }
 
 // sum updates the sums over the files.

@@ -54,6 +54,7 @@ func (t *taker) fixMoment(ctx context.Context) error {
 		return fmt.Errorf("the node has begun a backup of %d partitions", piece.Size)
 	}
 	t.m.Token, t.m.Moment = piece.Token, t.timestamp()
+	t.m.VersionOffset = wire.VersionOffset(piece.Index)
 	t.m.Partitions, t.m.Files = int(piece.Size), nil
 	t.progress = Progress{Of: t.m.Partitions}
 	if t.dir == nil {

@@ -25,6 +25,8 @@
 //   - Every byte of a file is read. A snapshot that is followed by other data ends with an error.
 //   - The memory use is limited for any input: a line or record above Options.MaxRecordBytes is refused,
 //     and Load keeps at most Concurrency+2 batches in memory.
+//   - A value becomes visible at one moment, with its expiry. One that does not fit into a batch is staged
+//     (stage.go). So an interrupted Load can be repeated. Restore, undo, follow and a standby use the same path.
 //   - An invalid line is always reported with its number and counted. Depending on LoadOptions.SkipBad, the
 //     load skips it or stops.
 //

@@ -34,6 +34,8 @@ type LoadOptions struct {
 	// OnBad receives the error of each invalid line and refused record, from one goroutine at a time. May
 	// be nil.
 	OnBad func(err error)
+	// OnPresent receives the key of each record with ErrPresent, like OnBad. May be nil.
+	OnPresent func(key []byte)
 	// Retry returns whether a batch that failed with err may be stored again, and after which pause.
 	// attempt counts from 1. nil: never.
 	Retry func(err error, attempt int) (time.Duration, bool)
@@ -139,7 +141,7 @@ type load struct {
 	cancel context.CancelCauseFunc
 	free   chan *batch // limits the number of batches in memory
 
-	badMu sync.Mutex // serialises OnBad
+	badMu sync.Mutex // serialises OnBad and OnPresent
 }
 
 // batch contains records and the memory for their keys and values.
@@ -271,9 +273,19 @@ func (l *load) bad(err error) bool {
 	return false
 }
 
+// present reports a record that was left out, because its key exists.
+func (l *load) present(key []byte) {
+	l.p.Present.Add(1)
+	if l.o.OnPresent != nil {
+		l.badMu.Lock()
+		defer l.badMu.Unlock()
+		l.o.OnPresent(key)
+	}
+}
+
 // store stores one batch, and repeats it if Retry allows it.
 func (l *load) store(ctx context.Context, b *batch) {
-	var refused []error // records refused in the last attempt; a retry sends all records again
+	var refused []*LineError // records refused in the last attempt; a retry sends all records again
 	fail := func(i int, err error) {
 		r := &b.records[i]
 		refused = append(refused, &LineError{
@@ -303,7 +315,7 @@ func (l *load) store(ctx context.Context, b *batch) {
 	stopped := false
 	for _, err := range refused {
 		if errors.Is(err, ErrPresent) {
-			l.p.Present.Add(1)
+			l.present(err.Key)
 		} else if l.bad(err) {
 			l.cancel(err)
 			stopped = true

@@ -13,6 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// A piece of a collection ends after about pieceElements elements or pieceBytes bytes.
+const (
+	pieceElements = 4096
+	pieceBytes    = 256 << 10
+)
+
 // Entries is like Client.Scan with WithAllTypes, but reads large collections in pieces.
 //
 // Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN.
@@ -104,18 +110,22 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 // withExpiries returns the fields that still exist, with their expiries.
 func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 	const absent = -2
-	kept, next := fields[:0], 0
-	inPieces(fields, 0, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) },
-		func(names [][]byte) {
-			for _, at := range k.read("HPEXPIRETIME",
-				append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...).Elements {
-				if at.N != absent {
-					fields[next].ExpireAt = max(at.N, 0)
-					kept = append(kept, fields[next])
-				}
-				next++
+	kept := fields[:0]
+	for len(fields) > 0 && k.err == nil {
+		var names [][]byte
+		for size := 0; len(names) < min(len(fields), pieceElements) && size < pieceBytes; {
+			name := fields[len(names)].Key
+			names, size = append(names, name), size+len(name)
+		}
+		reply := k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...)
+		for i, at := range reply.Elements {
+			if at.N != absent {
+				fields[i].ExpireAt = max(at.N, 0)
+				kept = append(kept, fields[i])
 			}
-		})
+		}
+		fields = fields[len(names):]
+	}
 	return kept
 }
 

@@ -54,7 +54,7 @@ func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
 		want := manyPieces(kind)
 		r := Record{Key: database.AppendKey(nil, 3, []byte("large")), Value: rdb.Dump(want), Typed: true}
-		if err := storeInPieces(t.Context(), db, &r, false); err != nil {
+		if err := storeStaged(t.Context(), db, &r, false); err != nil {
 			t.Fatal(kind, err)
 		}
 		payload, err := readInPieces(t.Context(), db, string(r.Key))
@@ -69,7 +69,9 @@ func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 
 func TestPieces_StreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
 	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
-	k.addEntries(manyPieces(rdb.StreamType).Stream)
+	stream := manyPieces(rdb.StreamType)
+	stream.Stream.Groups = nil
+	k.err = storeStaged(t.Context(), k.db, &Record{Key: k.key, Value: rdb.Dump(stream), Typed: true}, false)
 	for _, command := range []string{
 		"XGROUP CREATE large busy 0", "XGROUP CREATE large idle $", "XGROUP CREATECONSUMER large idle nobody",
 		"XREADGROUP GROUP busy b COUNT 5000 STREAMS large >", "XREADGROUP GROUP busy a COUNT 10 STREAMS large >", "XDEL large 2-0 17-0",

@@ -14,6 +14,9 @@ type Record struct {
 	// Typed says that the value is a hash, a list or of another type, and that Value is what DUMP
 	// returns for it.
 	Typed bool
+	// Accepted says that a node has had the value, as in a backup. It is then stored even if max-value-bytes
+	// is lower now.
+	Accepted bool
 	// ExpireAt is the expiry time in unix milliseconds; 0: never.
 	ExpireAt int64
 	// TTL is the time to live in milliseconds, counted from the time when the record is stored; 0: none.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"strings"
 	"sync"
 	"time"
 
@@ -23,9 +22,12 @@ func StoreIn(db *client.Client, ifAbsent bool) Store {
 	}
 }
 
-// wholeBytes is the size up to which a collection is sent in one request. The server would need
+// wholeBytes is the size up to which a value with a type is sent in a batch. The server would need
 // seconds for a larger one.
 const wholeBytes = 16 << 20
+
+// maxTTL is the longest time.Duration, in ms.
+const maxTTL = math.MaxInt64 / int64(time.Millisecond)
 
 // storeSome stores records, and uses the memory of b. If the server refuses the whole request
 // because of some records, storeSome splits it in halves until it has found them.
@@ -83,21 +85,16 @@ func storeSome(
 	return nil
 }
 
-// refused handles a record that the server has refused with err. A value with a type may be too
-// large for a batch. Redis commands can then store it, or name the reason.
+// refused handles a record that the server has refused with err. The value may only exceed a limit of
+// one request, such as work-limit, so it is then staged.
 func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, err error, fail func(error)) error {
-	if !r.Typed || errors.Is(err, client.ErrPermission) {
+	if !r.Typed && !r.Accepted || errors.Is(err, client.ErrPermission) {
 		fail(err)
 		return nil
 	}
-	reply := resp.ServerError("")
-	store := restore
-	if errors.Is(err, client.ErrTooLarge) {
-		store = storeInPieces
-	}
-	switch err := store(ctx, db, r, ifAbsent); {
+	switch err := storeStaged(ctx, db, r, ifAbsent); {
 	case err == nil:
-	case errors.Is(err, ErrPresent), errors.As(err, &reply), concernsRecords(err):
+	case errors.Is(err, ErrPresent), replyCode(err) != "" && !forNow(err), concernsRecords(err):
 		fail(err)
 	default:
 		return err
@@ -110,7 +107,7 @@ func putOptions(r *Record, ifAbsent bool) (o []client.Option) {
 	case r.ExpireAt > 0:
 		o = append(o, client.WithExpireAt(time.UnixMilli(r.ExpireAt)))
 	case r.TTL > 0:
-		o = append(o, client.WithTTL(time.Duration(min(r.TTL, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond))
+		o = append(o, client.WithTTL(time.Duration(min(r.TTL, maxTTL))*time.Millisecond))
 	}
 	if ifAbsent {
 		o = append(o, client.IfAbsent())
@@ -134,7 +131,13 @@ func forNow(err error) bool {
 			return true
 		}
 	}
-	return false
+	return replyCode(err) == "TRYAGAIN"
+}
+
+// replyCode returns the first word of an error reply; "": err is none.
+func replyCode(err error) string {
+	reply, _ := errors.AsType[resp.ServerError](err)
+	return reply.Class()
 }
 
 // Retry is a LoadOptions.Retry for StoreIn. It repeats safe requests for up to 30 seconds, which is
@@ -144,21 +147,4 @@ func Retry(err error, attempt int) (time.Duration, bool) {
 	again := forNow(err) && !errors.Is(err, client.ErrMemoryLimit) // waiting does not help there
 	pauses := backoff.Bounds{First: 100 * time.Millisecond, Last: 2 * time.Second}
 	return pauses.After(attempt), again && attempt <= attempts
-}
-
-// restore stores a value of any type.
-func restore(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
-	args := [][]byte{decimal(r.TTL), r.Value}
-	if r.ExpireAt > 0 {
-		args = [][]byte{decimal(r.ExpireAt), r.Value, []byte("ABSTTL")}
-	}
-	if !ifAbsent {
-		args = append(args, []byte("REPLACE"))
-	}
-	k := remoteKey{ctx: ctx, db: db, key: r.Key}
-	k.write("RESTORE", args...)
-	if ifAbsent && k.err != nil && strings.HasPrefix(k.err.Error(), "BUSYKEY") {
-		return ErrPresent
-	}
-	return k.err
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
-	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -136,8 +135,8 @@ type copier struct {
 	target *target
 	state  state
 	ops    []byte
-	entry  []byte // buffer
-	err    error  // of the target
+	began  int64 // by the source's clock, unix ms
+	err    error // of the target
 }
 
 // copy replaces the data of the standby. again reports whether another attempt may succeed.
@@ -148,6 +147,7 @@ func (f *Follower) copy(ctx context.Context, t *target) (again bool, err error) 
 		return false, err
 	}
 	offer, _ := f.Source.Offer() // the backup has all writes before this time; 0: not known
+	c.began = int64(offer.ClockMs)
 	m, err := backup.Scan(ctx, f.Source, backup.Options{}, func(e backup.Entry) error {
 		f.keys.Add(1)
 		return c.add(ctx, &e)
@@ -176,18 +176,18 @@ func (c *copier) add(ctx context.Context, e *backup.Entry) error {
 		c.ops = command.AppendPut(c.ops, e.Key, e.Value, command.PutOp{ExpireAt: e.ExpireAt})
 		return c.commitFull(ctx)
 	}
-	r := loader.Record{Key: e.Key, Value: e.Value, Typed: true, ExpireAt: e.ExpireAt}
-	return loader.Commands(&r, groupBytes, func(args [][]byte) error {
-		spec, err := types.Table().Resolve(args)
-		if err == nil {
-			c.entry, err = spec.Encode(command.Begin(c.entry[:0]), args, 0)
-		}
-		if err != nil {
-			return fmt.Errorf("key %.100q: %w", e.Key, err)
-		}
-		c.ops = append(c.ops, c.entry[command.HeaderBytes:]...)
+	if len(e.Value) <= groupBytes {
+		c.ops = types.Table().AppendRestore(c.ops, e.Key, e.Value, e.ExpireAt, true)
 		return c.commitFull(ctx)
-	})
+	}
+	// The standby's log time stands still during the copy. It is not after either clock.
+	offer, _ := c.target.db.Offer()
+	now := max(c.began, int64(offer.ClockMs))
+	c.ops, c.err = c.target.stage(ctx, c.ops, e.Key, e.Value, e.ExpireAt, now, false)
+	if c.err != nil {
+		return c.err
+	}
+	return c.commit(ctx)
 }
 
 func (c *copier) commitFull(ctx context.Context) error {

@@ -26,6 +26,7 @@
 //   - A gap in the source's history is an error, which leaves the standby as it is. So is a source that has
 //     lost writes which the standby has: its log is on another timeline.
 //   - A promoted cluster stays promoted, unless a Follower with Replace starts after the promotion.
+//   - After a promotion, versions are above those of the source (versions.go).
 //   - Switch never lets both clusters take writes.
 //
 // # Goroutines

@@ -199,12 +199,18 @@ func (s *stream) add(ctx context.Context, t *history.Transaction) error {
 	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return p.AllKeys }) {
 		return s.addAllKeys(ctx, t)
 	}
+	full := s.count >= s.groupLimit
 	for _, part := range t.Parts {
-		if len(part.Ops) > 0 {
-			s.ops = append(command.AppendTime(s.ops, part.Time), part.Ops...)
+		if len(part.Ops) == 0 {
+			continue
 		}
+		staged, err := s.addPart(ctx, part.Record)
+		if err != nil {
+			return s.failed(ctx, err)
+		}
+		full = full || staged
 	}
-	if len(s.ops) < groupBytes && s.count < s.groupLimit {
+	if len(s.ops) < groupBytes && !full {
 		return nil
 	}
 	return s.commit(ctx)
@@ -239,16 +245,10 @@ func (s *stream) commit(ctx context.Context) error {
 	next := s.target.state
 	next.Position = s.source.FormatPosition(s.merger.Position())
 	next.CompleteMs = max(s.merger.Complete(), s.completeMs.Load())
-	err := s.target.commit(ctx, s.ops, next, s.count > 1)
-	switch {
-	case err == errGroupRefused:
-		s.groupLimit = s.count / 2
-		return err
-	case isRefusal(err):
-		return fmt.Errorf("%w: it cannot take a transaction of its source: %w", ErrNeedsCopy, err)
-	case err != nil:
-		return cmp.Or(ctx.Err(), err)
-	case s.count >= s.groupLimit:
+	if err := s.target.commit(ctx, s.ops, next, s.count > 1); err != nil {
+		return s.failed(ctx, err)
+	}
+	if s.count >= s.groupLimit {
 		s.groupLimit = min(2*s.groupLimit, maxGroupCount)
 	}
 	s.advance(next.CompleteMs)
@@ -258,4 +258,16 @@ func (s *stream) commit(ctx context.Context) error {
 		s.ops, s.target.body = nil, nil
 	}
 	return nil
+}
+
+// failed returns the error with which follow ends, after the standby has not taken a part of the group.
+func (s *stream) failed(ctx context.Context, err error) error {
+	switch {
+	case err == errGroupRefused:
+		s.groupLimit = s.count / 2
+		return err
+	case isRefusal(err):
+		return fmt.Errorf("%w: it cannot take a transaction of its source: %w", ErrNeedsCopy, err)
+	}
+	return cmp.Or(ctx.Err(), err)
 }

@@ -42,7 +42,11 @@ func missingLibraries(ctx context.Context, source, target *client.Client) (dump 
 	return want.dump, nil
 }
 
+// copyFunctions also copies the version offset, which has no history either.
 func (f *Follower) copyFunctions(ctx context.Context) error {
+	if err := copyVersionOffset(ctx, f.Source, f.Target); err != nil {
+		return fmt.Errorf("copy the version offset: %w", err)
+	}
 	dump, err := missingLibraries(ctx, f.Source, f.Target)
 	if dump != nil {
 		_, err = do(ctx, f.Target, false, "FUNCTION", "RESTORE", string(dump), "REPLAY")

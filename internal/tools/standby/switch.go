@@ -44,6 +44,10 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 		return p, ErrNoStandby
 	case t.state != state{} && t.state.Position == "" && !force:
 		return p, ErrIncomplete
+	case role.Standby != nil:
+		if err := t.raiseVersions(ctx); err != nil {
+			return p, err
+		}
 	}
 	opened, err := admin(ctx, db, wire.AdminRequest{Value: off})
 	if err != nil {
@@ -81,6 +85,9 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 		if _, err := adminAll(ctx, source, on); err != nil {
 			return fmt.Errorf("stop the writes of the source: %w", err)
 		}
+		if err := copyVersionOffset(ctx, source, standby); err != nil {
+			return err
+		}
 		return s.catchUp(ctx)
 	})
 	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave both without writes
@@ -92,6 +99,8 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 		return 0, fmt.Errorf("the source refuses writes now, and the standby has them all: "+
 			"end the switch with vega-client promote: %w", err)
 	}
+	// In case the old source is promoted again without a new copy. Otherwise that copy repeats this.
+	_ = within(ctx, limit, func(ctx context.Context) error { return copyVersionOffset(ctx, standby, source) })
 	return p.opened.Sub(began), nil
 }
 

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -21,6 +23,11 @@ func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Si
 		w := &writer{Plan: p, out: loading{newSink()}, cut: cut, applier: redo.NewApplier(types.Table())}
 		return w.fromBase(ctx, bases[i])
 	})
+}
+
+// NextVersionOffset is backup.Manifest.NextVersionOffset for the state of an archive.
+func (p *Plan) NextVersionOffset(now time.Time) wire.VersionOffset {
+	return p.past.VersionOffset.Next(p.past.Ends.MaxIndex(), now.Sub(p.Time))
 }
 
 // loading passes the entries of partitions to a sink.

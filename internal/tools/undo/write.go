@@ -29,7 +29,7 @@ type Selection struct {
 func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
 	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
-	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) &&
+	return (len(s.Databases) == 0 && db < database.Count || slices.Contains(s.Databases, db)) &&
 		(len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
 }
 
@@ -99,7 +99,7 @@ func (p *Plan) write(
 			return nil, errors.Join(err, out.Abandon())
 		}
 	}
-	return out.Finish(functions)
+	return out.Finish(functions, p.past.VersionOffset)
 }
 
 // output takes the entries of each partition, as backup.Composer does.

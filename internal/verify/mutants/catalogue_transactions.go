@@ -87,4 +87,6 @@ var acrossPartitions = []entry{
 		"recorder `Recorder.trimTo`", "node/recorder", "TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom"},
 	{mutant.KeptSegment, "BGREWRITEAOF leaves the log's newest segment", "node `Node.erase`",
 		"../test/tools", "TestBGRewriteAOF_ErasesADeletedValueFromEveryFile"},
+	{mutant.EarlyInstall, "a large value is visible while it is put back", "command `Stage`",
+		"../test/tools", "TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit"},
 }

@@ -104,7 +104,8 @@
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
 //	              that the policy protects. Copies count, so the keys that are left fit after a restart
 //	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged
-//	              before it began. A second cluster of another size holds the same entries after a restore with faults
+//	              before it began. A second cluster of another size holds the same entries after a restore with faults,
+//	              which is interrupted and repeated. No reader sees a part of a large value meanwhile, and versions rise
 //
 // # Large clusters
 //

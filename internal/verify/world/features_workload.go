@@ -94,5 +94,6 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
 	mutant.ShareFirst:         small + "-faults none -features retention",
 	mutant.KeptSegment:        small + "-faults none -features retention",
+	mutant.EarlyInstall:       small + "-faults none -features backups",
 	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }

@@ -74,7 +74,7 @@ func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
 
 // adjust sets the options that a server has no setting for.
 func (m *machine) adjust(o *node.Options) {
-	if !m.w.restoring { // a restore sends large collections in pieces that fit a real server's records
+	if !m.w.restoring { // a restore sends large values in chunks that fit a real server's records
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
 	}
 	o.HistoryFileBytes = 8 << 10

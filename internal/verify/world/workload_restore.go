@@ -5,15 +5,21 @@ package world
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"iter"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -44,55 +50,111 @@ func (w *World) restoreElsewhere() {
 	second.result = w.result
 	second.restoring = true
 	defer second.stop()
-	if second.born() && second.restore(from) {
-		want, _ := l.read(from)
-		second.holds(want)
+	want, _ := l.read(from)
+	large := largeEntries(l.rng)
+	if second.born() && second.restore(from, large, l.rng) {
+		for _, e := range large {
+			want[string(e.Key)] = client.Entry{
+				Key: string(e.Key), Value: e.Value, Typed: true, ExpiresAt: time.UnixMilli(e.ExpireAt),
+			}
+		}
+		second.holds(want, from)
 	}
 }
 
-// restore loads a backup as vega-client cluster restore does. After a failure it begins again, as
-// an operator would.
-func (w *World) restore(from *backup.Backup) bool {
+// largeElements is the length of the lists of largeEntries. Each needs three chunks of VEGA STAGE.
+const largeElements = 600
+
+// largeEntries returns lists that are restored with the backup. The first cluster is too small for them.
+func largeEntries(rng *rand.Rand) (all []backup.Entry) {
+	for range 2 {
+		v := rdb.Value{Type: rdb.List}
+		for range largeElements {
+			v.Elements = append(v.Elements, rdb.Element{Value: fmt.Appendf(nil, "%1000x", rng.Uint64())})
+		}
+		all = append(all, backup.Entry{
+			Key: fmt.Append(nil, "large-", rng.Uint32()), Value: rdb.Dump(&v), Typed: true,
+			ExpireAt: time.Now().Add(24 * time.Hour).UnixMilli(),
+		})
+	}
+	return all
+}
+
+// restore loads a backup and more entries as vega-client cluster restore does, while a partition splits. The
+// first attempt is interrupted. After a failure it begins again, as an operator would.
+func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Rand) bool {
 	ctx, cancel := timeLimit(time.Minute)
-	defer cancel()
 	db := w.clients[0].client
 	if t, err := db.Topology(ctx); err != nil || from.Fits(t.ClusterID) == nil {
 		w.fail("a backup of cluster %s passes for one of cluster %s: %v", from.ClusterID, t.ClusterID, err)
 	}
-	var faults sync.WaitGroup
-	defer faults.Wait()
-	faults.Go(func() {
-		safety, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer cancel()
+	others.Go(func() {
+		safety, cancel := timeLimit(500 * time.Millisecond)
 		defer cancel()
 		w.plague(safety)
 		w.heal()
 	})
-	return w.eventually(ctx, "a restore", func() error {
+	others.Go(func() {
+		_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+	})
+	for _, e := range large {
+		others.Go(func() { w.seesWholeOrNothing(ctx, string(e.Key)) })
+	}
+	load := func(ctx context.Context) error {
+		if _, err := loader.Announce(ctx, db, "backup", from.NextVersionOffset(time.Now())); err != nil {
+			return err
+		}
 		next, stop := iter.Pull2(from.All(ctx))
 		defer stop()
-		return loader.Load(ctx, slowRecords(next), loader.LoadOptions{
+		return loader.Load(ctx, &slowRecords{large, next}, loader.LoadOptions{
 			Store:     loader.StoreIn(db, false),
 			Retry:     loader.Retry,
-			BatchSize: 16,
+			BatchSize: 1 + rng.IntN(16),
 		}, &loader.Progress{})
-	})
+	}
+	interrupted, stop := timeLimit(upTo(rng, 300*time.Millisecond))
+	defer stop()
+	if load(interrupted) != nil {
+		w.happened("backups: restore interrupted")
+	}
+	return w.eventually(ctx, "a restore", func() error { return load(ctx) })
 }
 
-// slowRecords reads the entries of a backup so slowly that faults happen meanwhile.
-type slowRecords func() (backup.Entry, error, bool)
+// seesWholeOrNothing reads a list of largeEntries until ctx ends.
+func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
+	const script = "return redis.call('LLEN', KEYS[1]) .. ' ' .. math.min(redis.call('TTL', KEYS[1]), 1)"
+	for timeutil.Sleep(ctx, 5*time.Millisecond) {
+		seen, err := w.clients[0].client.Do(ctx, "EVAL_RO", script, 1, key)
+		if err == nil && seen != "0 -2" && seen != fmt.Sprint(largeElements, 1) {
+			w.fail("during a restore, a reader has seen a part of %s: its length and TTL are %v", key, seen)
+			return
+		}
+	}
+}
 
-func (next slowRecords) Read(r *loader.Record) error {
+// slowRecords reads some entries, and then those of a backup, so slowly that faults happen meanwhile.
+type slowRecords struct {
+	first []backup.Entry
+	next  func() (backup.Entry, error, bool)
+}
+
+func (s *slowRecords) Read(r *loader.Record) (err error) {
 	time.Sleep(4 * time.Millisecond)
-	e, err, ok := next()
-	if !ok {
+	e, ok := backup.Entry{}, true
+	if len(s.first) > 0 {
+		e, s.first = s.first[0], s.first[1:]
+	} else if e, err, ok = s.next(); !ok {
 		return io.EOF
 	}
-	*r = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, ExpireAt: e.ExpireAt}
+	*r = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
 	return err
 }
 
-// holds compares the data of the cluster with the entries of a backup.
-func (w *World) holds(want map[string]client.Entry) {
+// holds compares the data of the cluster with the entries of a restore. Its versions must be above the backup's.
+func (w *World) holds(want map[string]client.Entry, from *backup.Backup) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	var got map[string]client.Entry
@@ -110,7 +172,10 @@ func (w *World) holds(want map[string]client.Entry) {
 			continue
 		}
 		if !found || !bytes.Equal(g.Value, e.Value) || g.Typed != e.Typed || !g.ExpiresAt.Equal(e.ExpiresAt) {
-			w.fail("the backup has %+v, and the restored cluster %+v", e, g)
+			w.fail("the backup has %.300v, and the restored cluster %.300v", fmt.Sprint(e), fmt.Sprint(g))
+		}
+		if slices.ContainsFunc(from.Files, func(f backup.File) bool { return g.Version <= f.Index }) {
+			w.fail("after a restore, %s has the version %d, which the first cluster has reached", key, g.Version)
 		}
 	}
 	for key := range got {

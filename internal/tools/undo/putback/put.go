@@ -26,6 +26,11 @@ const (
 	Exact                   // also, the selected keys that the backup lacks are deleted
 )
 
+// command describes a run for the audit log.
+func (m Mode) command() string {
+	return [...]string{KeepPresent: "undo", Overwrite: "undo --overwrite", Exact: "undo --exact"}[m]
+}
+
 // Options configure Put.
 type Options struct {
 	Only     undo.Selection
@@ -44,6 +49,18 @@ type Counts struct {
 	// Gone is how many keys fewer than expected exist at the end. They were evicted, have expired, or were deleted
 	// by clients. Keys that clients create meanwhile hide as many.
 	Gone int `json:"gone"`
+	// Kept has up to MaxKept of the present keys, if they have kept their values. They are sorted, as stored.
+	Kept []string `json:"-"`
+}
+
+// MaxKept limits Counts.Kept.
+const MaxKept = 1000
+
+// keep names a key that the backup has, and that is not written.
+func (c *Counts) keep(key []byte) {
+	if len(c.Kept) < MaxKept {
+		c.Kept = append(c.Kept, string(key))
+	}
 }
 
 const (
@@ -55,6 +72,9 @@ const (
 // keeps the names of the cluster's selected keys in memory. After an error, it can be called again.
 func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (Counts, error) {
 	present, err := selectedKeys(ctx, db, o.Only)
+	if err == nil && !o.DryRun {
+		_, err = loader.Announce(ctx, db, o.Mode.command(), 0)
+	}
 	if err != nil {
 		return Counts{}, err
 	}
@@ -99,12 +119,23 @@ func load(
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	in := &oldEntries{Options: o, next: next, unmatched: present}
+	var late Counts // of keys that were missing, but exist when they are written
 	err := loader.Load(ctx, in, loader.LoadOptions{
 		Name: "the old state", Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry,
 		Concurrency: putConcurrency, Now: o.Now,
+		OnPresent: func(key []byte) {
+			late.Present++
+			late.keep(key)
+		},
 	}, cmp.Or(o.Progress, new(loader.Progress)))
-	in.counts.Newer = len(present)
-	return in.counts, err
+	c := in.counts
+	c.Missing -= late.Present
+	c.Present += late.Present
+	c.Newer = len(present)
+	c.Kept = append(late.Kept, c.Kept...)
+	c.Kept = c.Kept[:min(len(c.Kept), MaxKept)]
+	slices.Sort(c.Kept)
+	return c, err
 }
 
 func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
@@ -141,7 +172,7 @@ func (r *oldEntries) Read(out *loader.Record) error {
 			return cmp.Or(err, io.EOF)
 		}
 		if r.Only.Has(e.Key) && r.count(&e) && !r.DryRun {
-			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, ExpireAt: e.ExpireAt}
+			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
 			return nil
 		}
 	}
@@ -159,5 +190,8 @@ func (r *oldEntries) count(e *backup.Entry) bool {
 	}
 	delete(r.unmatched, string(e.Key))
 	r.counts.Present++
+	if r.Mode == KeepPresent {
+		r.counts.keep(e.Key)
+	}
 	return r.Mode != KeepPresent
 }

@@ -1,0 +1,29 @@
+package loader
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Announce comes before data is put back. The cluster writes what, such as "undo --exact", to its audit log,
+// and raises its version offset to at least the given one. Announce returns the cluster's offset. With "" and
+// 0 it only reads. The user must be an administrator.
+func Announce(
+	ctx context.Context, db *client.Client, what string, offset wire.VersionOffset,
+) (wire.VersionOffset, error) {
+	request := wire.AdminRequest{Op: wire.AdminRestore, Value: what, VersionOffset: uint64(offset)}
+	for attempt := 1; ; attempt++ {
+		var reply wire.AdminRestoreReply
+		text, err := db.Admin(ctx, request.Append(nil))
+		if err == nil {
+			err = json.Unmarshal(text, &reply)
+		}
+		if pause, again := Retry(err, attempt); !again || !timeutil.Sleep(ctx, pause) {
+			return wire.VersionOffset(reply.VersionOffset), err
+		}
+	}
+}

@@ -1,0 +1,253 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const smallestValueLimit = 16 << 10
+
+func tightLimits(c *vegadb.Config) { c.MaxValueBytes, c.WorkLimit = smallestValueLimit, 20_000 }
+
+// extremes has Lua for each type, which runs 40 times with n = 1, 2, …. It makes the key k larger than
+// tightLimits allow for one request. big is an element at their limit.
+var extremes = map[string]string{
+	"string": `if n == 1 then call('SETBIT', k, 8 * 8000 - 1, 1) call('SETRANGE', k, 16000, 'x') end
+		call('APPEND', k, big)`,
+	"list": `call('RPUSH', k, big, '', n, -n)`,
+	"set":  `call('SADD', k, big .. big) for i = 1, 50 do call('SADD', k, n * 100 + i) end`,
+	"zset": `call('ZADD', k, n % 2 == 0 and 'inf' or '-inf', big, 1 / n, n)`,
+	"hash": `call('HSET', k, big, big, n, n) call('HPEXPIRE', k, 1e9 + n, 'FIELDS', 1, n % 2 == 0 and big or n)`,
+	"stream": `if n == 1 then call('XGROUP', 'CREATE', k, 'busy', 0, 'MKSTREAM') end
+		call('XGROUP', 'CREATE', k, 'group' .. n, '$')
+		call('XGROUP', 'CREATECONSUMER', k, 'group' .. n, big)
+		for i = 1, 100 do call('XADD', k, n .. '-' .. i, 'f', i) end
+		call('XREADGROUP', 'GROUP', 'busy', 'consumer' .. n, 'STREAMS', k, '>')
+		for i = 1, 100, 2 do call('XDEL', k, n .. '-' .. i) end
+		call('XNACK', k, 'busy', 'FAIL', 'IDS', 1, n .. '-4')
+		if n == 40 then -- one entry that is larger than a chunk, with the last possible id
+			local fields = {}
+			for i = 1, 20 do fields[i] = big end
+			call('XADD', k, '18446744073709551615-18446744073709551615', unpack(fields))
+		end`,
+	"MBbloom--": `if n == 1 then call('BF.RESERVE', k, 0.0001, 250000) end call('BF.ADD', k, n)`,
+	"ReJSON-RL": `if n == 1 then call('JSON.SET', k, '$', '{}') end
+		call('JSON.SET', k, '$.m' .. n, '"' .. string.rep('\\u0001', 2500) .. '"')`,
+}
+
+// fillExtremes makes a key of each type. The keys are in different databases, and have awkward names.
+func fillExtremes(t *testing.T, db *client.Client) {
+	t.Helper()
+	names := []string{"{}", "}{", "{a}{b}", "", "\x00db3", "\x00db-staging-\x00", "{{", strings.Repeat("k", wire.MaxKeyBytes)}
+	for i, typ := range types.Table().Types() {
+		lua, ok := extremes[typ.Name]
+		if !ok {
+			t.Fatalf("extremes lacks the type %s", typ.Name)
+		}
+		script := fmt.Sprintf(`local call, k, n = redis.call, KEYS[1], tonumber(ARGV[1])
+			local big = string.format('%%02d', n) .. string.rep('v', %d) %s
+			return call('PEXPIRE', k, 1e9)`, smallestValueLimit-2, lua)
+		key := string(database.AppendKey(nil, (2*i)%database.Count+i/7, []byte(names[i%len(names)])))
+		short := fmt.Sprintf("%s-%d", database.Prefix((2*i)%database.Count+i/7), i) // a long key would cost much work
+		for n := 1; n <= 40; n++ {
+			run(t, db, words("EVAL", script, 1, short, n))
+		}
+		run(t, db, words("RENAME", short, key))
+	}
+}
+
+func backUp(t *testing.T, db *client.Client) *backup.Backup {
+	t.Helper()
+	fs := vfs.NewMem()
+	must(backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}))
+	return open(t, fs, "/b")
+}
+
+func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1, 1)
+		_, to := start(t, 1, 3, tightLimits)
+		_, early := start(t, 1, 2, tightLimits)
+		_, late := start(t, 1, 2, tightLimits)
+		fillExtremes(t, from)
+		following := startFollower(t, &standby.Follower{Source: to, Target: early})
+		following.await()
+		counts, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		if err != nil || counts.Missing != len(extremes) || counts.Gone != 0 {
+			t.Fatalf("%+v, %.300v", counts, err)
+		}
+		if err := difference(t.Context(), from, to); err != nil {
+			t.Errorf("%.600v", err)
+		}
+		following.awaitEqual()
+		startFollower(t, &standby.Follower{Source: from, Target: late}).awaitEqual()
+	})
+}
+
+// longList returns a list of 1 KB elements.
+func longList(n int) *rdb.Value {
+	v := &rdb.Value{Type: rdb.List}
+	for i := range n {
+		v.Elements = append(v.Elements, rdb.Element{Value: fmt.Appendf(nil, "%1000d", i)})
+	}
+	return v
+}
+
+// send executes a step of loader.Stage.
+func send(ctx context.Context, db *client.Client, args [][]byte) error {
+	reply, err := db.DoKey(ctx, args[2], args, false, 2)
+	if err == nil && reply[0] == '-' {
+		err = errors.New(string(reply))
+	}
+	return err
+}
+
+func TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster, db := start(t, 3, 1)
+		key := []byte("jobs") // its slot goes to the new partition
+		run(t, db, words("RPUSH", "jobs", "old"))
+		between := []func(){
+			func() { split(t, db, 0) },
+			func() { run(t, db, words("SWAPDB", 1, 2), words("SWAPDB", 0, 1), words("SWAPDB", 0, 1)) },
+			func() {
+				for e, err := range backUp(t, db).All(t.Context()) {
+					if err != nil || string(e.Key) != "jobs" {
+						t.Errorf("a backup has %q: %v", e.Key, err)
+					}
+				}
+			},
+			func() {
+				leader := must(db.Topology(t.Context())).Partitions[1].Leader
+				for _, n := range cluster.Nodes() {
+					if n.Addr() == must(db.Topology(t.Context())).Nodes[leader].Address {
+						vegadbtest.Stop(t, n)
+					}
+				}
+			},
+		}
+		sum := must(loader.Stage(key, longList(1200), func(args [][]byte) error {
+			err := send(t.Context(), db, args)
+			keys := 0
+			for _, err := range db.Scan(t.Context(), client.WithKeysOnly(), client.WithAllTypes()) {
+				keys += must(1, err)
+			}
+			if n, all := run(t, db, words("LLEN", "jobs")), must(db.Count(t.Context())); n != int64(1) || all != 1 || keys != 1 {
+				t.Errorf("before the last step: %v elements, %d keys counted, %d listed", n, all, keys)
+			}
+			if len(between) > 0 {
+				between[0]()
+				between = between[1:]
+			}
+			return err
+		}))
+		expiry := time.Now().Add(time.Hour).UnixMilli()
+		must(0, send(t.Context(), db, loader.InstallCommand(key, sum, expiry, false)))
+		if n, at := run(t, db, words("LLEN", "jobs")), run(t, db, words("PEXPIRETIME", "jobs")); n != int64(1200) || at != expiry {
+			t.Errorf("%v elements, which expire at %v", n, at)
+		}
+	})
+}
+
+func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		n := startNode(t, 1)
+		key, steps, gone := []byte("jobs"), 0, errors.New("the client is gone")
+		var next [][]byte
+		_, err := loader.Stage(key, longList(1000), func(args [][]byte) error {
+			if steps++; steps == 3 {
+				next = args
+				return gone
+			}
+			return send(t.Context(), n.db, args)
+		})
+		if err != gone || n.Facts().Memory.UsedBytes < 400_000 {
+			t.Fatalf("%v with %d bytes", err, n.Facts().Memory.UsedBytes)
+		}
+		value, buffer := database.StagingKeys(key)
+		for _, hidden := range []string{string(value), string(buffer)} {
+			_, read := n.db.Do(t.Context(), "TYPE", hidden)
+			_, written := n.db.Put(t.Context(), hidden, nil)
+			_, wrapped := n.db.Do(t.Context(), "VEGA", "EXEC", 1, "k", "*", 2, "TYPE", hidden)
+			if !errors.Is(read, client.ErrInvalidArgument) || !errors.Is(written, client.ErrInvalidArgument) || wrapped == nil {
+				t.Errorf("a client has reached %q: %v, %v, %v", hidden, read, written, wrapped)
+			}
+		}
+		conn := dial(t, n.Addr())
+		must(conn.Do("ACL", "SETUSER", "writer", "on", ">password", "~*", "+@write"))
+		must(conn.Do("AUTH", "writer", "password"))
+		if _, err := conn.Do("VEGA", "STAGE", "k", "0", ""); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
+			t.Errorf("a chunk of a user who is no administrator: %v", err)
+		}
+		time.Sleep(command.StagingLifetime)
+		suite.Eventually(t, "the memory is free", func() bool { return n.Facts().Memory.UsedBytes < 100_000 })
+		if err := send(t.Context(), n.db, next); !strings.HasPrefix(fmt.Sprint(err), "-TRYAGAIN") {
+			t.Errorf("a late chunk: %v", err)
+		}
+	})
+}
+
+func TestPutBack_FillsMostOfTheMemoryWithOneValueOrLeavesNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, policy := range []string{"noeviction", "volatile-ttl"} {
+			_, db := start(t, 1, 1, func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, policy })
+			store := func(elements int) (err error) {
+				r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
+				failed := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, refusal error) { err = refusal })
+				return errors.Join(err, failed)
+			}
+			if err := store(6000); err == nil || must(db.Count(t.Context())) != 0 {
+				t.Errorf("%s: a value above the limit: %v", policy, err)
+			}
+			suite.EventuallySucceeds(t, func() error { return store(2800) })
+		}
+	})
+}
+
+func TestUndo_CountsNoErrorsWhenItSucceeds(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster, db := start(t, 4, 4) // each partition is missing on one node
+		fill(t, db, 50)
+		for _, n := range cluster.Nodes() {
+			must(0, n.Snapshot(t.Context()))
+		}
+		run(t, db, words("FLUSHALL"))
+		past := must(undo.Open(t.Context(), db))
+		plan := must(past.Plan(t.Context(), must(past.Events(t.Context()))[0].Before()))
+		must(plan.Write(t.Context(), backup.Local(vfs.NewMem(), "/b"), undo.Selection{}, backup.Options{}))
+		time.Sleep(2 * time.Second) // connections publish their counters
+		for _, n := range cluster.Nodes() {
+			for _, c := range n.Facts().Commands {
+				if strings.Contains(c.Name, "HISTORY") && c.Errors > 0 {
+					t.Errorf("%+v", c)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,189 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// tokens checks that the fencing tokens of a lock rise.
+type tokens struct {
+	*testing.T
+	last uint64
+}
+
+// take takes and releases the lock, so no backup has its key.
+func (k *tokens) take(db *client.Client, when string) {
+	k.Helper()
+	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
+	must(db.Delete(k.Context(), "lock", client.IfVersion(token)))
+	if token <= k.last || token >= 1<<53 {
+		k.Errorf("%s: the token %d follows %d", when, token, k.last)
+	}
+	k.last = token
+}
+
+func TestVersions_RiseAfterASwitchAndAPromotion(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, first := start(t, 1, 1)
+		_, second := start(t, 3, 4)
+		_, third := start(t, 1, 2)
+		k := tokens{T: t}
+		for range 100 {
+			k.take(first, "at the start")
+		}
+		startFollower(t, &standby.Follower{Source: first, Target: second}).await()
+		must(standby.Switch(t.Context(), first, second, time.Minute))
+		k.take(second, "after the switch")
+
+		f := startFollower(t, &standby.Follower{Source: second, Target: third})
+		f.await()
+		must(loader.Announce(t.Context(), second, "", 1e12)) // as a restore does
+		time.Sleep(time.Second)
+		f.stop()
+		for range 100 {
+			k.take(second, "without a follower")
+		}
+		must(standby.Promote(t.Context(), third, false))
+		k.take(third, "after the promotion")
+	})
+}
+
+func TestVersions_RiseAfterEachImport(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		k := tokens{T: t}
+		db, dir := startNode(t, 1).db, ""
+		for _, source := range []string{"a backup", "a backup of that", "the same backup", "an undo"} {
+			for range 20 {
+				k.take(db, "before "+source)
+			}
+			if source != "the same backup" {
+				dir = t.TempDir()
+			}
+			switch folder := backup.Local(vfs.OS(), dir); source {
+			case "the same backup":
+				time.Sleep(time.Second)
+			case "an undo":
+				plan := must(must(undo.Open(t.Context(), db)).Plan(t.Context(), undo.At(time.Now())))
+				must(plan.Write(t.Context(), folder, undo.Selection{}, backup.Options{}))
+			default:
+				must(backup.Take(t.Context(), db, folder, backup.Options{}))
+			}
+			k.take(db, "after "+source+" was made")
+
+			data := t.TempDir()
+			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, data, 3 }
+			vegadbtest.Stop(t, vegadbtest.Start(t, durable, func(c *vegadb.Config) { c.Import = dir }))
+			db = connect(t, vegadbtest.Start(t, durable).Addr())
+			k.take(db, "after the import of "+source+" and a restart")
+		}
+	})
+}
+
+func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, nodes := range []int{1, 3} {
+			cluster, direct := start(t, nodes, 4)
+			proxy := cluster.Nodes()[0].ProxyAddr()
+			old := must(direct.Put(t.Context(), "k", nil))
+			offset := must(loader.Announce(t.Context(), connect(t, proxy), "test", 1<<40))
+			if _, err := direct.CompareAndPut(t.Context(), "k", old, nil); !errors.Is(err, client.ErrVersionMismatch) {
+				t.Errorf("a version from before the offset: %v", err)
+			}
+			if _, err := loader.Announce(t.Context(), direct, "", wire.MaxVersionOffset+1); err == nil {
+				t.Error("an offset near 2^53 was accepted")
+			}
+			for _, db := range []*client.Client{direct, connect(t, proxy)} {
+				checkVersionRoutes(t, db, uint64(offset))
+			}
+			conn := dial(t, proxy)
+			for _, keys := range [][]string{{"k", "k"}, {"k", "other"}} {
+				must(conn.Do("WATCH", keys[0], keys[1], "absent"))
+				want := fmt.Sprint(must(direct.GetEntry(t.Context(), "k")).Version)
+				for _, args := range [][]string{{"MULTI"}, {"VEGA", "VERSION", "k"}, {"SET", keys[1], "1"}} {
+					must(conn.Do(args...))
+				}
+				if v := must(conn.Do("EXEC")); len(v.Elements) != 2 || string(v.Elements[0].Elements[0].Bulk) != want {
+					t.Errorf("%d nodes: EXEC has returned %+v, want the version %s", nodes, v, want)
+				}
+			}
+		}
+	})
+}
+
+func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
+	ctx := t.Context()
+	watcher := must(db.Watch(ctx, "k"))
+	before := must(db.GetEntry(ctx, "k")).Version
+	var b client.Batch
+	b.CompareAndPut("k", must(db.CompareAndPut(ctx, "k", before, nil)), nil)
+	want := must(db.Batch(ctx, &b))[0].Version
+	if before <= offset || want <= before {
+		t.Fatalf("the version %d follows %d, with the offset %d", want, before, offset)
+	}
+	var changes []client.Change
+	for c, err := range watcher.Changes(ctx) {
+		if changes = append(changes, must(c, err)); len(changes) == 2 {
+			break
+		}
+	}
+	first, second := changes[0], changes[1]
+	number := func(reply any) uint64 { return must(strconv.ParseUint(reply.([]any)[0].(string), 10, 64)) }
+	got := map[string]uint64{
+		"GET":          must(db.GetEntry(ctx, "k", client.WithConsistency(client.SessionReads))).Version,
+		"GETBATCH":     must(db.GetBatch(ctx, []string{"k"}))[0].Version,
+		"WATCH":        second.Version,
+		"VEGA VERSION": number(run(t, db, words("VEGA", "VERSION", "k"))),
+		"a script":     number(run(t, db, words("EVAL", "return redis.call('VEGA', 'VERSION', 'k')", 1, "k"))),
+	}
+	for e := range db.Scan(ctx, client.WithPrefix("k")) {
+		got["SCAN"] = e.Version
+	}
+	for route, version := range got {
+		if version != want {
+			t.Errorf("%s has the version %d, want %d", route, version, want)
+		}
+	}
+	if first.PreviousVersion != before {
+		t.Errorf("a change follows the version %d, want %d", first.PreviousVersion, before)
+	}
+	err := db.Transact(ctx, func(tx *client.Txn) error {
+		tx.Require("k", want)
+		tx.Put("other", nil)
+		return nil
+	})
+	if err != nil {
+		t.Errorf("a transaction with the present version: %v", err)
+	}
+}
+
+func TestVersions_RiseAfterTheImportOfAnArchive(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w, k := newWorld(t), tokens{T: t}
+		old := w.start(t.TempDir())
+		w.set("archive", place)
+		must(loader.Announce(t.Context(), w.db, "", 1<<40))
+		k.take(w.db, "in the old cluster")
+		w.awaitUploads()
+		vegadbtest.Stop(t, old)
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = place + "/" })
+		k.take(w.db, "after the import")
+	})
+}
