@@ -43,18 +43,22 @@ func newDisk(w *World, number int) *disk {
 	return d
 }
 
-// The sizes of disks with featureRetention. Only the second has room for all the history of a run.
+// The sizes of disks with featureRetention. The first has no room for all the history of a run. It
+// can also become too small for the data, so it belongs to the fault kindFull.
 const (
 	tightDisk = 768 << 10
-	roomyDisk = 8 << 20
+	roomyDisk = 16 << 20
 )
 
 // diskBytes returns the size of each disk.
 func (w *World) diskBytes() int64 {
-	if !w.cfg.uses(featureRetention) {
+	switch {
+	case !w.cfg.uses(featureRetention):
 		return unlimited
+	case w.has(kindFull) && !w.calm:
+		return tightDisk
 	}
-	return pick(w.cfg.random(featureRetention), []int64{tightDisk, roomyDisk})
+	return roomyDisk
 }
 
 // use returns the disk for a new process.

@@ -83,7 +83,7 @@ func (l *replay) apply(t *history.Transaction) error {
 			l.split(l.tables[part.Partition], part.Split)
 		}
 	}
-	if t.Partial {
+	if t.Partial && !l.w.mayLoseHistory() { // a reader needs no lost part that has changed nothing
 		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
 	}
 	for _, observe := range l.observers {

@@ -49,10 +49,12 @@ func (l *retention) run(ctx context.Context) {
 	})
 }
 
-func (l *retention) check(ctx context.Context) {
+func (l *retention) check(context.Context) {
 	if l.w.skew != (skew{}) { // the times in the history are not true
 		return
 	}
+	ctx, cancel := timeLimit(time.Minute) // a snapshot that has failed is tried again after half of that
+	defer cancel()
 	l.w.eventually(ctx, "the restore that the status promises", func() error { return l.restoreOldest(ctx) })
 	l.checkErasure()
 }
@@ -68,8 +70,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 		return fmt.Errorf("undo lacks the partitions %v", st.History.Lacking)
 	}
 	now, since := time.Now(), time.UnixMilli(st.History.SinceMs)
-	if w.diskBytes() == roomyDisk && !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) &&
-		since.After(l.writes[0].sent) {
+	if !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have room", now.Sub(since))
 	}
 	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortHistory), l.writes[0].sent.Add(beat)},
