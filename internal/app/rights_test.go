@@ -142,11 +142,11 @@ func exchange(conn *redis.Conn, commands ...[]string) (text string) {
 }
 
 func flatten(v resp.Value) string {
-	text := string(v.Bulk) + " "
+	texts := []string{string(v.Bulk) + " "}
 	for _, e := range v.Elements {
-		text += flatten(e)
+		texts = append(texts, flatten(e))
 	}
-	return text
+	return strings.Join(texts, "")
 }
 
 // way executes a command for one user, and returns the text of its reply.

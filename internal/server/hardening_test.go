@@ -36,16 +36,28 @@ func testUsers(t testing.TB) (users *auth.Manager, path string) {
 	return users, path
 }
 
+// hashes has the hash of each password, because hundreds of tests need the same few.
+var hashes sync.Map
+
+func hashOf(t testing.TB, password string) string {
+	t.Helper()
+	if hash, ok := hashes.Load(password); ok {
+		return hash.(string)
+	}
+	hash, err := auth.HashIterations(password, 10_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hashes.Store(password, hash)
+	return hash
+}
+
 // writeUsers writes a users file from names and what is to be said of them.
 func writeUsers(t testing.TB, path string, users [][2]string) {
 	t.Helper()
 	var text strings.Builder
 	for _, u := range users {
-		hash, err := auth.HashIterations(u[0], 10_000)
-		if err != nil {
-			t.Fatal(err)
-		}
-		fmt.Fprintf(&text, "user %s on %s #%s\n", u[0], u[1], hash)
+		fmt.Fprintf(&text, "user %s on %s #%s\n", u[0], u[1], hashOf(t, u[0]))
 	}
 	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package servercmd
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -14,8 +15,10 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	if err := os.WriteFile(file, []byte("max-connections = 9 # few\n"), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(file, link); err != nil {
-		t.Skip(err)
+	if err := os.Symlink(file, link); err != nil && runtime.GOOS == "windows" {
+		t.Skip("Windows allows links only with a privilege:", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	c := config.Default()
 	c.MaxConnections, c.MemoryLimit, c.Partitions = 10, 4<<20, 12 // the others were computed

@@ -99,7 +99,12 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { <-release })
 	frame := make([]byte, 10<<10)
-	suite.Eventually(t, "a full queue", func() bool { return !a.Send(z.id, frame) && a.peerStats(z.id).Connected })
+	suite.Eventually(t, "a full queue", func() bool {
+		for range 20 { // a fifth of the queue: the sockets' buffers must fill first
+			a.Send(z.id, frame)
+		}
+		return !a.Send(z.id, frame) && a.peerStats(z.id).Connected
+	})
 	if s := a.peerStats(z.id); s.Dropped == 0 || s.QueueBytes > 1<<20 {
 		t.Errorf("%+v", s)
 	}

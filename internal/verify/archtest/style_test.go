@@ -77,7 +77,7 @@ func assignsField(s ast.Stmt) bool {
 }
 
 func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
