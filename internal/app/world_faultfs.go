@@ -16,7 +16,7 @@ func (n *Node) enterWorld(o *node.Options) error {
 	socket := os.Getenv(faultfs.Variable)
 	n.logger.Warn(
 		"THIS IS A BUILD FOR TESTS (tag faultfs): its disk and its clock fail on command. Keep no data with it",
-		"version", version.Release, "commanded_by", socket)
+		"version", version.Build(), "commanded_by", socket)
 	if socket == "" || o.Dir == "" {
 		return nil
 	}

@@ -1,5 +1,0 @@
-//go:build !faultfs
-
-package version
-
-const tag = ""
