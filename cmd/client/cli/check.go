@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -267,13 +269,14 @@ func writeHistory(name string, r *checker.Result) error {
 	if err != nil {
 		return err
 	}
+	out := bufio.NewWriter(file) // it keeps the first error for Flush
 	for _, op := range r.History {
-		writeJSON(file, op)
+		writeJSON(out, op)
 	}
 	if r.Transactions != nil {
 		for _, t := range r.Transactions.History {
-			writeJSON(file, t)
+			writeJSON(out, t)
 		}
 	}
-	return file.Close()
+	return errors.Join(out.Flush(), file.Close())
 }
