@@ -135,29 +135,6 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	}
 }
 
-func TestTopology_ClientsThatComputePartitionsAreRefusedAfterASplit(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	topology := threeNodes(8)
-	topology.Firsts = []uint16{0, 100, 200, 300, 400, 500, 600, 700}
-	p.change(topology)
-	for features, want := range map[wire.Features]wire.Status{wire.FeaturePush: wire.UnsupportedVersion, wire.FeaturePush | wire.FeatureSlots: wire.OK} {
-		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: features}
-		if got := parseServerHello(t, h.connect().send(string(hello.Append(nil)))); got.Status != want {
-			t.Errorf("features %b: %+v", features, got)
-		}
-	}
-	// Those that were connected before the split are closed, so that they connect again and learn why.
-	whole := topology
-	whole.Firsts = nil
-	p.change(whole)
-	c, _ := h.connectPushed()
-	p.change(topology)
-	h.srv.native.PushToAll()
-	if c.bring(); !c.ses.Closing {
-		t.Error("a client that cannot read the new topology stays connected")
-	}
-}
-
 // connectPushed opens a native session that wants topologies pushed.
 func (h *harness) connectPushed() (*testConn, wire.ServerHello) {
 	c := h.connect()

@@ -62,7 +62,7 @@ type Topology struct {
 	Nodes      []TopologyNode      `json:"nodes"`
 	Partitions []TopologyPartition `json:"partitions"`
 	// Firsts is the first slot of each partition. Without it, partition p contains the slots s with
-	// s*len(Partitions)/16384 == p. A client that announces FeatureSlots must understand it.
+	// s*len(Partitions)/16384 == p.
 	Firsts []uint16 `json:"firsts,omitempty"`
 	// Standby is set while the cluster refuses the writes of clients, and takes those of another cluster.
 	Standby bool `json:"standby,omitempty"`

@@ -35,10 +35,6 @@ const (
 	// FeatureSessions: the server supports sessions (FlagSession), so that a repeated write takes effect
 	// only once.
 	FeatureSessions Features = 1 << 1
-	// FeatureSlots: the client understands a topology with first slots (Topology.Firsts).
-	FeatureSlots Features = 1 << 2
-	// FeatureCoordinator: the client understands the status NeedsCoordinator.
-	FeatureCoordinator Features = 1 << 3
 )
 
 // ClientHello is the first message of a client.

@@ -45,10 +45,9 @@ const (
 	Internal       Status = 49
 	ReadOnly       Status = 50
 
-	NotLeader      Status = 64
-	WrongEpoch     Status = 65
-	SessionExpired Status = 66
-	// NeedsCoordinator is only sent to clients with FeatureCoordinator.
+	NotLeader        Status = 64
+	WrongEpoch       Status = 65
+	SessionExpired   Status = 66
 	NeedsCoordinator Status = 67
 )
 

@@ -18,10 +18,7 @@ type frontEnd struct {
 
 	push          atomic.Pointer[push] // nil: the client wants no topologies
 	handshakeDone bool                 // the handshake is complete
-	readsSlots    bool                 // the client has wire.FeatureSlots
-	// knowsCoordinator is set if the client has wire.FeatureCoordinator.
-	knowsCoordinator bool
-	backups          int // BACKUP requests in progress
+	backups       int                  // BACKUP requests in progress
 
 	// Of the present request.
 	req   wire.Request

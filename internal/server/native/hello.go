@@ -109,19 +109,7 @@ func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 }
 
 // serverFeatures are the optional features of this server.
-const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureSlots | wire.FeatureCoordinator
-
-// errOldClient is for clients that compute the partition of a key. They would send keys to the
-// wrong nodes, and mix up the log indexes of partitions.
-var errOldClient = wire.NewError(wire.UnsupportedVersion,
-	"partitions of this cluster were split, which this client does not understand: "+
-		"upgrade it, or connect to a proxy port")
-
-// understands reports whether the client finds the right partitions with a topology. With a single
-// node, it does not matter.
-func (s *frontEnd) understands(t *wire.Topology) bool {
-	return s.readsSlots || len(t.Firsts) == 0 || len(t.Nodes) == 1
-}
+const serverFeatures = wire.FeaturePush | wire.FeatureSessions
 
 // acceptHello completes the handshake.
 func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
@@ -132,13 +120,6 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 	}
 	nodeID, clusterID := s.shared.Identity()
 	topology, version := s.conn.Topology()
-	s.knowsCoordinator = hello.Features&wire.FeatureCoordinator != 0
-	s.readsSlots = hello.Features&wire.FeatureSlots != 0
-	if !s.understands(topology) {
-		s.refuseHello(errOldClient)
-		s.conn.Fail(metrics.ClosedRefused, errOldClient)
-		return
-	}
 	s.handshakeDone = true
 	s.conn.Status.LoggedIn.Store(true)
 	reply := wire.ServerHello{

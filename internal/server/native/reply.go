@@ -123,9 +123,6 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		return
 	}
 	status, text := request.StatusOf(err)
-	if status == wire.NeedsCoordinator && !s.knowsCoordinator {
-		status, text = request.StatusOf(request.ErrOnePartition)
-	}
 	if moved, ok := errors.AsType[*request.MovedError](err); ok {
 		s.conn.Out.Buf = wire.AppendNotLeader(s.conn.Out.Buf, id.id, moved.Address, id.epoch, text)
 		return

@@ -23,9 +23,6 @@ func serveTopology(s *frontEnd, req *wire.Request) error {
 		return err
 	}
 	t, version := s.conn.Topology()
-	if !s.understands(t) {
-		return errOldClient
-	}
 	if p := s.push.Load(); p != nil {
 		p.version.Store(version)
 	}
@@ -136,10 +133,6 @@ func (s *frontEnd) pushTopology(p *push) {
 	}
 	if s.conn.Login.CurrentUser() == nil {
 		s.conn.Fail(metrics.ClosedRefused, request.ErrUserRemoved)
-		return
-	}
-	if !s.understands(t) {
-		s.conn.Fail(metrics.ClosedRefused, errOldClient) // when it connects again, it learns why
 		return
 	}
 	p.version.Store(version)

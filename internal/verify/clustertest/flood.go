@@ -36,7 +36,6 @@ func (n *Node) Flood(
 
 func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
-	hello.Features = wire.FeatureSlots // else a cluster with a split refuses it
 	out := hello.Append(nil)
 	for i := range count {
 		r := request(i)
