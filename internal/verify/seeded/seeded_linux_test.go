@@ -1,3 +1,5 @@
+//go:build simulator || long
+
 package seeded_test
 
 import (
@@ -7,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -17,10 +18,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if runtime.GOOS != "linux" {
-		fmt.Println("seeded programs need Linux")
-		return
-	}
 	dir, err := os.MkdirTemp("", "seeded")
 	if err != nil {
 		panic(err)

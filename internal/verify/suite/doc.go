@@ -10,6 +10,9 @@
 // A test that cannot be made quick is in a file with the build tag long. Its feature also needs a
 // quick test, at a lower level or with fewer nodes.
 //
+// A test that runs the simulator has the constraint `simulator || long`, because it first compiles
+// the standard library and the server once more. Continuous integration runs these tests, too.
+//
 // A test that waits for an election or a timeout belongs on a simulated clock (package bubble). If it
 // needs real sockets or processes, it calls t.Parallel, and its package's TestMain calls [Overlap].
 package suite

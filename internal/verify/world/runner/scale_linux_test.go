@@ -1,10 +1,10 @@
-//go:build scale
+//go:build scale && (simulator || long)
 
 package runner
 
 import "testing"
 
-// `go test -v -timeout 0 -tags scale -run Scale_ ./internal/verify/world/runner` runs this test.
+// `go test -v -timeout 0 -tags simulator,scale -run Scale_ ./internal/verify/world/runner` runs this test.
 // It needs about ten minutes and up to 14 GiB.
 func TestScale_IdleCostAmong100NodesIsAtMostTwiceThatAmong10(t *testing.T) {
 	small, large := pass(t, 1, "-scale -nodes 10"), pass(t, 1, "-scale -nodes 100")

@@ -1,3 +1,5 @@
+//go:build simulator || long
+
 package runner
 
 import (
