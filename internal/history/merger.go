@@ -9,7 +9,8 @@ import (
 // Transaction is a whole write: one record, or all records of a batch.
 type Transaction struct {
 	Parts []Part // in ascending order of partitions
-	// Partial is set if other parts are before the position at which the Merger began.
+	// Partial is set if other parts are before the position at which the Merger began, or had no ops and are
+	// no longer kept.
 	Partial bool
 }
 

@@ -42,12 +42,11 @@ func (f *Follower) begin(ctx context.Context, t *target) error {
 		f.tell("continuing after %s", timeOf(t.state.CompleteMs).UTC().Format(time.RFC3339))
 		return nil
 	}
-	mayDelete := own || f.Replace
 	err = t.retry(ctx, func() error {
-		if err := f.checkClusters(ctx); err != nil {
+		if err := f.checkClusters(ctx); err != nil || own { // so a standby with a lost node gets its copy
 			return err
 		}
-		return f.makeStandby(ctx, role.Promoted, mayDelete)
+		return f.makeStandby(ctx, role.Promoted)
 	})
 	if err != nil {
 		return err
@@ -92,8 +91,8 @@ func (f *Follower) checkClusters(ctx context.Context) error {
 
 // makeStandby lets the target refuse writes. wasPromoted is its state at the Follower's start: Replace does not
 // hold for a later promotion, which is likely while the Follower waits for a lost source.
-func (f *Follower) makeStandby(ctx context.Context, wasPromoted, mayDelete bool) error {
-	if !mayDelete {
+func (f *Follower) makeStandby(ctx context.Context, wasPromoted bool) error {
+	if !f.Replace {
 		if err := checkEmpty(ctx, f.Target); err != nil {
 			return err
 		}
@@ -105,7 +104,7 @@ func (f *Follower) makeStandby(ctx context.Context, wasPromoted, mayDelete bool)
 	if err == nil {
 		_, err = adminAll(ctx, f.Target, on)
 	}
-	if err != nil || mayDelete {
+	if err != nil || f.Replace {
 		return err
 	}
 	err = checkEmpty(ctx, f.Target)

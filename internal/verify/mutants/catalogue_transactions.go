@@ -79,6 +79,8 @@ var acrossPartitions = []entry{
 		"server", "TestSecondStep_FindsEachChangeSinceTheFirst"},
 	{mutant.TornHistory, "the records of a batch do not name each other", "recorder `Track.Apply`",
 		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart"},
+	{mutant.SameTimeline, "a single node stays on its timeline after a start", "node `soloWriter.needsTimeline`",
+		"../test/tools", "TestPosition_IsRefusedOnlyIfItsWritesWereSetBack"},
 	{mutant.FutureBase, "a restore begins with a base after its target", "undo `Target.allows`",
 		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut"},
 	{mutant.LateBase, "a restore keeps a base with a part of a later transaction", "undo `Plan.cut`",

@@ -97,8 +97,11 @@
 //	watches       a watcher sees each change once and in order, also when it continues from a position
 //	feed          the history, replayed, tears no transaction and ends with the data of the cluster. A change feed has
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap
-//	undo          with serial, and transfers of a bank: restore points, and states of the replayed history as a standby
-//	              shows them, are prefixes of a serial order. They have no later write, and lack no earlier one
+//	undo          with serial, and transfers of a bank: restore points are prefixes of a serial order. They have no
+//	              later write, and lack no earlier one
+//	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
+//	              data of the first cluster
+//	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it
 //	retention     on small disks, the oldest moment that the status promises is restored, and with enough room it is as
 //	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key

@@ -24,6 +24,8 @@ const (
 	featureFeed         = "feed"
 	featureUndo         = "undo"      // only with serial
 	featureBackups      = "backups"   // and a restore into a second cluster
+	featureStandby      = "standby"   // a second cluster follows, and is promoted at the end
+	featureRewind       = "rewind"    // at the end, all disks are set back to copies: see rewind.go
 	featureCache        = "cache"     // and a small memory limit with eviction
 	featureRetention    = "retention" // and small disks with a short history
 )
@@ -53,6 +55,8 @@ var workloadFeatures = []feature{
 	{featureBackups, 8, ""},
 	{featureCache, 8, "settings,large,expiry,backups,serial,databases"},
 	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache"},
+	{featureStandby, 5, "large,limits,wrong-clock,cache,retention"},
+	{featureRewind, 5, "everysec,never,retention"},
 }
 
 // small is a cluster with little to do besides its workloads.
@@ -90,6 +94,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.EvictsNewest:       small + "-faults none -features cache",
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
 	mutant.TornHistory:        across + "-faults none -features feed",
+	mutant.SameTimeline:       "-nodes 1 -clients 3 -faults none -features rewind",
 	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
 	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
 	mutant.ShareFirst:         small + "-faults none -features retention",

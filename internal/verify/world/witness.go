@@ -49,10 +49,16 @@ func newWitness(w *World) *witness {
 	}
 }
 
+// ignores reports whether the calling goroutine applies another log than the one that the witness knows.
+func (v *witness) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
+
 // Applies implements replica.Witness.
 func (v *witness) Applies(
 	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
+	if v.ignores() {
+		return sink
+	}
 	if v.duration != nil && len(g.Configuration().Voters) > 1 {
 		time.Sleep(v.duration(entry))
 	}
@@ -120,7 +126,7 @@ func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
 
 // Advances implements replica.Witness.
 func (v *witness) Advances(g *replica.Group, index, _ uint64, conf *replica.Configuration) {
-	if conf != nil {
+	if conf != nil && !v.ignores() {
 		v.w.reconfigures(g.ID(), conf)
 	}
 	o := v.open[g]

@@ -26,9 +26,10 @@ type workload interface {
 type workloads struct {
 	all     []workload
 	running sync.WaitGroup
-	serial  *serial  // nil: the run does not have it
-	logins  *logins  // nil: the run has no users, or its clients have not begun
-	backups *backups // nil: the run takes none
+	serial  *serial     // nil: the run does not have it
+	logins  *logins     // nil: the run has no users, or its clients have not begun
+	standby *secondSite // nil: the run has none
+	backups *backups    // nil: the run takes none
 }
 
 // startWorkloads starts the workloads of the run's features.
@@ -39,11 +40,6 @@ func (w *World) startWorkloads(ctx context.Context) {
 	}
 	book := sync.OnceValue(func() *ledger {
 		l := newLedger(w)
-		start(l)
-		return l
-	})
-	replayed := sync.OnceValue(func() *replay {
-		l := newReplay(w)
 		start(l)
 		return l
 	})
@@ -85,10 +81,16 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureWatches:
 			start(&watches{ledger: book()})
 		case featureFeed:
-			start(newFeed(replayed()))
+			replayed := newReplay(w)
+			start(replayed)
+			start(newFeed(replayed))
 		case featureUndo:
 			if w.cfg.uses(featureSerial) {
-				start(newPasts(replayed()))
+				start(&pasts{user: w.newUser(name, 2), began: w.rec.Now()})
+			}
+		case featureStandby:
+			if l := w.workloads.standby; l != nil && l.target != nil {
+				start(l)
 			}
 		case featureRetention:
 			start(&retention{user: w.newUser(name, 0)})

@@ -14,65 +14,20 @@ import (
 )
 
 // pasts is a workload that checks earlier states of the workload serial: restore points, which it makes at the end
-// of the run, and states of the replayed history, which it copies during the faults.
+// of the run.
 type pasts struct {
 	*user
-	replay       *replay
 	settling     checker.Settling
 	began, ended time.Duration // of the work
-	transactions int           // that were replayed during the work
-	copies       []shown
 }
 
-// shown is a state that a standby could have shown.
-type shown struct {
-	state    checker.State
-	at       time.Duration
-	complete time.Duration // see history.Merger.Complete
-}
-
-const (
-	pointsPerRun = 3
-	copiesPerRun = 6
-)
-
-func newPasts(r *replay) *pasts {
-	l := &pasts{user: r.w.newUser(featureUndo, 2), replay: r, began: r.w.rec.Now()}
-	r.observers = append(r.observers, l.sample)
-	return l
-}
+const pointsPerRun = 3
 
 func (l *pasts) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 300) {
 		l.settling.Observe(ctx, l.client, l.w.rec.Now)
 	}
 	l.ended = l.w.rec.Now()
-}
-
-// sample keeps random states of the replayed history (reservoir sampling).
-func (l *pasts) sample() error {
-	if l.ended != 0 {
-		return nil
-	}
-	l.transactions++
-	place := l.rng.IntN(l.transactions)
-	if place >= copiesPerRun {
-		return nil
-	}
-	s := shown{checker.State{}, l.w.rec.Now(), time.UnixMilli(l.replay.merger.Complete()).Sub(l.w.began)}
-	for _, key := range l.w.workloads.serial.txns.Keys() {
-		if e, found := l.replay.find(key); found {
-			if err := s.state.Add(e); err != nil {
-				return err
-			}
-		}
-	}
-	if len(l.copies) < copiesPerRun {
-		l.copies = append(l.copies, s)
-	} else {
-		l.copies[place] = s
-	}
-	return nil
 }
 
 // clockError returns how much a time in the history may differ from the true one.
@@ -84,13 +39,7 @@ func (l *pasts) clockError() time.Duration {
 }
 
 func (l *pasts) check(ctx context.Context) {
-	w, txns := l.w, l.w.workloads.serial.txns
-	for _, s := range l.copies {
-		if err := txns.CheckPrefix(s.state, s.complete-l.clockError(), s.at); err != nil {
-			w.fail("the replayed history at %v, which is complete up to %v: %v", s.at, s.complete, err)
-		}
-		w.happened("undo: states of a standby")
-	}
+	w := l.w
 	var past *undo.Past
 	opened := w.eventually(ctx, "the list of bases", func() (err error) {
 		past, err = undo.Open(ctx, l.client)

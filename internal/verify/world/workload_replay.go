@@ -21,7 +21,7 @@ import (
 )
 
 // replay is a workload that replays the history of the cluster, with the writes of all other workloads, on tables
-// of its own, as a standby does. These must end with the cluster's data.
+// of its own. These must end with the cluster's data.
 type replay struct {
 	*user
 	source  *client.History

@@ -39,16 +39,8 @@ func (w *World) restoreElsewhere() {
 		return
 	}
 	w.phase("restore")
-	cfg := w.cfg
-	cfg.Seed = ^cfg.Seed
-	cfg.Nodes = pick(l.rng, []int{1, 3})
-	cfg.Partitions = from.Partitions%3 + 1
-	cfg.Clients = 1
-	cfg.Features, cfg.EveryMs = "none", 200
 	raftloop.TheWitness, exchange.TheWitness = nil, nil // events are recorded for the first cluster only
-	second := newWorld(cfg)
-	second.result = w.result
-	second.restoring = true
+	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
 	defer second.stop()
 	want, _ := l.read(from)
 	large := largeEntries(l.rng)
@@ -58,8 +50,22 @@ func (w *World) restoreElsewhere() {
 				Key: string(e.Key), Value: e.Value, Typed: true, ExpiresAt: time.UnixMilli(e.ExpireAt),
 			}
 		}
-		second.holds(want, from)
+		second.holds(want, from.Files)
+		w.happened("backups: restored")
 	}
+}
+
+// secondWorld returns a cluster that will receive the data of w, with the same kinds of faults.
+func (w *World) secondWorld(nodes, partitions int) *World {
+	cfg := w.cfg
+	cfg.Seed = ^cfg.Seed
+	cfg.Nodes, cfg.Partitions = nodes, partitions
+	cfg.Clients = 1
+	cfg.Features, cfg.EveryMs = "none", 200
+	second := newWorld(cfg)
+	second.result = w.result
+	second.restoring = true
+	return second
 }
 
 // largeElements is the length of the lists of largeEntries. Each needs three chunks of VEGA STAGE.
@@ -153,8 +159,9 @@ func (s *slowRecords) Read(r *loader.Record) (err error) {
 	return err
 }
 
-// holds compares the data of the cluster with the entries of a restore. Its versions must be above the backup's.
-func (w *World) holds(want map[string]client.Entry, from *backup.Backup) {
+// holds compares the data of the cluster with the entries of a restore or of another cluster. Its versions must be
+// above theirs, and above those of the files of a backup.
+func (w *World) holds(want map[string]client.Entry, files []backup.File) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	var got map[string]client.Entry
@@ -164,7 +171,6 @@ func (w *World) holds(want map[string]client.Entry, from *backup.Backup) {
 	}) {
 		return
 	}
-	w.happened("backups: restored")
 	for key, e := range want {
 		g, found := got[key]
 		delete(got, key)
@@ -174,7 +180,8 @@ func (w *World) holds(want map[string]client.Entry, from *backup.Backup) {
 		if !found || !bytes.Equal(g.Value, e.Value) || g.Typed != e.Typed || !g.ExpiresAt.Equal(e.ExpiresAt) {
 			w.fail("the backup has %.300v, and the restored cluster %.300v", fmt.Sprint(e), fmt.Sprint(g))
 		}
-		if slices.ContainsFunc(from.Files, func(f backup.File) bool { return g.Version <= f.Index }) {
+		reached := func(f backup.File) bool { return g.Version <= f.Index }
+		if g.Version <= e.Version || slices.ContainsFunc(files, reached) {
 			w.fail("after a restore, %s has the version %d, which the first cluster has reached", key, g.Version)
 		}
 	}

@@ -46,7 +46,8 @@ type World struct {
 	observer *observer // nil: no events are recorded
 	stage    *stage    // nil: the run has no scenario
 
-	restoring bool // this is the second cluster of a run, which receives a backup of the first
+	restoring bool // this is the second cluster of a run, which receives the data of the first
+	rewound   bool // the disks were set back, so the logs have other entries than the witness has seen
 }
 
 // Run executes a run.
@@ -123,6 +124,7 @@ func (w *World) live() {
 	if !w.born() {
 		return
 	}
+	w.startStandby()
 	w.phase("safety")
 	w.slowEntries()
 	safety, cancel := timeLimit(time.Duration(w.cfg.SafetyMs) * time.Millisecond)
@@ -146,6 +148,8 @@ func (w *World) live() {
 		return
 	}
 	w.end()
+	w.rewind()
+	w.workloads.standby.promote()
 }
 
 // end checks the workloads and the replicas of a settled cluster.
@@ -178,6 +182,10 @@ func (w *World) ready() bool {
 // stop stops everything, so that the judgement of the history takes no time of the nodes.
 func (w *World) stop() {
 	w.result.Figures.SimulatedMs += time.Since(w.began).Milliseconds()
+	if l := w.workloads.standby; l != nil {
+		l.stop()
+		l.second.stop()
+	}
 	for _, c := range w.clients {
 		if c.client != nil {
 			c.client.Close()

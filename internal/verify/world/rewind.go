@@ -1,0 +1,98 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+const rewoundKey = "rewound"
+
+// rewind sets all machines back to copies of their disks, as an operator does with snapshots of volumes. The logs
+// then give their indexes to other writes. A feed from before the copies must go on with exactly the new writes,
+// and one that has seen a lost write must end with an error.
+func (w *World) rewind() {
+	if !w.cfg.uses(featureRewind) || w.has(kindDamage) || len(w.result.Broken) > 0 { // a start may find old damage
+		return
+	}
+	w.phase("rewind")
+	u := w.newUser(featureRewind, 0)
+	ctx, cancel := w.liveness()
+	defer cancel()
+	feed, err := u.client.Feed(ctx)
+	if err != nil {
+		w.fail("a feed cannot begin: %v", err)
+		return
+	}
+	before := feed.Position()
+	copies := map[*machine]*vfs.Mem{}
+	for _, m := range w.present() {
+		copies[m] = m.disk.mem.CrashClone(oldRand(u.rng.Int64()))
+	}
+	lost, err := u.readCounts(ctx, before, u.count(ctx, 1+u.rng.IntN(4)))
+	if err != nil {
+		w.fail("a feed before the rewind: %v", err)
+		return
+	}
+
+	w.rewound = true
+	for _, m := range w.present() {
+		m.cutPower()
+		m.disk.mem = copies[m]
+		m.start()
+	}
+	ctx, cancel = w.liveness()
+	defer cancel()
+	if !w.ready() {
+		return
+	}
+	last := u.count(ctx, 1+u.rng.IntN(8))
+	if _, err := u.readCounts(ctx, before, last); err != nil {
+		w.fail("a feed from before the copies of the disks: %v", err)
+	}
+	if _, err := u.readCounts(ctx, lost, -1); !errors.Is(err, client.ErrOtherTimeline) {
+		w.fail("a feed that has seen lost writes gets: %v", err)
+	}
+	w.happened("rewinds")
+}
+
+// count increments rewoundKey some times, and returns its value.
+func (u *user) count(ctx context.Context, times int) (value int64) {
+	for range times {
+		u.w.eventually(ctx, "a write", func() (err error) {
+			value, err = u.client.Increment(ctx, rewoundKey, 1)
+			return err
+		})
+	}
+	return value
+}
+
+// readCounts reads the values of rewoundKey from 1 to last in a feed, and returns the position after them.
+func (u *user) readCounts(ctx context.Context, position string, last int64) (string, error) {
+	feed, err := u.client.Feed(ctx, client.After(position))
+	if err != nil {
+		return "", err
+	}
+	var seen int64
+	for t, err := range feed.Transactions(ctx) {
+		if err != nil {
+			return "", err
+		}
+		if c := t.Commands[0]; len(c.Keys) == 1 && c.Keys[0] == rewoundKey {
+			seen++
+			if value := string(c.Args[2]); value != strconv.FormatInt(seen, 10) {
+				return "", fmt.Errorf("the value %s in the place of %d", value, seen)
+			}
+		}
+		if seen == last {
+			break
+		}
+	}
+	return feed.Position(), nil
+}
