@@ -117,10 +117,11 @@ func (t *narrator) valueAt(n *nodeView) string {
 }
 
 // dropLostChanges forgets the changes that a new leader does not have, for example after a power
-// cut without fsync. Their indexes go to other entries, beginning with the leader's empty one.
+// cut without fsync. Their indexes go to other entries, beginning with the leader's first two:
+// the empty one, and that of its timeline.
 func (t *narrator) dropLostChanges(leader *world.Replica) {
 	if t.story.Nodes > 1 {
-		t.changes = slices.DeleteFunc(t.changes, func(c world.Applied) bool { return c.Index >= leader.Last })
+		t.changes = slices.DeleteFunc(t.changes, func(c world.Applied) bool { return c.Index+1 >= leader.Last })
 	}
 }
 
