@@ -72,7 +72,7 @@ func (a *Applier) recordKeyed(existed bool) {
 		return
 	}
 	removed := o.code == opDelete || o.code == opExpire && r.ExpireAt == 0 || Expired(r.ExpireAt, a.now)
-	if removed && (!existed || database.IsStaging(o.key)) {
+	if removed && !existed {
 		return
 	}
 	e := a.noteChange()

@@ -73,6 +73,8 @@ func (s *sample) refill(n *Node, policy *evictionPolicy, from []*Partition, need
 			switch {
 			case locks != nil && locks.HasKey(c.Key):
 				return
+			case database.IsStaging(c.Key): // its client is still writing it, or it expires soon
+				return
 			case !leads:
 			case p.splitting.Load() > 0 && n.Partition(c.Key) != p: // the new partition has it, too
 				return
@@ -97,8 +99,6 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	switch {
 	case command.Expired(c.ExpireAt, now):
 		return math.Inf(-1)
-	case database.IsStaging(c.Key): // it has an early expiry, but its client is still writing it
-		return math.MaxFloat64
 	case p.order == "random":
 		return rand.Float64()
 	case p.order == "ttl":

@@ -211,7 +211,7 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 	})
 }
 
-func TestPutBack_FillsMostOfTheMemoryWithOneValueOrLeavesNothing(t *testing.T) {
+func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, policy := range []string{"noeviction", "volatile-ttl"} {
@@ -221,10 +221,15 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrLeavesNothing(t *testing.T) {
 				failed := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, refusal error) { err = refusal })
 				return errors.Join(err, failed)
 			}
-			if err := store(6000); err == nil || must(db.Count(t.Context())) != 0 {
-				t.Errorf("%s: a value above the limit: %v", policy, err)
+			run(t, db, words("RPUSH", "jobs", "old"))
+			if err := store(6000); err == nil || run(t, db, words("LLEN", "jobs")) != int64(1) {
+				t.Errorf("%s: a value above the limit has replaced the old one: %v", policy, err)
 			}
-			suite.EventuallySucceeds(t, func() error { return store(2800) })
+			for _, elements := range []int{2800, 2801} { // the second one has no room beside the first
+				if err := store(elements); err != nil || run(t, db, words("LLEN", "jobs")) != int64(elements) {
+					t.Errorf("%s, %d elements: %v", policy, elements, err)
+				}
+			}
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 // errNotStaged has the code of an error that a new attempt can mend. It is shared, so never change it.
 var errNotStaged = resp.NewError("TRYAGAIN",
-	"the staged value has expired, is invalid, or was removed by a flush, an eviction or another client")
+	"the staged value has expired, is invalid, or was removed by a flush or another client")
 
 func doStage(c *command.Call) {
 	sum, ok := resp.ParseInt(c.Args[3])

@@ -81,7 +81,7 @@ func (h *Hub) Close() {
 
 // KeyChanged reports a change in one of this node's replicas. The key's stripe is locked.
 func (h *Hub) KeyChanged(c *store.Change) {
-	if database.IsStaging(c.Key) { // it has expired, or was evicted
+	if database.IsStaging(c.Key) { // it has expired
 		return
 	}
 	if invalidates(c.Class) {

@@ -3,6 +3,7 @@ package loader
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -61,7 +62,8 @@ func InstallCommand(key []byte, sum, expireAt int64, ifAbsent bool) [][]byte {
 const discardTimeout = 2 * time.Second
 
 // storeStaged stores a record that does not fit into a batch. Other clients see the old value
-// or the new one, with its expiry. After an error it can be called again.
+// or the new one, with its expiry. Only if the memory cannot hold both, the key is absent in between. After an
+// error it can be called again.
 func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) (err error) {
 	v := &rdb.Value{Text: r.Value}
 	if r.Typed {
@@ -75,14 +77,22 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return resp.ServerError(err.Error())
 	}
 	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+	unsent := len(r.Value) // about
 	sum, err := Stage(r.Key, v, func(args [][]byte) error {
 		k.do(false, args)
+		unsent -= chunkBytes
 		return k.err
 	})
 	if err != nil {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 		defer cancel()
 		_, _ = db.DoKey(cleanup, r.Key, InstallCommand(r.Key, 0, 0, true), false, 2)
+		if errors.Is(err, client.ErrMemoryLimit) && !ifAbsent && deleteIfLarger(ctx, db, r.Key, unsent) {
+			if err := storeStaged(ctx, db, r, false); err != nil {
+				return fmt.Errorf("%w; its old value was deleted to make room", err)
+			}
+			return nil
+		}
 		return fmt.Errorf("stage the large value of %.64q: %w", r.Key, err)
 	}
 	expireAt := r.ExpireAt
@@ -94,4 +104,11 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return ErrPresent
 	}
 	return k.err
+}
+
+// deleteIfLarger deletes a key if that frees more than so many bytes, and reports whether it did.
+func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, bytes int) bool {
+	k := &remoteKey{ctx: ctx, db: db, key: key}
+	usage := k.do(true, [][]byte{[]byte("MEMORY"), []byte("USAGE"), key})
+	return usage.N > int64(max(bytes, chunkBytes)) && k.do(false, [][]byte{[]byte("DEL"), key}).N == 1
 }

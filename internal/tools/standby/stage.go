@@ -16,8 +16,8 @@ import (
 // A value that is larger than a group goes ahead in chunks (loader.Stage), and its group only installs it.
 //
 // VEGA REPLAY does not report the results of ops, so an install must never fail. It cannot: each chunk is a group
-// of its own, so no other Follower comes between them. A standby evicts nothing. And the staged value does not
-// expire, because the standby's log time stays behind the time of the chunks.
+// of its own, so no other Follower comes between them. And the staged value does not expire,
+// because the standby's log time stays behind the time of the chunks.
 
 // stage sends the value in a payload of DUMP, and appends the op that installs it to ops. Commit them before the
 // next call. now is a time in unix ms that the standby's log time does not pass meanwhile. divisible is as

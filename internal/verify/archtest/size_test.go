@@ -35,7 +35,7 @@ var ceilings = map[string]int{
 	"internal/script":   44_700,
 	"internal/server":   142_550,
 	"internal/storage":  86_000,
-	"internal/tools":    120_600,
+	"internal/tools":    120_750,
 	"internal/types":    105_550,
 	"internal/verify":   127_150,
 	"packaging":         50,
