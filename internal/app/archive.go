@@ -33,7 +33,8 @@ func (n *archivedNode) OpenBase(
 	ctx context.Context, partition int, atLeast uint64,
 ) (archive.Base, snapshot.File, error) {
 	b, err := n.Node.OpenBase(ctx, partition, atLeast)
-	return archive.Base{Base: b.Base, Needs: b.Needs, Bytes: b.Info.Bytes, Entries: b.Info.Entries}, b.File, err
+	base := archive.Base{Base: b.Base, Needs: b.Needs, Raft: b.Info.Raft, Bytes: b.Info.Bytes, Entries: b.Info.Entries}
+	return base, b.File, err
 }
 
 func (n *archivedNode) Process() archive.Process {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -167,10 +168,11 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 
 // A base of partition 1 has its part of a transaction. The other part is lost with the nodes.
 func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
-	for _, nodes := range []int{1, 2} {
-		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
+		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
-			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore).Addrs()...)
+			cluster := vegadbtest.StartCluster(t, nodes, w.useStore)
+			w.connect(cluster.Addrs()...)
 			w.set("archive", place)
 			w.awaitUploads()
 			suite.EventuallySucceeds(w, func() error { return w.tryWrite("whole") })
@@ -182,12 +184,16 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 			})
 			w.refuse("p00000")
 			suite.EventuallySucceeds(w, func() error { return w.tryWrite("torn") })
+			if name == "a node joins" {
+				must(cluster.Add())
+				must(0, cluster.WaitSettled(t.Context()))
+			}
 			written := time.Now().Add(traffic.ClockError).UnixMilli()
 			w.set("archive-keep", "1s")
 			suite.EventuallySucceeds(w, func() error {
 				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a base needs new records
-				isNew := func(b history.Base) bool { return b.Partition == 1 && b.Time > written }
-				if !slices.ContainsFunc(w.open().Bases, isNew) {
+				isNew := func(f file) bool { return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written }
+				if !slices.ContainsFunc(w.files(1, ".base"), isNew) {
 					return errors.New("partition 1 has no new base")
 				}
 				return nil
@@ -263,6 +269,14 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 		}
 		vegadbtest.Stop(t, node)
 		objects := w.files(1, ".records")
+		newest, named := objects[len(objects)-1], must(w.dir.Sub("progress").List())[0]
+		for text, f := range map[string]file{"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named}} {
+			content := f.read()
+			must(0, f.dir.Remove(f.name))
+			w.expectError(w.problems(), text)
+			f.replace(content)
+		}
+
 		f := objects[len(objects)-2]
 		content := f.read()
 		for name, damaged := range map[string][]byte{
@@ -428,9 +442,13 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 		"snapshot":    func(w *world) { remove(w.files(1, ".snap")[0]) },
 		"records":     func(w *world) { remove(w.files(1, ".records")[0]) },
 		"last object": func(w *world) { remove(w.files(1, ".records")[len(w.files(1, ".records"))-1]) },
-		"functions":   func(w *world) { removeAll(w.dir.Sub("functions")) },
-		"progress":    func(w *world) { removeAll(w.dir.Sub("progress")) },
-		"everything":  func(w *world) { removeAll(w.dir) },
+		"partition": func(w *world) {
+			removeAll(w.dir.Sub("p00001"))
+			remove(file{w.dir, "p00001"})
+		},
+		"functions":  func(w *world) { removeAll(w.dir.Sub("functions")) },
+		"progress":   func(w *world) { removeAll(w.dir.Sub("progress")) },
+		"everything": func(w *world) { removeAll(w.dir) },
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)

@@ -63,7 +63,7 @@ type Node struct {
 
 // Archive describes the node's uploads to the archive.
 type Archive struct {
-	LagSeconds    float64 `json:"lag_seconds" metric:"archive_lag_seconds" help:"Age of the oldest write that the archive may lack, in the partitions that this node leads. Usually up to 1. Only with the setting archive."`
+	LagSeconds    float64 `json:"lag_seconds" metric:"archive_lag_seconds" help:"Age of the oldest write that the archive may lack, in the partitions that this node leads. Usually about 1. Only with the setting archive."`
 	UploadedBytes uint64  `json:"uploaded_bytes_total" metric:"archive_uploaded_bytes_total" help:"Bytes of records and snapshots stored in the archive."`
 	Failures      uint64  `json:"failures_total" metric:"archive_failures_total" help:"Attempts to upload to the archive, or to delete from it, that failed."`
 	Gaps          uint64  `json:"gaps_total" metric:"archive_gaps_total" help:"Times that this node lacked the next records for the archive, or found that it had lost objects."`

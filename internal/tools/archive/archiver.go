@@ -22,6 +22,7 @@ type Node interface {
 	Holder() uint32
 	Process() Process
 	PartitionCount() int
+	Clustered() bool
 	VersionOffset() wire.VersionOffset
 	ArchiveSettings() (place string, keep time.Duration)
 	Led() []int
@@ -77,7 +78,6 @@ type Archiver struct {
 	place    string       // guarded by mu; of the jobs
 	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers
 	heads    map[int]head // guarded by mu; for the next report
-	reported map[int]head // guarded by mu; of the last report
 	counts   Counts       // guarded by mu
 	warnedAt int64        // guarded by mu; unix ms
 }
@@ -97,6 +97,10 @@ type job struct {
 	err   error // of its last round
 	// problem says why the archive cannot be used, however small the lag is.
 	problem string
+
+	// Readers rely on the reports, so the progress of a partition counts only when a report has it.
+	pending  int64 // the value of since after the next report; 0: none
+	reported bool  // since is from a report
 }
 
 // Counts are totals since the node's start.
@@ -189,7 +193,7 @@ func (a *Archiver) turnTo(place string) {
 	} else {
 		a.heads = map[int]head{}
 	}
-	a.place, a.reported = place, nil
+	a.place = place
 	a.jobs = map[int]job{jobOpen: open}
 }
 

@@ -120,6 +120,9 @@ type Base struct {
 	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
 	// with this base is whole if it has reached both Index and Passed of each cursor.
 	Needs history.Position
+	// Raft is set if a replica of a cluster has written it. Needs then lacks the transactions from the time in which
+	// the cluster was a single node.
+	Raft bool
 	// At is a time from which on each state has reached Needs, unix ms.
 	At      int64
 	Bytes   int64

@@ -26,6 +26,7 @@ type head struct {
 	Lineage history.Lineage
 	// Complete is a time in unix ms: each write that was acknowledged before it has an index up to Index.
 	Complete int64
+	Single   bool // the node was not part of a cluster
 }
 
 // has reports whether the log of the head has an index on a timeline. A head without a lineage has every log.

@@ -109,7 +109,7 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		return nil, err
 	}
 	for _, o := range t.objects {
-		t.end, t.complete = o.last, max(t.complete, o.complete)
+		t.end, t.complete = o.last, cmp.Or(o.complete, t.complete)
 	}
 	bases, problems := make([]Base, len(stored.bases)), make([]error, len(stored.bases))
 	err = forEach(ctx, len(bases), func(i int) error {
@@ -122,11 +122,16 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 	})
 	for i := range bases { // without one of them, an older base serves
 		t.end = max(t.end, stored.bases[i].file.index)
-		if problems[i] == nil {
-			t.bases = append(t.bases, bases[i])
-		} else {
+		switch {
+		case problems[i] != nil:
 			r.problems = append(r.problems, problems[i])
+		case bases[i].Raft && !h.Single && r.timeline.endsOnSingleNode(): // it may have a part of a lost transaction
+		default:
+			t.bases = append(t.bases, bases[i])
 		}
+	}
+	if h.Lineage == nil && partition < r.Roots { // a partition that was just split off has none yet
+		r.problems = append(r.problems, fmt.Errorf("%s lacks partition %d", r.folder(progressDir), partition))
 	}
 	if h.Index <= t.end {
 		t.complete = max(t.complete, h.Complete)
@@ -303,19 +308,19 @@ func (r *Reader) OpenBase(_ context.Context, b history.Base) (snapshot.File, err
 }
 
 // Functions returns the newest libraries as the payload of FUNCTION DUMP; nil: there are none.
-func (r *Reader) Functions(context.Context) ([]byte, error) {
-	path := r.timeline.functions()
-	if path == "" { // the report of the leader of partition 0 is missing
-		revisions, err := r.revisions()
+func (r *Reader) Functions(context.Context) (payload []byte, err error) {
+	paths := r.timeline.functions()
+	if len(paths) == 0 { // the report of the leader of partition 0 is missing
+		stored, err := r.revisions()
 		if err != nil {
 			return nil, err
 		}
-		if len(revisions) == 0 {
-			return nil, fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
-		}
-		path = revisions[len(revisions)-1]
+		paths = newestRevision(stored)
 	}
-	payload, err := r.get(path)
+	err = fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
+	for i := 0; i < len(paths) && err != nil; i++ {
+		payload, err = r.get(paths[i])
+	}
 	if len(payload) == 0 {
 		return nil, err
 	}

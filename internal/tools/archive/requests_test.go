@@ -31,6 +31,7 @@ func (*idleNode) Holder() uint32                           { return 1 }
 func (*idleNode) VersionOffset() wire.VersionOffset        { return 0 }
 func (*idleNode) Process() Process                         { return Process{Timeline: 7, Boots: []uint64{1}} }
 func (*idleNode) PartitionCount() int                      { return 1 }
+func (*idleNode) Clustered() bool                          { return false }
 func (*idleNode) Led() []int                               { return []int{0} }
 func (*idleNode) ArchiveSettings() (string, time.Duration) { return "/archive", 1000 * time.Hour }
 func (*idleNode) SyncHistory(context.Context, int) error   { return nil }

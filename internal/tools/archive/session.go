@@ -12,12 +12,15 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
 const (
 	// checkEvery is how often the nodes look for the objects of the newest restore point, and for a fork.
 	checkEvery = 5 * time.Second
+	// reportDelay lets a report follow the uploads of the same second.
+	reportDelay = 200 * time.Millisecond
 	// maxTrimPause is the longest time between two runs of the retention.
 	maxTrimPause = time.Hour
 )
@@ -170,6 +173,9 @@ func (s *session) startNodeJob() {
 	var requests string // the path of the last upload
 	checkedAt := time.Now()
 	s.start(jobNode, s.node.Now(), func() (done bool, err error) {
+		if !s.stops() {
+			timeutil.Sleep(s.ctx, reportDelay)
+		}
 		began := s.node.Now()
 		if time.Since(checkedAt) >= checkEvery {
 			if err := s.checkNodeObjects(); err != nil {
@@ -247,6 +253,7 @@ func (s *session) uploadReport() error {
 	}
 	s.mu.Lock()
 	r.Heads = maps.Clone(s.heads)
+	before := maps.Clone(s.jobs)
 	s.mu.Unlock()
 	// A single node that was set back may differ in one partition only, so a part of its heads would hide the fork.
 	if len(r.Heads) == 0 || len(r.Boots) == 1 && len(r.Heads) < s.node.PartitionCount() {
@@ -257,7 +264,12 @@ func (s *session) uploadReport() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reported = r.Heads
+	for id, j := range s.jobs {
+		if pending := before[id].pending; pending != 0 {
+			j.since, j.reported = pending, true
+			s.jobs[id] = j
+		}
+	}
 	return nil
 }
 

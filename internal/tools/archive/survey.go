@@ -15,7 +15,7 @@ import (
 type surveyor struct {
 	*session
 	healthyAt time.Time                  // of the last survey that has found nothing wrong, or else of the first one
-	heads     map[int]head               // of that survey; nil: there was none
+	sums      map[int]int64              // of each partition's head.Complete in that survey; nil: there was none
 	times     map[history.Timeline]int64 // of its reports
 }
 
@@ -32,12 +32,12 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 
 func (s *surveyor) round() (done bool, err error) {
 	if !s.leads(0) || s.stops() {
-		s.heads, s.times = nil, nil
+		s.sums, s.times = nil, nil
 		s.healthyAt = time.Now()
 		s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, "" })
 		return false, nil
 	}
-	if s.heads != nil && time.Since(s.healthyAt) < checkEvery {
+	if s.sums != nil && time.Since(s.healthyAt) < checkEvery {
 		return false, nil
 	}
 	own, all, reports, err := s.ownTimeline()
@@ -47,9 +47,15 @@ func (s *surveyor) round() (done bool, err error) {
 	if all.others != nil {
 		return false, s.reportFork(all.others)
 	}
-	silent := -1
+	// The clocks of the nodes may differ, so it only counts whether the times of a partition change.
+	sums, silent := map[int]int64{}, -1
+	for _, r := range own.reports {
+		for partition, h := range r.Heads {
+			sums[partition] += h.Complete
+		}
+	}
 	for partition := range s.node.PartitionCount() {
-		if complete := own.heads[partition].Complete; complete == 0 || complete == s.heads[partition].Complete {
+		if sums[partition] == 0 || sums[partition] == s.sums[partition] {
 			silent = partition
 		}
 	}
@@ -63,7 +69,7 @@ func (s *surveyor) round() (done bool, err error) {
 	if silent >= 0 {
 		return false, nil
 	}
-	s.heads, s.healthyAt = own.heads, time.Now()
+	s.sums, s.healthyAt = sums, time.Now()
 	return false, s.removeOutdated(reports)
 }
 
@@ -77,9 +83,9 @@ func (s *surveyor) reportFork(others []*report) error {
 		rivals = append(rivals, r.Timeline)
 	}
 	s.rivals.Store(&rivals)
-	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, and lacks writes of timeline %v (node %s). "+
+	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded timeline %v. "+
 		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client cluster backup choose %s %[1]v",
-		s.process, others[0].Timeline, others[0].Addr, s.root)
+		s.process, others[0].Addr, others[0].Timeline, s.root)
 	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
 	return errors.New(problem)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -52,13 +53,9 @@ func group(reports []*report) (groups []*timeline) {
 func (t *timeline) add(r *report) {
 	t.reports = append(t.reports, r)
 	for partition, h := range r.Heads {
-		newest, known := t.heads[partition]
-		complete := max(newest.Complete, h.Complete)
-		if !known || h.Index > newest.Index {
-			newest = h
+		if known := t.heads[partition]; h.Index > known.Index || h.Index == known.Index && h.Complete >= known.Complete {
+			t.heads[partition] = h
 		}
-		newest.Complete = complete
-		t.heads[partition] = newest
 	}
 }
 
@@ -89,12 +86,28 @@ func (t *timeline) continues(earlier *timeline) bool {
 	return !t.isRivalOf(earlier) && !earlier.isRivalOf(t)
 }
 
-// functions returns the path of the newest function libraries; "": no report names any.
-func (t *timeline) functions() (path string) {
+// endsOnSingleNode reports whether the archive of some partition ends before the node got peers.
+func (t *timeline) endsOnSingleNode() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(t.heads)), func(h head) bool { return h.Single })
+}
+
+// functions returns the paths of the newest function libraries in ascending order. Each leader of partition 0 has
+// uploaded a copy of its own.
+func (t *timeline) functions() (paths []string) {
 	for _, r := range t.reports {
-		path = max(path, r.Functions)
+		paths = append(paths, r.Functions)
 	}
-	return path
+	return newestRevision(paths)
+}
+
+// newestRevision returns those paths of function libraries that have the highest revision.
+func newestRevision(paths []string) []string {
+	slices.Sort(paths)
+	var revision string
+	if len(paths) > 0 {
+		revision, _, _ = strings.Cut(paths[len(paths)-1], "-")
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" || !strings.HasPrefix(path, revision) })
 }
 
 // follow returns the timeline that ends with one of the groups.

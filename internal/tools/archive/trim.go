@@ -48,7 +48,9 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 		return err
 	}
 	const spare = 1 // a reader may still want the one before the newest
-	return forEach(ctx, slices.Index(revisions, t.functions())-spare, func(i int) error { return s.remove(revisions[i]) })
+	needed := t.functions()
+	oldest := slices.IndexFunc(revisions, func(path string) bool { return slices.Contains(needed, path) })
+	return forEach(ctx, oldest-spare, func(i int) error { return s.remove(revisions[i]) })
 }
 
 func (s store) readAged(partition int, own head, horizon int64, a *aged) (err error) {

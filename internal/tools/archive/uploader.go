@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
@@ -43,11 +44,12 @@ type uploader struct {
 // leader may lack these records, because it may have begun with a snapshot.
 func (u *uploader) round() (done bool, err error) {
 	began, leads := u.node.Now(), u.leads(u.partition)
+	single := !u.node.Clustered()
 	end, confirmed, err := u.historyEnd(u.partition)
 	if err != nil || !u.resumed && !(leads && confirmed) {
 		return !leads, err
 	}
-	u.end = head{end.Index, end.Lineage, u.complete}
+	u.end = head{end.Index, end.Lineage, u.complete, single}
 	if confirmed {
 		u.end.Complete = began
 	}
@@ -91,11 +93,9 @@ func (u *uploader) advance() error {
 		if u.end.Index >= u.heads[u.partition].Index { // a replica that has moved away has no log
 			u.heads[u.partition] = u.end
 		}
-		// Readers ignore the objects of a timeline that no report names.
-		known := slices.Equal(u.reported[u.partition].Lineage, u.end.Lineage)
-		if known && !u.lacksBase() {
-			j.since = cmp.Or(u.complete, j.since)
-			j.whole, j.problem = !u.isChildWithoutBase(), ""
+		if !u.lacksBase() {
+			j.pending, j.problem = u.complete, ""
+			j.whole = j.reported && !u.isChildWithoutBase()
 		}
 	})
 	return nil
@@ -182,7 +182,7 @@ func (u *uploader) check() error {
 			u.bases.weight += max(o.bytes, minWeight)
 		}
 	}
-	if intact {
+	if intact || mutant.On(mutant.UncheckedArchive) {
 		return nil
 	}
 	u.count(Counts{Gaps: 1})
@@ -271,7 +271,7 @@ func (u *uploader) restart(c chapter) {
 // markIncomplete tells the status that the partition cannot be restored up to the present, until advance is called.
 func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
-		j.whole = false
+		j.whole, j.pending = false, 0
 		if u.lacksBase() {
 			j.problem = fmt.Sprintf("partition %d has no base for its newest records: one is being uploaded", u.partition)
 		}

@@ -135,10 +135,14 @@ func (d directory) Rename(from, to string) error {
 }
 
 func (d directory) Remove(name string) error {
-	if err := d.fs.Remove(d.Path(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
+	err := d.fs.Remove(d.Path(name))
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		err = d.fs.SyncDir(d.dir)
 	}
-	return d.fs.SyncDir(d.dir)
+	if errors.Is(err, os.ErrNotExist) { // the directory is missing, too
+		return nil
+	}
+	return err
 }
 
 func (d directory) Make() (made bool, err error) {
