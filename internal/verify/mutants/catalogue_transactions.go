@@ -81,6 +81,8 @@ var acrossPartitions = []entry{
 		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart"},
 	{mutant.SameTimeline, "a single node stays on its timeline after a start", "node `soloWriter.needsTimeline`",
 		"../test/tools", "TestPosition_IsRefusedOnlyIfItsWritesWereSetBack"},
+	{mutant.UncheckedArchive, "a leader does not notice that the archive has lost objects", "archive `uploader.check`",
+		"../test/tools", "TestArchive_ReplacesALostObjectWithinTenSeconds"},
 	{mutant.FutureBase, "a restore begins with a base after its target", "undo `Target.allows`",
 		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut"},
 	{mutant.LateBase, "a restore keeps a base with a part of a later transaction", "undo `Plan.cut`",

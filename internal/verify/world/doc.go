@@ -99,6 +99,8 @@
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap
 //	undo          with serial, and transfers of a bank: restore points are prefixes of a serial order. They have no
 //	              later write, and lack no earlier one
+//	archive       the same holds for the archive, up to the moment that a restore or the status names, while the store
+//	              loses objects and refuses a node. It forks after a rewind, and only then
 //	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
 //	              data of the first cluster
 //	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it

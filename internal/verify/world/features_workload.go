@@ -23,6 +23,7 @@ const (
 	featureWatches      = "watches"
 	featureFeed         = "feed"
 	featureUndo         = "undo"      // only with serial
+	featureArchive      = "archive"   // only with serial
 	featureBackups      = "backups"   // and a restore into a second cluster
 	featureStandby      = "standby"   // a second cluster follows, and is promoted at the end
 	featureRewind       = "rewind"    // at the end, all disks are set back to copies: see rewind.go
@@ -52,6 +53,7 @@ var workloadFeatures = []feature{
 	{featureWatches, 6, "databases"},
 	{featureFeed, 4, ""},
 	{featureUndo, 1, ""},
+	{featureArchive, 2, ""},
 	{featureBackups, 8, ""},
 	{featureCache, 8, "settings,large,expiry,backups,serial,databases"},
 	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache"},
@@ -95,6 +97,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
 	mutant.TornHistory:        across + "-faults none -features feed",
 	mutant.SameTimeline:       "-nodes 1 -clients 3 -faults none -features rewind",
+	mutant.UncheckedArchive:   across + "-faults none -features serial,across,archive",
 	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
 	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
 	mutant.ShareFirst:         small + "-faults none -features retention",

@@ -40,6 +40,7 @@ func (w *World) rewind() {
 		w.fail("a feed before the rewind: %v", err)
 		return
 	}
+	archived := w.workloads.archives != nil && w.workloads.archives.awaitUploads()
 
 	w.rewound = true
 	for _, m := range w.present() {
@@ -58,6 +59,9 @@ func (w *World) rewind() {
 	}
 	if _, err := u.readCounts(ctx, lost, -1); !errors.Is(err, client.ErrOtherTimeline) {
 		w.fail("a feed that has seen lost writes gets: %v", err)
+	}
+	if archived {
+		w.workloads.archives.checkRewind(last)
 	}
 	w.happened("rewinds")
 }

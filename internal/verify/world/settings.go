@@ -53,6 +53,9 @@ func (m *machine) config(l *life) vegadb.Config {
 		c.LogSegmentBytes, c.LogQueueBytes = 1<<20, 1<<20
 		c.SnapshotLogBytes = 2 << 20
 	}
+	if l := m.w.workloads.archives; l != nil {
+		c.ObjectStore = l.openStore(m)
+	}
 	c.Logger = m.w.log.With(slog.Int("node", m.number))
 	c.OnFatal = func(err error) { m.fatal(l, err) }
 	c.Machine = &node.Machine{

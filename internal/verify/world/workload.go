@@ -24,12 +24,13 @@ type workload interface {
 
 // workloads are those of a run.
 type workloads struct {
-	all     []workload
-	running sync.WaitGroup
-	serial  *serial     // nil: the run does not have it
-	logins  *logins     // nil: the run has no users, or its clients have not begun
-	standby *secondSite // nil: the run has none
-	backups *backups    // nil: the run takes none
+	all      []workload
+	running  sync.WaitGroup
+	serial   *serial     // nil: the run does not have it
+	logins   *logins     // nil: the run has no users, or its clients have not begun
+	standby  *secondSite // nil: the run has none
+	archives *archives   // nil: the run has no archive
+	backups  *backups    // nil: the run takes none
 }
 
 // startWorkloads starts the workloads of the run's features.
@@ -94,6 +95,10 @@ func (w *World) startWorkloads(ctx context.Context) {
 			}
 		case featureRetention:
 			start(&retention{user: w.newUser(name, 0)})
+		case featureArchive:
+			if w.workloads.archives != nil {
+				start(w.workloads.archives)
+			}
 		case featureBackups:
 			w.workloads.backups = newBackups(book())
 			start(w.workloads.backups)

@@ -31,11 +31,11 @@ func (l *pasts) run(ctx context.Context) {
 }
 
 // clockError returns how much a time in the history may differ from the true one.
-func (l *pasts) clockError() time.Duration {
-	if l.w.skew == (skew{}) {
+func (w *World) clockError() time.Duration {
+	if w.skew == (skew{}) {
 		return 2 * time.Millisecond
 	}
-	return l.w.skew.ahead + l.w.skew.behind + time.Second
+	return w.skew.ahead + w.skew.behind + time.Second
 }
 
 func (l *pasts) check(ctx context.Context) {
@@ -66,7 +66,7 @@ func (l *pasts) checkPoint(past *undo.Past, target time.Time) {
 	}
 	at := target.Sub(w.began)
 	if err == nil {
-		err = w.workloads.serial.txns.CheckPrefix(state, l.settling.By(at-l.clockError()), at+l.clockError())
+		err = w.workloads.serial.txns.CheckPrefix(state, l.settling.By(at-w.clockError()), at+w.clockError())
 	}
 	if err != nil {
 		w.fail("the restore to %v: %v", at, err)

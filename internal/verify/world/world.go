@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -95,6 +96,9 @@ func newWorld(cfg Config) *World {
 	}
 	for i := range cfg.Clients {
 		w.clients = append(w.clients, &worker{w: w, number: i + 1})
+	}
+	if cfg.uses(featureArchive) && cfg.uses(featureSerial) { // the nodes need the store at their start
+		w.workloads.archives = &archives{user: w.newUser(featureArchive, 0), store: vfs.NewMem()}
 	}
 	return w
 }

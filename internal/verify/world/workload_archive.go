@@ -1,0 +1,212 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// archives is a workload that restores the archive again and again, while the store loses objects and refuses a
+// node. A restore must have the writes of the workload serial up to the moment that it names. It must succeed if
+// verify finds no problem, or if the status calls the archive usable, and then reach as far as the status says.
+type archives struct {
+	*user
+	store   *vfs.Mem
+	refused *machine  // nil: none
+	lostAt  time.Time // when the store last lost something
+	claims  []claim
+}
+
+const (
+	archiveDir = "/archive"
+	// noticeLoss is the time in which the nodes must notice a lost object.
+	noticeLoss = 10 * time.Second
+)
+
+// openStore returns Config.ObjectStore of a machine.
+func (l *archives) openStore(m *machine) func(context.Context, string) (backup.Folder, error) {
+	disk := vfs.Inject(l.store, func(vfs.Op) error {
+		time.Sleep(l.upTo(3 * time.Millisecond)) // so that faults happen during an upload
+		if l.refused == m {
+			return syscall.EACCES
+		}
+		return nil
+	})
+	return func(context.Context, string) (backup.Folder, error) { return backup.Local(disk, archiveDir), nil }
+}
+
+func (l *archives) folder() backup.Folder { return backup.Local(l.store, archiveDir) }
+
+func (l *archives) switchOn() error {
+	return l.w.operator.ask(wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: "s3://archive"})
+}
+
+func (l *archives) run(ctx context.Context) {
+	for l.switchOn() != nil && sleepAbout(ctx, l.rng, 200) {
+	}
+	for sleepAbout(ctx, l.rng, 500) {
+		switch l.rng.IntN(12) {
+		case 0:
+			l.lose()
+		case 1:
+			l.refused = pick(l.rng, l.w.present())
+			l.w.happened("archive: refused nodes")
+		case 2:
+			l.refused = nil
+		}
+		l.sample()
+	}
+	l.refused = nil
+}
+
+// lose deletes a random object or folder.
+func (l *archives) lose() {
+	name := archiveDir
+	for l.rng.IntN(8) > 0 {
+		names, _ := l.store.List(name) // an object has none
+		if len(names) == 0 {
+			break
+		}
+		name = path.Join(name, pick(l.rng, names))
+	}
+	l.w.log.Info("LOST " + name)
+	l.remove(name)
+	l.lostAt = time.Now()
+	l.w.happened("archive: losses")
+}
+
+func (l *archives) remove(name string) {
+	names, _ := l.store.List(name)
+	for _, inside := range names {
+		l.remove(path.Join(name, inside))
+	}
+	_ = l.store.Remove(name) // a node may have renamed it
+}
+
+// usableUntil returns the time up to which the status says that the archive has all writes.
+func (l *archives) usableUntil() (time.Duration, error) {
+	asked := l.w.rec.Now()
+	s, err := l.w.operator.status()
+	if a := s.Archive; err == nil && (a == nil || !a.Whole || a.Problem != "" || a.Error != "") {
+		err = fmt.Errorf("its status is %+v", a)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return asked - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
+}
+
+// restore makes the newest state. verified is true if verify has found no problem.
+func (l *archives) restore(timeline string) (c claim, verified bool, err error) {
+	ctx := context.Background()
+	r, err := archive.Open(ctx, l.folder(), timeline)
+	if err != nil {
+		return c, false, err
+	}
+	problems, err := r.Verify(ctx, nil)
+	if err != nil {
+		return c, false, err
+	}
+	past := undo.FromArchive(r)
+	plan, err := past.Plan(ctx, undo.Latest())
+	if err != nil {
+		return c, false, err
+	}
+	moment, _ := plan.Complete()
+	c.state, err = checker.Restored(ctx, past, undo.Latest())
+	c.complete, c.at = max(moment.Sub(l.w.began), 0), l.w.rec.Now()
+	return c, problems == nil, err
+}
+
+// sample restores the archive, and keeps the state with what verify and the status have said about it.
+func (l *archives) sample() {
+	trusted := time.Since(l.lostAt) > noticeLoss
+	until, unusable := l.usableUntil()
+	trusted = trusted && unusable == nil
+	c, verified, err := l.restore("")
+	if err != nil && (verified || trusted || errors.Is(err, archive.ErrFork)) {
+		l.w.fail("the archive cannot be restored (verified: %t, usable by its status: %t): %v", verified, trusted, err)
+	}
+	if trusted {
+		c.complete = max(c.complete, until)
+		l.w.happened("archive: restores that the status promised")
+	}
+	if err == nil {
+		l.claims = append(l.claims, c)
+		l.w.happened("archive: restores")
+	}
+}
+
+// awaitUploads waits until the status says that the archive has all writes so far.
+func (l *archives) awaitUploads() bool {
+	since := l.w.rec.Now() + time.Second // a slow clock makes the lag seem smaller
+	ctx, cancel := timeLimit(3 * noticeLoss)
+	defer cancel()
+	return l.w.eventually(ctx, "the archive", func() error {
+		until, err := l.usableUntil()
+		if err == nil && until < since {
+			err = errors.New("it lags")
+		}
+		return err
+	})
+}
+
+func (l *archives) check(ctx context.Context) {
+	w := l.w
+	w.eventually(ctx, "the setting archive", l.switchOn)
+	if l.awaitUploads() {
+		l.lose()
+		time.Sleep(noticeLoss + time.Millisecond)
+	}
+	if l.awaitUploads() {
+		l.sample()
+	}
+	for _, c := range l.claims {
+		if err := w.workloads.serial.txns.CheckPrefix(c.state, c.complete-w.clockError(), c.at); err != nil {
+			w.fail("the archive at %v, which should be complete up to %v: %v", c.at, c.complete, err)
+		}
+	}
+}
+
+// checkRewind checks that the archive has forked, and that the operator can choose the cluster's new timeline, in
+// which rewoundKey has a value.
+func (l *archives) checkRewind(want int64) {
+	w := l.w
+	ctx, cancel := timeLimit(2 * noticeLoss)
+	defer cancel()
+	var timeline string
+	forked := w.eventually(ctx, "the report of a fork", func() error {
+		s, err := w.operator.status()
+		if err != nil {
+			return err
+		}
+		if _, _, err := l.restore(""); !errors.Is(err, archive.ErrFork) {
+			return fmt.Errorf("a restore gets %v", err)
+		}
+		_, named, _ := strings.Cut(s.Archive.Problem, "this cluster is on timeline ")
+		_, err = fmt.Sscanf(named, "%8s", &timeline)
+		return err
+	})
+	if !forked || archive.Choose(ctx, l.folder(), timeline) != nil || !l.awaitUploads() {
+		w.fail("the fork of the archive does not end")
+		return
+	}
+	if c, _, err := l.restore(""); err != nil || fmt.Sprint(c.state[rewoundKey]) != "["+strconv.FormatInt(want, 10)+"]" {
+		w.fail("the chosen timeline of the archive has %v instead of %d: %v", c.state[rewoundKey], want, err)
+	}
+	w.happened("archive: forks")
+}
