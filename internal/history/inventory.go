@@ -50,6 +50,7 @@ type Inventory struct {
 	Bases     []Base
 	Spans     []Span
 	Requests  []Request
+	Holds     []Hold `json:",omitempty"`
 	// Oldest is the earliest target that the setting history allows, in unix ms; 0: any.
 	Oldest int64 `json:",omitempty"`
 	// VersionOffset is that of the cluster.

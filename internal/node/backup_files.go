@@ -159,6 +159,7 @@ func (b *backups) write(part *backupPart) error {
 			return err
 		}
 	}
+	f.makeRoomFor(part.partition)
 	file, info, err := snapshot.WriteForSend(part.ctx, fs, dir, m, part.image, options)
 	switch {
 	case f.dir == nil && errors.Is(err, syscall.ENOSPC):

@@ -71,11 +71,17 @@ func (n *Node) endHistoryRecovery() (err error) {
 	return err
 }
 
-// reservedFromHistory returns the bytes of the free space that the history must not count on: those
-// for the next snapshots.
+// reservedFromHistory returns the bytes of the free space that the history must not count on.
 func (s *snapshotter) reservedFromHistory() int64 {
-	appended := int64(s.files.log.Stats().RecordBytes)
-	return max(s.reservedBytes(appended), s.imageBytes(appended))
+	return s.reservedBytes(int64(s.files.log.Stats().RecordBytes))
+}
+
+// makeRoomFor lets the history give way to a snapshot of p. To keep that space free all the time would
+// cost undo a step.
+func (f *snapshotFiles) makeRoomFor(p *Partition) {
+	if r := f.recorder.Load(); r != nil && f.log != nil {
+		r.Expect(min(p.Table.Stats().Bytes, f.imageBytes(int64(f.log.Stats().RecordBytes))))
+	}
 }
 
 // TooOld reports whether clients must no longer get a change with this log time: see the setting

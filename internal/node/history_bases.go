@@ -140,13 +140,19 @@ func historyStatus(partitions int, spans []history.Span, holds []history.Hold) *
 	return s
 }
 
-const (
-	// baseEvery is the least time between two rounds that follow a gap. A slow disk causes gaps, so such
-	// rounds also take at most a tenth of the time.
-	baseEvery = 10 * time.Second
-	// stepsPerDisk says into how many steps, each a base with its records, a small disk is divided.
-	stepsPerDisk = 16
-)
+// baseEvery is the least time between two rounds that follow a gap. A slow disk causes gaps, so such
+// rounds also take at most a tenth of the time.
+const baseEvery = 10 * time.Second
+
+// stepBytes returns after how many bytes of log a round is due, if the log and the history share so much
+// space, and a round writes a base of so many bytes. On a large disk, the truncator comes first.
+func stepBytes(space, base int64) int64 {
+	// Steps that are shorter than a base would fill the history with bases. But the log and the history
+	// each need room for three steps, beside the next base.
+	fitting := min(base, (space-base)/6)
+	// The last term limits the writes of snapshots on a disk that is too small.
+	return max(space/16, fitting, base/8)
+}
 
 // wantsBase reports whether the history needs snapshots now. Only the snapshotter's goroutine calls it.
 func (s *snapshotter) wantsBase() bool {
@@ -167,9 +173,8 @@ func (s *snapshotter) wantsBase() bool {
 	if !changed || s.unchangedAt.IsZero() {
 		s.unchangedAt = now
 	}
-	// Old records can be deleted only up to a base. For the same reason, the log and the history of a
-	// small disk need short steps, although these cost more writes.
-	step := max((r.Room()+log.DiskBytes)/stepsPerDisk, f.sizes.newest.Load()/4)
+	// Old records can be deleted only up to a base.
+	step := stepBytes(r.Room()+log.DiskBytes, f.sizes.newest.Load())
 	if now.Sub(s.unchangedAt) >= f.opts.History/2 || grown > step {
 		return true
 	}

@@ -39,6 +39,7 @@ type snapshotFiles struct {
 	pacer      *snapshot.Pacer
 	sizes      snapshotSizes
 	sideloaded *sideload.Files
+	imageBytes func(appended int64) int64 // see snapshotter.imageBytes
 
 	// truncating is held while snapshots are checked and the log's floors are updated. It is also held
 	// while the snapshots and floors of a removed replica are deleted.
@@ -58,6 +59,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 	if err := f.sideloaded.Flush(ctx); err != nil { // the image may lack a value that it has lent
 		return 0, err
 	}
+	f.makeRoomFor(p)
 	pacer, duty := f.pacer, snapshot.NewDuty(time.Now)
 	if p.mode.Load() == modeForming { // clients wait for it
 		pacer, duty = nil, nil
@@ -192,6 +194,7 @@ func (f *snapshotFiles) writeForSend(
 		return nil, 0, 0, fmt.Errorf("partition %d is being replaced or split here", p.Number)
 	}
 	defer img.Close()
+	f.makeRoomFor(p)
 	file, info, err := snapshot.WriteForSend(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{
 		Pacer: f.pacer, Duty: snapshot.NewDuty(time.Now), Now: f.opts.Clock,
 	})

@@ -111,6 +111,7 @@ func (t *snapshotReceiver) store(
 	body io.Reader,
 	beforePublish func(context.Context, snapshot.Info) error,
 ) (snapshot.Info, error) {
+	t.recorder.Load().Expect(size)
 	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
 		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}

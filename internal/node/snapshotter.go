@@ -59,6 +59,7 @@ func (s *snapshotter) init(n *Node) {
 		RetryMs: snapshotRetryAfter.Milliseconds(), NoSpaceMs: noSpaceRetryAfter.Milliseconds(),
 	})
 	s.files = n.files
+	s.files.imageBytes = s.imageBytes
 	s.erase = n.erase
 	s.memory = n.memory
 	s.logger = n.logger

@@ -150,7 +150,8 @@ func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64)
 
 // Inventory returns the bases, spans and requests.
 func (r *Recorder) Inventory() history.Inventory {
-	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list(), Oldest: r.oldestTarget()}
+	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
+	all.Oldest, all.Holds = r.oldestTarget(), r.Holds()
 	for _, b := range r.allBases() {
 		all.Bases = append(all.Bases, b.Base)
 	}

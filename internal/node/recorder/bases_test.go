@@ -137,6 +137,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g.now = now
 	g.group.Advance(1, 1, nil)
 	g.group.Advance(2, 1, nil)
+	g.steps(30, 0) // the undo's own writes
 	g.steps(59, time.Minute)
 	g.Hold(hold, true)
 	all := g.Inventory()
@@ -144,7 +145,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 		t.Errorf("with %d bytes, it has %+v", g.fs.Used(), all)
 	}
 	g.steps(2, time.Minute)
-	if all = g.Inventory(); all.Bases[0].Index < 60 || len(g.Holds()) > 0 {
+	if all = g.Inventory(); all.Bases[0].Index < 90 || len(g.Holds()) > 0 {
 		t.Errorf("after an hour, it has %+v and %v", all, g.Holds())
 	}
 }

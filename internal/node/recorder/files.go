@@ -128,7 +128,7 @@ func (t *Track) Flush() {
 func (t *Track) lockToFlush() {
 	r := t.r
 	if buffered := r.buffered.Load(); buffered > 0 && r.used()+buffered > r.Room() {
-		r.trimTo(max(r.measure()-buffered, 0))
+		r.trimFor(buffered)
 	}
 	t.io.Lock()
 }
@@ -214,7 +214,7 @@ func (t *Track) write(b *block) (err error) {
 	}
 	r.grown.Store(true)
 	// The next trim makes room. Until then, the files may have most of the part that should stay free.
-	if space := r.space.Load(); r.used()+diskBytes(int64(totalBytes(parts))+1) > space-space/freePart/4 {
+	if r.onDisk.Load()+diskBytes(int64(totalBytes(parts))+1) > r.writable.Load() {
 		return errNoRoom
 	}
 	f := t.fileFor(b)

@@ -27,7 +27,7 @@ type Options struct {
 	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
 	// Those for the last minute may have more.
 	DiskPercent int
-	Reserved    func() int64 // bytes that the node will need; may be nil
+	Reserved    func() int64 // bytes that the node will need
 	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base, and the log time of
 	// the oldest reply or watched change in it.
 	SnapshotDir string
@@ -70,6 +70,7 @@ type Recorder struct {
 	onDisk    atomic.Int64 // bytes
 	baseBytes atomic.Int64 // of the retired bases
 	space     atomic.Int64 // that both could have, if they filled the disk
+	writable  atomic.Int64 // limits onDisk until the next trim
 	grown     atomic.Bool  // since the last trim
 	lost      atomic.Uint64
 	warnedAt  atomic.Int64 // unix ms
@@ -147,7 +148,10 @@ func (r *Recorder) Run(ctx context.Context) {
 			t.Flush()
 		}
 		r.saveRequests()
-		if r.grown.Swap(false) && r.used() > r.measure() || time.Since(trimmedAt) >= trimEvery {
+		if r.grown.Swap(false) {
+			r.trimFor(0)
+		}
+		if time.Since(trimmedAt) >= trimEvery {
 			r.trim()
 			trimmedAt = time.Now()
 		}

@@ -37,7 +37,7 @@ func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 	g.group = replica.NewGroup(types.Table(), 1, replica.State{})
 	o := Options{
 		FS: fs, Dir: "/data/history", Keep: time.Hour, DiskPercent: 10, Logger: slog.New(slog.DiscardHandler),
-		SnapshotDir: snapshotDir, Describe: describe,
+		SnapshotDir: snapshotDir, Describe: describe, Reserved: func() int64 { return 0 },
 		Now: func() int64 { return g.now }, SyncLog: func(context.Context) error { return nil },
 	}
 	if change != nil {

@@ -41,7 +41,8 @@ func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.o.DiskP
 // Room returns the most bytes that the history may have.
 func (r *Recorder) Room() int64 { return r.space.Load() / freePart * (freePart - 1) }
 
-// measure looks at the disk, and returns the new Room.
+// measure looks at the disk, and returns the new Room. r.trimming is held: a file that is being deleted
+// would count neither as used nor as free.
 func (r *Recorder) measure() int64 {
 	free, err := r.o.FS.Free(filepath.Dir(r.o.Dir))
 	if err != nil { // some systems cannot tell
@@ -49,28 +50,51 @@ func (r *Recorder) measure() int64 {
 		free = guess
 	}
 	space := int64(min(free, math.MaxInt64/4)) + r.used()
-	if r.o.Reserved != nil && r.running.Load() {
+	if r.running.Load() {
 		space -= r.o.Reserved()
 	}
-	r.space.Store(max(space, 0))
+	space = max(space, 0)
+	r.space.Store(space)
+	r.writable.Store(space - space/freePart/4 - r.baseBytes.Load())
 	return r.Room()
 }
 
 // MakeRoom deletes files with so many bytes, because the log needs the space. r may be nil.
 func (r *Recorder) MakeRoom(bytes int64) {
-	if r != nil {
-		r.trimTo(r.used() - bytes)
+	if r == nil {
+		return
+	}
+	r.trimming.Lock()
+	defer r.trimming.Unlock()
+	r.trimTo(min(r.measure(), r.used()-bytes))
+}
+
+// Expect makes room for a snapshot of so many bytes, which the node writes next. r may be nil.
+func (r *Recorder) Expect(bytes int64) {
+	if r != nil && r.running.Load() {
+		r.trimFor(max(bytes-r.o.Reserved(), 0))
+	}
+}
+
+// trimFor trims unless so many more bytes fit into Room.
+func (r *Recorder) trimFor(bytes int64) {
+	r.trimming.Lock()
+	defer r.trimming.Unlock()
+	if most := r.measure() - bytes; r.used() > most {
+		r.trimTo(most)
 	}
 }
 
 // trim deletes the files that are too old, or have no room.
-func (r *Recorder) trim() { r.trimTo(math.MaxInt64) }
-
-// trimTo is trim with a further limit in bytes.
-func (r *Recorder) trimTo(most int64) {
+func (r *Recorder) trim() {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	most = min(most, r.measure())
+	r.trimTo(r.measure())
+}
+
+// trimTo is trim with a limit in bytes instead of Room. r.trimming is held.
+func (r *Recorder) trimTo(most int64) {
+	defer r.measure()
 	expired, lastMinute := r.back(r.o.Keep)-marginMs, r.back(recent)-marginMs
 	for _, old := range r.byNeed() {
 		limit := most
@@ -100,7 +124,14 @@ type neededFile struct {
 	// It is needed for the targets between these log times.
 	from, until int64
 	inLog       bool // no snapshot but the newest follows it, so the log has its writes, too
+	held        int  // 0: no hold needs it
 }
+
+// Values of neededFile.held.
+const (
+	heldInCase = iota + 1 // it is within marginMs of a hold
+	heldForCertain
+)
 
 // byNeed returns all files in the order in which they are deleted.
 func (r *Recorder) byNeed() (all []neededFile) {
@@ -111,21 +142,20 @@ func (r *Recorder) byNeed() (all []neededFile) {
 	for _, t := range r.all() {
 		all = append(all, t.needs(bases[t.partition])...)
 	}
-	slices.SortStableFunc(all, func(a, b neededFile) int { return cmp.Compare(a.until, b.until) })
-	var free, held []neededFile
-	holds := r.Holds()
-	for _, f := range all {
-		isHeld := false
-		for _, h := range holds {
-			isHeld = isHeld || f.from <= h.Time+marginMs && f.until >= h.Time-marginMs
-		}
-		if isHeld {
-			held = append(held, f)
-		} else {
-			free = append(free, f)
+	for _, h := range r.Holds() {
+		for i := range all {
+			f := &all[i]
+			if f.from <= h.Time && f.until >= h.Time {
+				f.held = heldForCertain
+			} else if f.from <= h.Time+marginMs && f.until >= h.Time-marginMs {
+				f.held = max(f.held, heldInCase)
+			}
 		}
 	}
-	return append(free, held...)
+	slices.SortStableFunc(all, func(a, b neededFile) int {
+		return cmp.Or(cmp.Compare(a.held, b.held), cmp.Compare(a.until, b.until))
+	})
+	return all
 }
 
 // needs returns the retired bases of a track and then its files, each oldest first.

@@ -41,7 +41,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*history.GapError](err); gap || err == nil && page.Last == after {
 			for i := range events {
-				events[i].GapFollows = true
+				events[i].GapFollows = !p.isRepeated(&events[i])
 			}
 			after, ok = p.spanFrom(after + 1)
 			continue
@@ -58,6 +58,14 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 	}
 	events = slices.DeleteFunc(events, func(e Event) bool { return !p.Allows(e.Before()) })
 	return p.withUsers(events), nil
+}
+
+// isRepeated reports whether an earlier undo holds the state before an event, and no node knows of a later
+// one. The hold itself may have caused a gap after it, which must not stop the same command.
+func (p *Past) isRepeated(e *Event) bool {
+	at := e.Time.UnixMilli()
+	return slices.ContainsFunc(p.Holds, func(h history.Hold) bool { return h.Time == at }) &&
+		!slices.ContainsFunc(p.Requests, func(r history.Request) bool { return r.Time > at })
 }
 
 // spanFrom returns the beginning of the first span of partition 0 that begins at an index or later.

@@ -27,3 +27,15 @@ func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
 		t.Errorf("the events are %+v", events)
 	}
 }
+
+func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
+	var p Past
+	event := &Event{Time: time.UnixMilli(1000)}
+	before := p.isRepeated(event)
+	p.Holds = []history.Hold{{Time: 1000}}
+	held := p.isRepeated(event)
+	p.Requests = []history.Request{{Time: 2000}}
+	if flushedAgain := p.isRepeated(event); before || !held || flushedAgain {
+		t.Errorf("without a hold: %v, with one: %v, after another flush: %v", before, held, flushedAgain)
+	}
+}

@@ -59,6 +59,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, history.MaxPartitions)
 			p.Oldest = min(p.Oldest, one.Oldest)
 			p.VersionOffset = max(p.VersionOffset, one.VersionOffset)
+			p.Holds = append(p.Holds, one.Holds...)
 			p.Bases = append(p.Bases, one.Bases...)
 			p.Spans = append(p.Spans, one.Spans...)
 			p.Requests = append(p.Requests, one.Requests...)
