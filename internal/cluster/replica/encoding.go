@@ -32,11 +32,9 @@ type Replica struct {
 	Role Role
 }
 
-// stateVersion is the version of a group's encoded state.
-const stateVersion = 1
-
-// hasOutline is a flag in the byte of the version.
-const hasOutline = 0x80
+// stateFormat is the first byte of a group's encoded state: version 1, and a high bit. Builds without timelines
+// did not set that bit, so their states are refused.
+const stateFormat = 0x81
 
 var errState = errors.New("not a group's state")
 
@@ -55,12 +53,12 @@ type groupState struct {
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
-//	version u8 | outline | conf index uvarint | configuration | sessions | watches | borders |
+//	format u8 | outline | conf index uvarint | configuration | sessions | watches | borders |
 //	participant, after the first message of package txn
 //
 // Equal states have equal encodings.
 func (s *groupState) append(dst []byte) []byte {
-	dst = command.AppendBytes(append(dst, stateVersion|hasOutline), s.outline.Append(nil))
+	dst = command.AppendBytes(append(dst, stateFormat), s.outline.Append(nil))
 	dst = s.conf.append(dst)
 	dst = s.sessions.append(dst)
 	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
@@ -75,13 +73,12 @@ func decodeState(b []byte) (s groupState, err error) {
 	if len(b) == 0 { // no snapshot, or one with only keys
 		return groupState{conf: &Configuration{}, sessions: NewSessions()}, nil
 	}
-	if b[0]&^hasOutline != stateVersion {
-		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0], stateVersion)
+	if b[0] != stateFormat {
+		return s, fmt.Errorf("%w: another version of VegaDB has written it in format %#x, and this one reads only %#x",
+			errState, b[0], stateFormat)
 	}
 	d := decoderOf(b[1:])
-	if b[0]&hasOutline != 0 {
-		s.outline, err = history.DecodePage(bytes.Clone(d.Bytes()))
-	}
+	s.outline, err = history.DecodePage(bytes.Clone(d.Bytes()))
 	s.conf, s.sessions = d.configuration(), d.sessions()
 	s.watches, s.borders = d.watches(), d.borders()
 	if s.watches != nil && s.watches.none() {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"runtime"
+	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -152,7 +153,7 @@ func FuzzState(f *testing.F) {
 	f.Add(someState())
 	empty := groupState{conf: &Configuration{}, sessions: NewSessions()}
 	f.Add(empty.append(nil))
-	f.Add([]byte{stateVersion, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
+	f.Add([]byte{stateFormat, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s groupState
 		var err error
@@ -174,10 +175,11 @@ func FuzzState(f *testing.F) {
 	})
 }
 
-func TestDecode_StateOfALaterVersionIsRefusedByName(t *testing.T) {
+func TestDecode_StateOfAnotherVersionIsRefusedByName(t *testing.T) {
 	b := someState()
-	b[0]++
-	if _, err := decodeState(b); !errors.Is(err, errState) {
-		t.Errorf("%v", err)
+	for _, b[0] = range []byte{1, stateFormat + 1} {
+		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {
+			t.Errorf("format %#x: %v", b[0], err)
+		}
 	}
 }
