@@ -49,7 +49,8 @@ type Feed struct {
 //
 // The nodes keep the changes for an hour by default (the setting history), whether or not a program reads them. A
 // feed that needs older ones gets ErrCompacted. If the cluster has lost writes that the feed has delivered, for
-// example because it was set back to a copy, the error is ErrOtherTimeline. The user needs the rights for GET and DUMP on all keys.
+// example because it was set back to a copy, the error is ErrOtherTimeline. The user needs the rights for GET and
+// DUMP on all keys.
 func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	source := &History{Client: c, Flags: wire.HistoryCommands, Wait: watchWait}
 	begin := func() (history.Position, error) { return source.Newest(ctx) }
@@ -60,7 +61,7 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 		begin = func() (history.Position, error) {
 			position, err := source.ParsePosition(o.text)
 			if err == nil {
-				_, err = source.endsOf(ctx, []int{0}) // it may be another cluster
+				_, err = source.EndsAfter(ctx, position)
 			}
 			return position, err
 		}
@@ -93,7 +94,7 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 			err = &Error{Op: wire.OpHistory.Name(), Status: statusCanceled, Cause: err}
 		}
 		if _, forked := errors.AsType[*history.TimelineError](err); forked {
-			err = &Error{Op: wire.OpHistory.Name(), Status: Status(wire.OtherTimeline), Cause: err}
+			err = positionError(err)
 		}
 		if err != errBreak {
 			yield(Transaction{}, err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -79,7 +78,11 @@ func (h *History) Read(ctx context.Context, partition int, after uint64) (page h
 
 // Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
 // the call. Together they may lie between the parts of a later one: see Newest.
-func (h *History) Ends(ctx context.Context) (history.Position, error) {
+func (h *History) Ends(ctx context.Context) (history.Position, error) { return h.EndsAfter(ctx, nil) }
+
+// EndsAfter is Ends with an error unless the cluster can continue after a position, which may be nil. A reader
+// calls it before it takes anything: one partition may have new writes while another one has lost old ones.
+func (h *History) EndsAfter(ctx context.Context, from history.Position) (history.Position, error) {
 	t, err := h.Client.Topology(ctx)
 	if err != nil {
 		return nil, err
@@ -88,24 +91,43 @@ func (h *History) Ends(ctx context.Context) (history.Position, error) {
 	for number := range t.Partitions {
 		wanted = append(wanted, number)
 	}
-	found := map[int]history.Cursor{}
+	var all []history.End
 	for len(wanted) > 0 {
 		ends, err := h.endsOf(ctx, wanted)
 		if err != nil {
 			return nil, err
 		}
+		all = append(all, ends...)
 		wanted = nil
 		for _, end := range ends {
-			found[end.Partition] = end.Cursor
-			wanted = append(wanted, end.Children...) // the topology may lack them
+			for _, child := range end.Children {
+				if child.Partition >= len(t.Partitions) { // the topology is older than the split
+					wanted = append(wanted, child.Partition)
+				}
+			}
 		}
-		wanted = slices.DeleteFunc(wanted, func(number int) bool {
-			_, known := found[number]
-			return known
-		})
 	}
-	byPartition := func(a, b history.Cursor) int { return a.Partition - b.Partition }
-	return slices.SortedFunc(maps.Values(found), byPartition), nil
+	var newest history.Position
+	for _, end := range all {
+		newest = append(newest, end.Cursor)
+	}
+	slices.SortFunc(newest, func(a, b history.Cursor) int { return a.Partition - b.Partition })
+	if from == nil {
+		return newest, nil
+	}
+	if err := from.Check(all); err != nil {
+		return nil, positionError(err)
+	}
+	return newest, nil
+}
+
+// positionError returns the error for a position that the cluster cannot continue.
+func positionError(cause error) error {
+	status := wire.InvalidArgument
+	if _, forked := errors.AsType[*history.TimelineError](cause); forked {
+		status = wire.OtherTimeline
+	}
+	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Cause: cause}
 }
 
 func (h *History) endsOf(ctx context.Context, partitions []int) ([]history.End, error) {

@@ -276,7 +276,7 @@ func TestFileName_RoundTrips(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(samplePage.Append(nil))
-	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []int{5}, samplePage.Lineage}).Append(nil))
+	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []Cursor{{Partition: 5, Index: 2}}, samplePage.Lineage}).Append(nil))
 	f.Add((&Command{Database: 1, Args: [][]byte{[]byte("DEL"), []byte("k")}, Keys: []int{1}}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeEnd(b)

@@ -58,7 +58,7 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 		name, place, _ := strings.Cut(part, ":")
 		number, badNumber := strconv.ParseUint(name, 10, 14)
 		index, badIndex := strconv.ParseUint(place, 10, 63)
-		if cmp.Or(badTimeline, badNumber, badIndex) != nil || p.has(int(number)) || len(cluster) != ClusterDigits {
+		if cmp.Or(badTimeline, badNumber, badIndex) != nil || p.find(int(number)) != nil || len(cluster) != ClusterDigits {
 			return "", nil, fmt.Errorf("%.80q is not a position of a change feed", text)
 		}
 		p = append(p, Cursor{Partition: int(number), Index: index, Timeline: timeline})
@@ -66,14 +66,42 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 	return cluster, p, nil
 }
 
-func (p Position) has(partition int) bool {
-	return slices.ContainsFunc(p, func(c Cursor) bool { return c.Partition == partition })
+// find returns the cursor of a partition; nil: p has none.
+func (p Position) find(partition int) *Cursor {
+	if i := slices.IndexFunc(p, func(c Cursor) bool { return c.Partition == partition }); i >= 0 {
+		return &p[i]
+	}
+	return nil
+}
+
+// Check returns an error unless a reader can continue after p in the cluster whose partitions have these ends.
+// It is a *TimelineError if any partition has forked.
+func (p Position) Check(ends []End) error {
+	later := map[int]bool{} // the partitions that are split off after p
+	for _, end := range ends {
+		c := p.find(end.Partition)
+		for _, child := range end.Children {
+			later[child.Partition] = c == nil || c.Index < child.Index
+		}
+		if c == nil {
+			continue
+		}
+		if err := end.Lineage.Check(*c); err != nil {
+			return err
+		}
+	}
+	for _, end := range ends {
+		if p.find(end.Partition) == nil && !later[end.Partition] {
+			return fmt.Errorf("the position is incomplete: it lacks partition %d", end.Partition)
+		}
+	}
+	return nil
 }
 
 // End is the newest place of a running partition.
 type End struct {
 	Cursor
-	Children []int // the partitions that were split off before it
+	Children []Cursor // the partitions that were split off before it, each with the index of its split
 	// Lineage may end with a branch after Index, which the next entry will begin.
 	Lineage Lineage
 }
@@ -82,7 +110,7 @@ type End struct {
 func (e *End) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(e.Partition), e.Index, e.Passed.Epoch, e.Passed.Counter, uint64(len(e.Children)))
 	for _, child := range e.Children {
-		dst = varint.Append(dst, uint64(child))
+		dst = varint.Append(dst, uint64(child.Partition), child.Index)
 	}
 	return e.Lineage.append(dst)
 }
@@ -91,8 +119,8 @@ func (e *End) Append(dst []byte) []byte {
 func DecodeEnd(b []byte) (e End, err error) {
 	d := decoderOf(b)
 	e.Cursor = Cursor{Partition: d.below(MaxPartitions), Index: d.Number(), Passed: BatchID{d.Number(), d.Number()}}
-	for range d.Count(1) {
-		e.Children = append(e.Children, d.below(MaxPartitions))
+	for range d.Count(2) {
+		e.Children = append(e.Children, Cursor{Partition: d.below(MaxPartitions), Index: d.Number()})
 	}
 	e.Lineage = d.lineage()
 	e.Timeline = e.Lineage.At(e.Index)

@@ -143,8 +143,8 @@ func (p *Partition) History() (t *recorder.Track, end history.End, err error) {
 	}
 	end.Lineage = p.lineage()
 	end.Timeline = end.Lineage.At(end.Index)
-	for _, split := range p.group.Splits() {
-		end.Children = append(end.Children, split.Into)
+	for _, r := range p.group.SplitRecords() {
+		end.Children = append(end.Children, history.Cursor{Partition: r.Split.Into, Index: r.Index})
 	}
 	t.Reach(end.Index)
 	return t, end, nil

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
@@ -184,5 +187,51 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 				position = s.expectInFeed(position, "[SET "+key+" 3]")
 			}
 		}
+	})
+}
+
+func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSite(t, 3, 2)
+		before := s.backUp()
+		split(t, s.db, 0)
+		after := s.backUp()
+		run(t, s.db, words("SET", "k", "new"))
+		s.expectInFeed(before, "[SET k new]")
+		cluster, whole, _ := history.ParsePosition(after)
+		for i := range whole {
+			position := slices.Delete(slices.Clone(whole), i, i+1).Text(cluster)
+			if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrInvalidArgument) {
+				t.Errorf("%s: %v", position, err)
+			}
+		}
+	})
+}
+
+// The standby has writes that its source has lost. So its indexes are higher, although it lacks the newest write.
+func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, saved := startSite(t, 1, 1), t.TempDir()
+		_, target := start(t, 1, 1)
+		s.restart(func(_ int, dir string) error { return os.CopyFS(saved, os.DirFS(dir)) })
+		for i := range 20 {
+			run(t, s.db, words("SET", "lost", i))
+		}
+		f := startFollower(t, &standby.Follower{Source: s.db, Target: target})
+		f.awaitEqual()
+		f.stop()
+		position := s.backUp()
+		s.restart(func(_ int, dir string) error { return errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(saved))) })
+		run(t, s.db, words("SET", "k", "new"))
+
+		if _, err := standby.Switch(t.Context(), s.db, target, patience); !errors.Is(err, client.ErrOtherTimeline) {
+			t.Errorf("the switch: %v", err)
+		}
+		if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrOtherTimeline) {
+			t.Errorf("a feed, before it has delivered anything: %v", err)
+		}
+		run(t, s.db, words("SET", "k", "the source takes writes"))
 	})
 }

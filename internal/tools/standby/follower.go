@@ -178,7 +178,7 @@ func (f *Follower) follow(ctx context.Context, t *target) error {
 	position, err := source.ParsePosition(t.state.Position)
 	f.advance(t.state.CompleteMs)
 	if err == nil {
-		_, err = source.Ends(ctx) // it refuses another cluster
+		_, err = source.EndsAfter(ctx, position) // it also refuses another cluster
 	}
 	if err != nil && !passes(err) {
 		return err

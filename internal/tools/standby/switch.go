@@ -143,9 +143,9 @@ func (s *switcher) reached(ctx context.Context, ends *history.Position) (bool, e
 	case t.state.Position == "":
 		return false, ErrIncomplete
 	}
-	position, err := s.source.ParsePosition(t.state.Position) // Ends now refuses another cluster
+	position, err := s.source.ParsePosition(t.state.Position) // the next call refuses another cluster
 	if err == nil && *ends == nil {
-		*ends, err = s.source.Ends(ctx)
+		*ends, err = s.source.EndsAfter(ctx, position) // on another timeline, a higher index means nothing
 	}
 	if err != nil || !history.NewMerger(position).Reached(*ends) {
 		return false, err

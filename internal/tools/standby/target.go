@@ -194,7 +194,7 @@ func admin(ctx context.Context, db *client.Client, r wire.AdminRequest) (reply w
 	r.Op = wire.AdminStandby
 	text, err := db.Admin(ctx, r.Append(nil))
 	if errors.Is(err, client.ErrUnsupported) {
-		err = fmt.Errorf("a standby and its source need a data directory, and this version on all nodes: %w", err)
+		err = fmt.Errorf("a standby and its source need a data directory, and the address of a node: %w", err)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &reply)
