@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -56,10 +57,11 @@ func (b *backups) capture(p *Partition) *backupPart {
 	if p.replacing {
 		return nil
 	}
-	state := p.group.State()
+	state, moved := p.group.State(), p.group.Moved()
+	omits := func(key []byte) bool { return moved(key) || database.IsStaging(key) }
 	part := &backupPart{
 		partition: p,
-		image:     partialImage{p.Table.Image(), p.group.Moved()},
+		image:     partialImage{p.Table.Image(), omits},
 		written:   make(chan struct{}),
 		timeline:  p.group.Lineage().Newest(),
 		meta: snapshot.Meta{

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -42,9 +41,6 @@ func (i *importer) backupSink() snapshot.Sink {
 	var used []int
 	return func(entries []store.Entry) (err error) {
 		for _, e := range entries {
-			if database.IsStaging(e.Key) {
-				continue
-			}
 			if err := command.CheckKey(e.Key); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
 			}

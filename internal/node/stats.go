@@ -36,8 +36,8 @@ func (n *Node) Stats() stats.Facts {
 	st.Types = map[string]int64{}
 	for _, p := range n.present() {
 		table := p.Table.Stats()
-		st.Keys += int64(table.Entries)
-		st.Expiring += int64(table.Expiring)
+		st.Keys += int64(table.Entries - table.Staging)
+		st.Expiring += int64(table.Expiring - table.Staging)
 		for _, typ := range n.opts.Commands.Types() {
 			st.Types[typ.Name] += int64(table.Kinds[typ.Kind])
 		}

@@ -82,7 +82,7 @@ func (c *statusCollector) local() nodeReport {
 			if mode == modeAbsent {
 				continue
 			}
-			keys, bytes := int64(tables[i].Entries), tables[i].Bytes
+			keys, bytes := int64(tables[i].Entries-tables[i].Staging), tables[i].Bytes
 			r.Node.Replicas++
 			r.Node.Keys += keys
 			r.Node.Bytes += bytes

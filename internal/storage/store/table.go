@@ -182,6 +182,7 @@ func (s *Stripe) Unlock() {
 type Stats struct {
 	Entries  int
 	Expiring int               // entries that have an expiry
+	Staging  int               // the entries with staging keys; Entries and Expiring include them
 	Kinds    [kindMask + 1]int // entries by kind: KindString, …
 	Bytes    int64             // in use, as counted by Memory.Used
 	Data     int64             // as counted by Memory.Data
@@ -199,6 +200,7 @@ func (t *Table) Stats() (r Stats) {
 		h := s.shard
 		r.Entries += h.count
 		r.Expiring += h.expiring
+		r.Staging += h.others[prefixes-1].Entries
 		for kind, n := range h.kinds {
 			r.Kinds[kind] += n
 		}

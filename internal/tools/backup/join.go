@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -26,8 +25,6 @@ func (j *joiner) take(e *store.Entry) error {
 		}
 	}
 	switch {
-	case database.IsStaging(e.Key): // a restore was in progress
-		return nil
 	case types.Table().TypeOf(e.Kind) == nil:
 		return errKind(j.path, e.Kind)
 	case e.Kind == store.KindString:
