@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -188,6 +190,9 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 		if err != gone || n.Facts().Memory.UsedBytes < 400_000 {
 			t.Fatalf("%v with %d bytes", err, n.Facts().Memory.UsedBytes)
 		}
+		if counted, saved := n.Facts().Node.Keys, backUp(t, n.db).Entries; counted != 0 || saved != 0 {
+			t.Errorf("the node counts %d keys, and a backup %d", counted, saved)
+		}
 		value, buffer := database.StagingKeys(key)
 		for _, hidden := range []string{string(value), string(buffer)} {
 			_, read := n.db.Do(t.Context(), "TYPE", hidden)
@@ -255,4 +260,66 @@ func TestUndo_CountsNoErrorsWhenItSucceeds(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		store := func(maxValue func(*vegadb.Config), elements int) (err error) {
+			n := vegadbtest.Start(t, maxValue)
+			must(dial(t, n.Addr()).Do("ACL", "SETUSER", "writer", "on", ">password", "~*", "+@all", "-@admin"))
+			writer := inprocess.Open(t, client.Options{
+				Addresses: []string{n.Addr()}, Username: "writer", Password: "password", Timeout: time.Minute,
+			})
+			r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
+			failed := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, refusal error) { err = refusal })
+			if err == nil && run(t, writer, words("LLEN", "jobs")) != int64(elements) {
+				t.Errorf("the list of %d elements is incomplete", elements)
+			}
+			return errors.Join(err, failed)
+		}
+		if err := store(func(c *vegadb.Config) { c.MaxValueBytes = 32 << 20 }, 17_000); err != nil {
+			t.Errorf("a list of 17 MB: %v", err)
+		}
+		if err := store(tightLimits, 2000); !strings.Contains(fmt.Sprint(err), "only an administrator") {
+			t.Errorf("a list above the limit: %v", err)
+		}
+	})
+}
+
+func TestLoad_DoesNotCallItsOwnWritesPresentWhenItRepeatsABatch(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, db := start(t, 1, 1, tightLimits)
+		run(t, db, words("SET", "kept", "new"))
+		in := recordList{
+			{Key: []byte("kept")},
+			{Key: []byte("missing")},
+			{Key: []byte("staged"), Value: make([]byte, 2*smallestValueLimit), Accepted: true},
+		}
+		store, failure := loader.StoreIn(db, true), error(client.ErrUnavailable)
+		var present []string
+		must(0, loader.Load(t.Context(), &in, loader.LoadOptions{
+			Store: func(ctx context.Context, records []loader.Record, fail func(int, error)) (err error) {
+				err, failure = errors.Join(store(ctx, records, fail), failure), nil
+				return err
+			},
+			Retry: loader.Retry, Concurrency: 1, Now: time.Now,
+			OnPresent: func(key []byte) { present = append(present, string(key)) },
+		}, new(loader.Progress)))
+		if fmt.Sprint(present) != "[kept]" {
+			t.Errorf("present: %q", present)
+		}
+	})
+}
+
+// recordList is a loader.Reader.
+type recordList []loader.Record
+
+func (l *recordList) Read(r *loader.Record) error {
+	if len(*l) == 0 {
+		return io.EOF
+	}
+	*r, *l = (*l)[0], (*l)[1:]
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
 
 func partitions(n int) func(*vegadb.Config) {
@@ -206,4 +207,17 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	}
 	from.run(t, "cluster", "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
 	from.run(t, "cluster", "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
+}
+
+func TestRestore_SaysIfACacheHasEvictedItsEntries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		from, dir := serve(t, partitions(1)), filepath.Join(t.TempDir(), "b")
+		for i := range 60 {
+			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
+		}
+		from.run(t, "cluster", "backup", dir).want(t, exitOK, "~60 entries", "")
+		cache := serve(t, partitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
+		cache.run(t, "cluster", "restore", dir, "--into-other-cluster", "--concurrency", "1").
+			want(t, exitOK, "", "~evicted at the memory limit")
+	})
 }

@@ -126,7 +126,11 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		}
 		return err
 	}
-	return a.restoreSummary(dir, b.Libraries(), &p, a.env.Now().Sub(begin))
+	var gone int64 // the keys that the cluster has had before may hide as many
+	if count, err := db.Count(ctx); err == nil {
+		gone = max(p.Loaded.Load()-count, 0)
+	}
+	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.Now().Sub(begin))
 }
 
 // storeEntries is like loader.StoreIn, but its errors name the key.
@@ -165,10 +169,10 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 	return nil
 }
 
-func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took time.Duration) error {
+func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Progress, took time.Duration) error {
 	n, expired := p.Loaded.Load(), p.Expired.Load()
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
-		"bytes": p.Bytes.Load()}
+		"gone": gone, "bytes": p.Bytes.Load()}
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: restored %s (%s)%s",
 			dir, countOf(n, "entry"), byteSize(p.Bytes.Load()), rate)
@@ -177,6 +181,10 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 		}
 		if expired > 0 {
 			text += fmt.Sprintf("; %s left out: expired", status.Thousands(expired))
+		}
+		if gone > 0 {
+			text += fmt.Sprintf("; but %s gone meanwhile: evicted at the memory limit, expired or deleted",
+				status.Thousands(gone))
 		}
 		return text
 	})

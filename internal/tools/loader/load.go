@@ -288,6 +288,9 @@ func (l *load) store(ctx context.Context, b *batch) {
 	var refused []*LineError // records refused in the last attempt; a retry sends all records again
 	fail := func(i int, err error) {
 		r := &b.records[i]
+		if r.written && errors.Is(err, ErrPresent) {
+			return
+		}
 		refused = append(refused, &LineError{
 			File:   l.o.Name,
 			Line:   r.Line,

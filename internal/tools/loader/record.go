@@ -28,6 +28,8 @@ type Record struct {
 	Line int64
 	// Offset is the beginning of the record in a file without lines.
 	Offset int64
+
+	written bool // by an earlier attempt to store its batch
 }
 
 // span describes where the records from r to last are in their file.

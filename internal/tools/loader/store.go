@@ -3,6 +3,7 @@ package loader
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -40,12 +41,13 @@ func storeSome(
 	fail func(int, error),
 ) error {
 	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes {
-		// such a record ends its batch
-		if err := refused(ctx, db, &records[last], ifAbsent, client.ErrTooLarge,
-			func(err error) { fail(last, err) }); err != nil || last == 0 {
-			return err
+		// Such a record ends its batch. It stays there if the user may not stage it.
+		if err := storeStaged(ctx, db, &records[last], ifAbsent); !errors.Is(err, client.ErrPermission) {
+			if err := settle(err, func(err error) { fail(last, err) }); err != nil || last == 0 {
+				return err
+			}
+			records = records[:last]
 		}
-		records = records[:last]
 	}
 	b.Reset()
 	for i := range records {
@@ -70,6 +72,9 @@ func storeSome(
 		return storeSome(ctx, db, b, ifAbsent, records[half:], func(i int, err error) { fail(half+i, err) })
 	}
 	for i := range results {
+		records[i].written = records[i].written || results[i].Err() == nil
+	}
+	for i := range results {
 		switch err := results[i].Err(); {
 		case err == nil:
 		case ifAbsent && errors.Is(err, client.ErrAlreadyExists):
@@ -92,7 +97,17 @@ func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, e
 		fail(err)
 		return nil
 	}
-	switch err := storeStaged(ctx, db, r, ifAbsent); {
+	staging := storeStaged(ctx, db, r, ifAbsent)
+	if errors.Is(staging, client.ErrPermission) {
+		fail(fmt.Errorf("%w; only an administrator can write a value that needs several requests", err))
+		return nil
+	}
+	return settle(staging, fail)
+}
+
+// settle passes an error of storeStaged to fail if it concerns only the record. Otherwise it returns the error.
+func settle(err error, fail func(error)) error {
+	switch {
 	case err == nil:
 	case errors.Is(err, ErrPresent), replyCode(err) != "" && !forNow(err), concernsRecords(err):
 		fail(err)
