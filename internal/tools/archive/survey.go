@@ -45,7 +45,7 @@ func (s *surveyor) round() (done bool, err error) {
 		return false, err
 	}
 	if all.others != nil {
-		return false, s.reportFork(all.others)
+		return false, s.reportFork(all)
 	}
 	// The clocks of the nodes may differ, so it only counts whether the times of a partition change.
 	sums, silent := map[int]int64{}, -1
@@ -74,18 +74,19 @@ func (s *surveyor) round() (done bool, err error) {
 }
 
 // reportFork names the processes of other timelines in the status, and in this node's next report.
-func (s *surveyor) reportFork(others []*report) error {
+func (s *surveyor) reportFork(own *timeline) error {
 	if _, confirmed, err := s.historyEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
 		return err
 	}
 	var rivals []history.Timeline
-	for _, r := range others {
-		rivals = append(rivals, r.Timeline)
+	for _, g := range own.others {
+		rivals = append(rivals, g.named.Timeline)
 	}
+	other := own.others[0].named
 	s.rivals.Store(&rivals)
 	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded timeline %v. "+
 		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client cluster backup choose %s %[1]v",
-		s.process, others[0].Addr, others[0].Timeline, s.root)
+		own.named.Timeline, other.Addr, other.Timeline, s.root)
 	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
 	return errors.New(problem)
 }

@@ -23,9 +23,11 @@ var ErrFork = errors.New("has forked")
 
 // timeline is a group of processes, or such a group together with the groups that it continues.
 type timeline struct {
-	reports []*report // the first one gives the timeline its name
-	heads   map[int]head
-	others  []*report // of the groups that it does not continue
+	reports []*report // the first one is the newest
+	// named is the process that was started last. The timeline has its name, but those of the others find it, too.
+	named  *report
+	heads  map[int]head
+	others []*timeline // the groups that it does not continue
 }
 
 // group divides reports into groups, newest first.
@@ -52,6 +54,9 @@ func group(reports []*report) (groups []*timeline) {
 // add adds a process to a group.
 func (t *timeline) add(r *report) {
 	t.reports = append(t.reports, r)
+	if t.named == nil || r.Started > t.named.Started {
+		t.named = r
+	}
 	for partition, h := range r.Heads {
 		if known := t.heads[partition]; h.Index > known.Index || h.Index == known.Index && h.Complete >= known.Complete {
 			t.heads[partition] = h
@@ -112,7 +117,7 @@ func newestRevision(paths []string) []string {
 
 // follow returns the timeline that ends with one of the groups.
 func follow(last *timeline, groups []*timeline) *timeline {
-	t := &timeline{reports: slices.Clone(last.reports), heads: maps.Clone(last.heads)}
+	t := &timeline{reports: slices.Clone(last.reports), named: last.named, heads: maps.Clone(last.heads)}
 	for _, g := range groups {
 		switch {
 		case g == last:
@@ -122,7 +127,7 @@ func follow(last *timeline, groups []*timeline) *timeline {
 			maps.Copy(heads, t.heads)
 			t.heads = heads
 		default:
-			t.others = append(t.others, g.reports...)
+			t.others = append(t.others, g)
 		}
 	}
 	return t
@@ -164,15 +169,15 @@ func (s store) choose(reports []*report, name string) (*timeline, error) {
 		if t.others == nil {
 			return t, nil
 		}
-		if !slices.ContainsFunc(ends, func(end *timeline) bool { return end.has(g.reports[0].Timeline) }) {
+		if !slices.ContainsFunc(ends, func(end *timeline) bool { return end.has(g.named.Timeline) }) {
 			ends = append(ends, t)
 		}
 	}
 	text := ""
 	for _, t := range ends {
-		r := t.reports[0]
+		r := t.named
 		text += fmt.Sprintf("\n  timeline %v: node %s was started at %s, and ran until at least %s",
-			r.Timeline, r.Addr, FormatTime(r.Started), FormatTime(r.Time))
+			r.Timeline, r.Addr, FormatTime(r.Started), FormatTime(t.reports[0].Time))
 		if last, forked := t.forkFrom(ends[0].heads); forked {
 			text += fmt.Sprintf("; it leaves the first one after index %d of partition %d", last.Index, last.Partition)
 		}
