@@ -163,7 +163,7 @@ func TestFeed_HasAValueThatIsLargerThanAReply(t *testing.T) {
 
 func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
+		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
 		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
 			t.Errorf("another cluster: %v", err)
