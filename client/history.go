@@ -84,6 +84,9 @@ func (h *History) Ends(ctx context.Context) (history.Position, error) { return h
 // calls it before it takes anything: one partition may have new writes while another one has lost old ones.
 func (h *History) EndsAfter(ctx context.Context, from history.Position) (history.Position, error) {
 	t, err := h.Client.Topology(ctx)
+	for from != nil && isTransient(err) && timeutil.Sleep(ctx, watchRetryPause) { // a reader waits for its cluster
+		t, err = h.Client.Topology(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
@@ -18,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // site is a single node or a cluster whose files a test changes.
@@ -233,5 +235,24 @@ func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
 			t.Errorf("a feed, before it has delivered anything: %v", err)
 		}
 		run(t, s.db, words("SET", "k", "the source takes writes"))
+	})
+}
+
+func TestFeed_ContinuesAtAPositionWhenItsNodeIsBack(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		n := startNode(t, 1)
+		position := must(n.db.Feed(t.Context())).Position()
+		vegadbtest.Stop(t, n.Node)
+		opened := make(chan error)
+		go func() {
+			_, err := n.db.Feed(t.Context(), client.After(position))
+			opened <- err
+		}()
+		time.Sleep(3 * time.Minute) // longer than the timeout of the client
+		n.restart()
+		if err := <-opened; err != nil {
+			t.Error(err)
+		}
 	})
 }
