@@ -15,7 +15,7 @@ func testWaiting(t *testing.T, r *testRouter) {
 		{"BLMOVE {w}a {w}b LEFT LEFT 0", "RPUSH {w}a 2", "2"},
 		{"BZPOPMIN {w}z 0", "ZADD {w}z 1.5 m", "[{w}z m 1.5]"},
 		{"BLPOP {w}none 0.05", "PING", "(nil)"},
-		{"XREAD BLOCK 0 STREAMS {w}s $", "XADD {w}s 5-1 f v", "[[{w}s [[5-1 [f v]]]]]"},
+		{"XREAD BLOCK 0 STREAMS {w}s 5-0", "XADD {w}s 5-1 f v", "[[{w}s [[5-1 [f v]]]]]"},
 	} {
 		c := r.dial()
 		began := time.Now()
@@ -33,6 +33,7 @@ func testWaiting(t *testing.T, r *testRouter) {
 			t.Errorf("behind %s: %q", test.request, got)
 		}
 	}
+	testWaitingForNewEntries(t, r)
 
 	const workers, jobs = 8, 400
 	done := make(chan string, jobs)
@@ -66,5 +67,25 @@ func testWaiting(t *testing.T, r *testRouter) {
 		case <-timeout:
 			t.Fatalf("%d of %d jobs were handed out", len(seen), jobs)
 		}
+	}
+}
+
+// testWaitingForNewEntries needs a stream with an entry [f v]. No client can see when $ has got its
+// meaning, so new entries come until one of them is late enough.
+func testWaitingForNewEntries(t *testing.T, r *testRouter) {
+	c, other := r.dial(), r.dial()
+	c.send("XREAD COUNT 1 BLOCK 0 STREAMS {w}s $")
+	replies := make(chan string, 1)
+	go func() {
+		reply, err := c.tryReply()
+		replies <- fmt.Sprint(reply, err)
+	}()
+	r.eventually("XREAD is answered", func() bool {
+		other.send("XADD {w}s * f new")
+		other.reply()
+		return len(replies) > 0
+	})
+	if got := <-replies; !strings.HasSuffix(got, " [f new]]]]]<nil>") {
+		t.Errorf("XREAD with $: %q", got)
 	}
 }
