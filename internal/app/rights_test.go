@@ -282,7 +282,8 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
-		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore", "vega|replay":
+		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore",
+		"vega|replay", "vega|stage", "vega|install":
 		return administers
 	case "publish", "spublish":
 		return writes
@@ -331,26 +332,29 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, checked := startGuarded(t), 0
-		for _, u := range testUsers {
+		for turn, u := range testUsers {
 			ways, names := c.ways(u.name), []string{"other"}
 			if u.prefix != "" {
 				names = append(names, u.prefix+"1")
 			}
 			for _, name := range names {
 				eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
-					// The quick form sends most commands on data in fewer ways, and as fewer users.
+					// The quick form sends most commands on data in fewer ways, and as fewer users. The ports
+					// take turns.
 					short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
 						spec.Name != "get" && spec.Name != "set"
 					if !named && name != names[0] || short && u.name == "guest" {
 						return
 					}
+					turn++
+					port := []string{"data port", "proxy port", "router", "console"}[turn%4]
 					foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {
 						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
 							continue // the native protocol has no subscriptions
 						}
-						if short && containsAny(wayName, "VEGA", "native script") {
+						if short && (containsAny(wayName, "VEGA", "native script") || !strings.HasPrefix(wayName, port)) {
 							continue
 						}
 						checked++
