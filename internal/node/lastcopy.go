@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -112,7 +113,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 			if err := r.partitions[i].replay(e); err != nil {
 				return nil, err
 			}
-			if e.Type == replica.RecordEntry {
+			if e.Type == replica.RecordEntry && command.TimelineOf(e.Payload) == 0 {
 				report.Unconfirmed++
 			}
 		}
