@@ -436,7 +436,11 @@ func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 
 func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 	remove := func(f file) { must(0, f.dir.Remove(f.name)) }
+	truncate := func(f file) { f.replace(f.read()[:len(f.read())/2]) }
 	for name, lose := range map[string]func(w *world){
+		"half a marker":   func(w *world) { truncate(file{w.dir, must(w.dir.List())[0]}) },
+		"half a snapshot": func(w *world) { truncate(w.files(1, ".snap")[0]) },
+
 		"marker":      func(w *world) { remove(file{w.dir, must(w.dir.List())[0]}) },
 		"base":        func(w *world) { remove(w.files(1, ".base")[0]) },
 		"snapshot":    func(w *world) { remove(w.files(1, ".snap")[0]) },
@@ -492,6 +496,18 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 		w.awaitProblem("partition 1")
 		w.heal()
 		w.awaitUploads()
+		w.expect(undo.Latest(), "1")
+	})
+}
+
+func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.write("1")
+		w.set("archive", place)
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return s.Problem == "" })
 		w.expect(undo.Latest(), "1")
 	})
 }

@@ -116,6 +116,19 @@ func (t *Track) remove(f *file) error {
 	return nil
 }
 
+// dropLost gives up the files that something else has deleted or truncated.
+func (t *Track) dropLost() {
+	t.io.Lock()
+	defer t.io.Unlock()
+	for _, f := range slices.Clone(t.files) {
+		path := t.r.path(f.name)
+		info, err := t.r.o.FS.Stat(path)
+		if errors.Is(err, os.ErrNotExist) || err == nil && info.Size < f.size {
+			t.r.lose(t.partition, errors.Join(fmt.Errorf("%s was deleted or truncated", path), t.remove(f)))
+		}
+	}
+}
+
 // Flush writes the buffers to the files.
 func (t *Track) Flush() {
 	t.lockToFlush()
@@ -289,12 +302,10 @@ func (r *Recorder) writeAt(f *file, head []byte, parts [][]byte) (err error) {
 
 // makeDir creates the directory with the first file, so that a node also starts on a full disk.
 func (r *Recorder) makeDir() error {
-	if r.hasDir.Load() {
+	if _, err := r.o.FS.Stat(r.o.Dir); err == nil {
 		return nil
 	}
-	err := vfs.MkdirAllSync(r.o.FS, r.o.Dir)
-	r.hasDir.Store(err == nil)
-	return err
+	return vfs.MkdirAllSync(r.o.FS, r.o.Dir)
 }
 
 // Seal makes all records durable. After a failure, which is logged, the history may get a gap. t may be nil.

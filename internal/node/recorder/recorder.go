@@ -64,8 +64,7 @@ type Recorder struct {
 
 	requests requests
 
-	running   atomic.Bool // recovery is over
-	hasDir    atomic.Bool
+	running   atomic.Bool  // recovery is over
 	buffered  atomic.Int64 // bytes
 	onDisk    atomic.Int64 // bytes
 	baseBytes atomic.Int64 // of the retired bases
@@ -152,9 +151,19 @@ func (r *Recorder) Run(ctx context.Context) {
 			r.trimFor(0)
 		}
 		if time.Since(trimmedAt) >= trimEvery {
+			r.checkFiles()
 			r.trim()
 			trimmedAt = time.Now()
 		}
+	}
+}
+
+// checkFiles keeps the status from promising an undo whose files are gone, as after a cleanup of the disk.
+// The node treats that as any other gap, and writes new snapshots.
+func (r *Recorder) checkFiles() {
+	r.FindBases()
+	for _, t := range r.all() {
+		t.dropLost()
 	}
 }
 

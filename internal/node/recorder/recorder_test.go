@@ -189,6 +189,33 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 	}
 }
 
+func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
+	for cause, lose := range map[string]func(g *rig, path string) error{
+		"a deleted directory": func(g *rig, path string) error {
+			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.o.Dir))
+		},
+		"a truncated file": func(g *rig, path string) error {
+			out, _ := g.fs.OpenReadWrite(path)
+			return errors.Join(out.Truncate(history.HeaderBytes), out.Close())
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			g := newRig(t, vfs.NewMem(), nil)
+			g.put(3, key)
+			g.track.Flush()
+			if err := lose(g, g.path(g.track.files[0].name)); err != nil {
+				t.Fatal(err)
+			}
+			g.checkFiles()
+			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != history.NoBase || g.Stats().Gaps != 1 {
+				t.Errorf("the history claims %+v, with %d gaps", spans, g.Stats().Gaps)
+			}
+			g.put(2, key)
+			g.expect(Range{3, 5})
+		})
+	}
+}
+
 func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Keep = 110 * time.Minute })
 	for range 5 {

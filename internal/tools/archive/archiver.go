@@ -65,6 +65,9 @@ const claimTime = 4 * time.Second
 var errSlowStore = errors.New("the store has not answered in time: " +
 	"check the server's AWS_ENDPOINT_URL, credentials and network, and try again")
 
+// notBegun is the problem of a place from a change of the setting until the node's first uploads.
+const notBegun = "the place is new, and the first uploads are not complete"
+
 // Archiver uploads the history of the partitions that a node leads. Its methods are safe for concurrent use.
 type Archiver struct {
 	o        Options
@@ -76,7 +79,7 @@ type Archiver struct {
 
 	mu       sync.Mutex
 	place    string       // guarded by mu; of the jobs
-	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers
+	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers; nil before Start
 	heads    map[int]head // guarded by mu; for the next report
 	counts   Counts       // guarded by mu
 	warnedAt int64        // guarded by mu; unix ms
@@ -112,7 +115,7 @@ type Counts struct {
 
 // New returns an Archiver that does nothing yet.
 func New(o Options) *Archiver {
-	a := &Archiver{o: o, stopping: make(chan struct{}), jobs: map[int]job{}}
+	a := &Archiver{o: o, stopping: make(chan struct{}), heads: map[int]head{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
@@ -145,7 +148,10 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 
 func (a *Archiver) newMarker() (marker, error) {
 	local, err := a.o.Node.HistoryInventory()
-	return marker{formatName, formatVersion, local.ClusterID, local.Roots, time.UnixMilli(a.o.Node.Now()).UTC()}, err
+	return marker{
+		Format: formatName, Version: formatVersion, ClusterID: local.ClusterID, Partitions: local.Roots,
+		Begun: time.UnixMilli(a.o.Node.Now()).UTC(),
+	}, err
 }
 
 // Start starts the goroutines, which follow the cluster's settings. The node must be ready.
@@ -182,19 +188,19 @@ func (a *Archiver) Stop() {
 func (a *Archiver) turnTo(place string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	open := job{since: a.o.Node.Now()}
+	open, node := job{since: a.o.Node.Now()}, job{}
 	if place == a.place {
-		open.err = a.jobs[jobOpen].err
+		open.err, node.problem = a.jobs[jobOpen].err, a.jobs[jobNode].problem
 		for _, p := range a.jobs {
 			if p.since != 0 {
 				open.since = min(open.since, p.since)
 			}
 		}
-	} else {
-		a.heads = map[int]head{}
+	} else if a.jobs != nil { // the setting has changed, and this is not just a restart
+		a.heads, node.problem = map[int]head{}, notBegun
 	}
 	a.place = place
-	a.jobs = map[int]job{jobOpen: open}
+	a.jobs = map[int]job{jobOpen: open, jobNode: node}
 }
 
 // update changes the state of a job. change runs with mu held.
@@ -255,6 +261,9 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 	defer a.mu.Unlock()
 	s := &wire.ArchiveStatus{Place: place}
 	if place != a.place {
+		if a.jobs != nil {
+			s.Problem = notBegun
+		}
 		return s
 	}
 	if slices.Contains(led, 0) {

@@ -51,6 +51,6 @@
 // # Limits
 //
 // A node uploads 16 objects of about 4 MiB at a time, or of one larger record, and one snapshot. A check finds lost
-// objects, but only Reader.Verify finds damaged ones. A new base that has a part of a transaction serves only when
-// the other partitions have uploaded theirs. Users and settings are not archived.
+// objects and truncated snapshots, but only Reader.Verify finds other damage. A new base that has a part of a
+// transaction serves only when the other partitions have uploaded theirs. Users and settings are not archived.
 package archive

@@ -33,6 +33,8 @@ type marker struct {
 	ClusterID  string    `json:"cluster_id"`
 	Partitions int       `json:"partitions"` // with which the cluster began
 	Begun      time.Time `json:"begun"`
+
+	bytes int64 // of the object; set by readMarker
 }
 
 // owners returns the clusters with a marker among the names of a folder.
@@ -69,6 +71,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 	if err != nil {
 		return m, err
 	}
+	m.bytes = int64(len(text))
 	err = json.Unmarshal(text, &m)
 	if m.Format == "vegadb-archive" || m.Format == "vega-archive" {
 		return m, fmt.Errorf("%s: %w", dir, version.ErrDevelopmentFormat)

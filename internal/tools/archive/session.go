@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (
@@ -36,8 +37,11 @@ type session struct {
 	end     context.CancelFunc
 	all     sync.WaitGroup
 
-	functions string                             // the path of the last upload; jobNode uses it
-	rivals    atomic.Pointer[[]history.Timeline] // see report.Rivals
+	// The path and the size of the last upload of the libraries. Only jobNode uses them.
+	functions      string
+	functionsBytes int64
+
+	rivals atomic.Pointer[[]history.Timeline] // see report.Rivals
 
 	led       atomic.Pointer[[]int]
 	uploading sync.Map      // the partitions that have a goroutine
@@ -87,13 +91,16 @@ func (s *session) open(place string) (err error) {
 		return err
 	}
 	s.marker, err = readMarker(s.root)
+	lost := errors.Is(err, ErrNoArchive) || errors.Is(err, backup.ErrDamaged)
 	switch {
-	case errors.Is(err, ErrNoArchive) && slices.Contains(s.node.Led(), 0):
+	case lost && slices.Contains(s.node.Led(), 0):
 		// Only one node does this. The others thereby notice if they see another folder.
 		s.o.Logger.Warn("the archive has lost its marker, and perhaps all objects: it begins again", "place", place)
 		s.count(Counts{Gaps: 1})
-		s.marker = own
-		return putMarker(s.root, own)
+		if err := putMarker(s.root, own); err != nil {
+			return err
+		}
+		s.marker, err = readMarker(s.root)
 	case errors.Is(err, ErrNoArchive):
 		return fmt.Errorf("%w: all nodes must see the same place", err)
 	case err == nil && s.marker.ClusterID != own.ClusterID:
@@ -186,14 +193,14 @@ func (s *session) startNodeJob() {
 		if err := errors.Join(s.uploadFunctions(), s.uploadRequests(&requests), s.uploadReport()); err != nil {
 			return false, err
 		}
-		s.update(jobNode, func(j *job) { j.since, j.whole = began, true })
+		s.update(jobNode, func(j *job) { j.since, j.whole, j.problem = began, true, "" })
 		return false, nil
 	})
 }
 
 // checkNodeObjects ends the session if the marker is lost, and forgets the functions if they are.
 func (s *session) checkNodeObjects() error {
-	marked, err := s.has(markerName(s.marker.ClusterID))
+	marked, err := s.has(markerName(s.marker.ClusterID), s.marker.bytes)
 	if err == nil && !marked {
 		s.end()
 		return s.ctx.Err()
@@ -201,7 +208,7 @@ func (s *session) checkNodeObjects() error {
 	if err != nil || s.functions == "" || !s.leads(0) {
 		return err
 	}
-	stored, err := s.has(s.functions)
+	stored, err := s.has(s.functions, s.functionsBytes)
 	if err == nil && !stored {
 		s.functions = ""
 	}
@@ -218,10 +225,11 @@ func (s *session) uploadFunctions() error {
 	if err != nil || path == s.functions {
 		return err
 	}
-	if err := s.put(path, s2.Encode(nil, dump())); err != nil {
+	block := s2.Encode(nil, dump())
+	if err := s.put(path, block); err != nil {
 		return err
 	}
-	s.functions = path
+	s.functions, s.functionsBytes = path, int64(len(block)+checksumBytes)
 	return nil
 }
 

@@ -82,13 +82,14 @@ func (s store) open(path string) (snapshot.File, error) {
 	return f, err
 }
 
-// has reports whether an object exists. It takes one request, and downloads nothing.
-func (s store) has(path string) (bool, error) {
+// has reports whether an object exists with at least so many bytes. It takes one request, and downloads nothing.
+func (s store) has(path string, bytes int64) (bool, error) {
 	f, err := s.open(path)
 	if err != nil {
 		return false, unlessDamaged(err)
 	}
-	return true, f.Close()
+	size, err := f.Size()
+	return size >= bytes, errors.Join(err, f.Close())
 }
 
 func (s store) remove(path string) error {

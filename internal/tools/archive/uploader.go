@@ -191,17 +191,18 @@ func (u *uploader) check() error {
 	return fmt.Errorf("partition %d has lost an object, and gets a new base", u.partition)
 }
 
-// checkBase reports whether both objects of a base exist. It deletes a description whose snapshot is lost.
+// checkBase reports whether both objects of a base exist. It deletes a description whose snapshot is lost
+// or truncated.
 func (u *uploader) checkBase(base baseName) (bool, error) {
 	described := basePath(u.partition, base)
-	stored, err := u.has(basePath(u.partition, base.file))
+	stored, err := u.has(basePath(u.partition, base.file), base.bytes)
 	if err != nil {
 		return false, err
 	}
 	if !stored {
 		return false, u.remove(described)
 	}
-	return u.has(described)
+	return u.has(described, checksumBytes)
 }
 
 // spans returns the node's history of the partition, oldest first.
