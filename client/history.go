@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// gapPatience is how long a History waits for a node that does not answer, and may have the missing records.
-const gapPatience = 20 * time.Second
+// gapWait is how long a History waits for a node that does not answer, and may have the missing records.
+const gapWait = 20 * time.Second
 
 // History reads the records of committed changes from a cluster. It is a history.Source for the programs of
 // this module, because its types are internal. Other programs use Feed. Its methods are safe for concurrent
@@ -24,6 +24,9 @@ type History struct {
 	Client *Client
 	Flags  uint8         // wire.HistoryCommands, wire.HistoryConfirm
 	Wait   time.Duration // for the first record of a page; 0: Read does not wait
+	// KnownGap reports whether the caller expects a gap after an index. Read then does not wait for nodes that
+	// are down. It may be nil.
+	KnownGap func(partition int, after uint64) bool
 
 	mu      sync.Mutex
 	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
@@ -220,7 +223,8 @@ func (h *History) ask(ctx context.Context, flags uint8, body wire.HistoryBody) (
 			if missingSince.IsZero() {
 				missingSince = time.Now()
 			}
-			if allAnswered || time.Since(missingSince) > gapPatience {
+			known := h.KnownGap != nil && h.KnownGap(int(body.Partition), body.After)
+			if allAnswered || known || time.Since(missingSince) > gapWait {
 				refusal.Cause = &history.GapError{Partition: int(body.Partition), After: body.After}
 				return nil, refusal
 			}

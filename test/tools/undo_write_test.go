@@ -3,6 +3,8 @@ package tools
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -91,6 +93,43 @@ func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
 		past.Bases = []history.Base{newest}
 		if _, err := checker.Restored(t.Context(), past, target); !errors.Is(err, snapshot.ErrCorrupt) {
 			t.Errorf("without another base: %v", err)
+		}
+	})
+}
+
+func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
+		db := connect(t, cluster.Addrs()...)
+		do := func(name string, args ...any) {
+			insist(t, func() error {
+				_, err := db.Do(t.Context(), name, args...)
+				return err
+			})
+			time.Sleep(2 * time.Second) // all nodes write it to their history
+		}
+		do("SET", "key", "before the gap")
+		for _, node := range cluster.Nodes() {
+			must(0, node.Snapshot(t.Context()))
+		}
+		do("SET", "key", "in the gap")
+		// The data is in another temporary directory of this test.
+		files := must(filepath.Glob(filepath.Join(t.TempDir(), "..", "*", "*", "history", "*.open")))
+		if len(files) != 3 {
+			t.Fatalf("the newest files are %v", files)
+		}
+		for _, path := range files {
+			must(0, os.Remove(path))
+		}
+		time.Sleep(10 * time.Second) // the nodes notice it, and write new bases
+		do("FLUSHALL")
+		must(0, cluster.Stop(t.Context(), 2))
+		do("SET", "key", "after the failover")
+		past, began := must(undo.Open(t.Context(), db)), time.Now()
+		events := must(past.Events(t.Context()))
+		if took := time.Since(began); len(events) != 1 || took > 10*time.Second {
+			t.Errorf("%+v after %v", events, took)
 		}
 	})
 }

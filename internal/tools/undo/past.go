@@ -49,6 +49,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	}
 	events := &client.History{Client: db, Flags: wire.HistoryUndo | wire.HistoryEvents | wire.HistoryCommands}
 	p := &Past{Source: source, events: events}
+	source.KnownGap, events.KnownGap = p.hasGapAfter, p.hasGapAfter
 	p.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
@@ -67,6 +68,19 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	}
 	p.Ends, err = source.Ends(ctx)
 	return p, err
+}
+
+// hasGapAfter reports whether the nodes have listed later records of a partition, but not the next one.
+func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
+	for _, s := range p.Spans {
+		if s.Partition == partition && s.Last > index {
+			if s.After <= index {
+				return false
+			}
+			gap = true
+		}
+	}
+	return gap
 }
 
 // Allows reports whether the setting history allows a target. The records may reach further back, to a base.
