@@ -500,6 +500,22 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 	})
 }
 
+func TestRestore_WarnsIfTheReportsAreLost(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		w.write("1")
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+		removeAll(w.dir.Sub("progress"))
+		if warning := w.latest().Warning(); !strings.Contains(warning, "timelines") {
+			t.Errorf("the warning is %q", warning)
+		}
+	})
+}
+
 func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -21,6 +21,8 @@ const aheadBytes = 256 << 10
 type Reader struct {
 	history.Inventory
 	Ends history.Position // of all partitions; without Cursor.Passed
+	// LacksReports is set if no report names the timeline of some partition, so that all its objects count.
+	LacksReports bool
 
 	store
 	timeline *timeline
@@ -131,6 +133,7 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		}
 	}
 	if h.Lineage == nil && partition < r.Roots { // a partition that was just split off has none yet
+		r.LacksReports = true
 		r.problems = append(r.problems, fmt.Errorf("%s lacks partition %d", r.folder(progressDir), partition))
 	}
 	if h.Index <= t.end {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/history"
@@ -85,8 +86,18 @@ func (p *Plan) Describe() string {
 // usualDelay is more than the partitions of an archive differ while all uploads work.
 const usualDelay = 5 * time.Second
 
-// Warning names the partitions of an archive that end long before the others; "": there are none.
+// Warning says why the state from an archive may not be what the operator expects; "": there is no reason.
 func (p *Plan) Warning() string {
+	warning := p.lagWarning()
+	if p.past.archive != nil && p.past.archive.LacksReports {
+		return strings.TrimSpace("the archive lacks reports in progress/, so this state may lack the newest writes. " +
+			"If the archive has ever forked, the state may also mix its timelines. " + warning)
+	}
+	return warning
+}
+
+// lagWarning names the partitions of an archive that end long before the others; "": there are none.
+func (p *Plan) lagWarning() string {
 	moment, limited := p.Complete()
 	if !limited {
 		return ""
