@@ -165,7 +165,7 @@ func (m *Merger) Next() *Transaction {
 		m.take(q)
 	}
 	for _, member := range batch.Members {
-		if other := m.byNumber[member.Partition]; other.hasPassed(batch, member) {
+		if other := m.byNumber[member.Partition]; other.HasPassed(batch, member) {
 			m.next.Partial = true
 		} else {
 			m.take(other)
@@ -196,7 +196,7 @@ func (m *Merger) ready(q *queue) bool {
 		switch {
 		case other == nil: // its split comes first
 			return false
-		case other.hasPassed(batch, member):
+		case other.HasPassed(batch, member):
 		case len(other.records) == 0 || !isPart(&other.records[0], batch, member) || m.stops(other):
 			return false
 		}
@@ -208,15 +208,15 @@ func (m *Merger) stops(q *queue) bool { return m.Stop != nil && m.Stop(q.Partiti
 
 // isMember is false only for damaged records, which would never leave their queue.
 func (q *queue) isMember(b *Batch) bool {
-	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Partition == q.Partition && !q.hasPassed(b, m) })
+	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Partition == q.Partition && !q.HasPassed(b, m) })
 }
 
-// hasPassed reports whether the part of a batch in this partition is before the cursor.
-func (q *queue) hasPassed(b *Batch, member Member) bool {
+// HasPassed reports whether the part of a batch in this partition is before the cursor.
+func (c Cursor) HasPassed(b *Batch, member Member) bool {
 	if member.Index != 0 {
-		return member.Index <= q.Index
+		return member.Index <= c.Index
 	}
-	return b.ID.Compare(q.Passed) <= 0
+	return b.ID.Compare(c.Passed) <= 0
 }
 
 func isPart(r *Record, b *Batch, member Member) bool {

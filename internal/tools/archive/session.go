@@ -193,7 +193,10 @@ func (s *session) startNodeJob() {
 		if err := errors.Join(s.uploadFunctions(), s.uploadRequests(&requests), s.uploadReport()); err != nil {
 			return false, err
 		}
-		s.update(jobNode, func(j *job) { j.since, j.whole, j.problem = began, true, "" })
+		s.update(jobNode, func(j *job) {
+			j.since = began
+			j.whole, j.problem = true, ""
+		})
 		return false, nil
 	})
 }

@@ -25,10 +25,12 @@ type Event struct {
 	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
+
+	batch history.Batch
 }
 
 // Before returns the target just before an event.
-func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event: e.ID} }
+func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event: e.ID, batch: e.batch} }
 
 // requestWithin is how far the times of a request and its record may differ. A flush waits up to ten
 // seconds for a leader.
@@ -95,7 +97,8 @@ func appendEvent(events []Event, r *history.Record) ([]Event, error) {
 	if r.Flushed != 0 {
 		texts = append(texts, flushesOf(r.Flushed)+" (script or transaction)")
 	}
-	return append(events, Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", ")}), err
+	e := Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", "), batch: r.Batch}
+	return append(events, e), err
 }
 
 // flushesOf describes history.Record.Flushed.

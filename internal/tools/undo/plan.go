@@ -14,8 +14,9 @@ import (
 
 // Target is the state to restore.
 type Target struct {
-	time  int64  // unix ms
-	event uint64 // Event.ID; 0: the state at time
+	time  int64         // unix ms
+	event uint64        // Event.ID; 0: the state at time
+	batch history.Batch // of the event
 }
 
 // At returns the target at the end of a millisecond.
@@ -31,6 +32,11 @@ func (t Target) excludes(partition int, r *history.Record) bool {
 
 // allows reports whether a base seems to be before the target.
 func (t Target) allows(b *history.Base) bool {
+	// The time cannot tell this for a base that was written right after the event.
+	hasEvent := func(m history.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
+	if slices.ContainsFunc(t.batch.Members, hasEvent) {
+		return false
+	}
 	early := b.Time <= t.time || mutant.On(mutant.FutureBase)
 	return early && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
 }
@@ -232,7 +238,9 @@ func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (la
 				delete(withoutID, member.Partition)
 			}
 		}
-		if late != nil || len(open) == 0 && len(withoutID) == 0 {
+		// No base has a later transaction than one that all partitions still have to apply, such as a flush.
+		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
+		if late != nil || isInAll || len(open) == 0 && len(withoutID) == 0 {
 			return errFound
 		}
 		return nil

@@ -38,6 +38,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	}
 	id, none := history.BatchID{Epoch: 1, Counter: 5}, history.BatchID{}
 	ofCluster := history.Batch{ID: id, Members: []history.Member{{Partition: 0}, {Partition: 1}}}
+	flush := history.Batch{ID: history.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
 	ofNode := history.Batch{Members: []history.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
 	split := &history.Record{Time: 21 * second, Split: history.Split{Into: 1, At: 8192}}
 	for name, c := range map[string]struct {
@@ -59,6 +60,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"a gap long after the target": {2,
 			[][]*history.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
 			[]history.Base{base(0, 1, 1, none)}, none, "0:1,1:1"},
+		"a flush, a gap and a split after the target": {2,
+			[][]*history.Record{{part(1, ofCluster), part(30, flush), nil}, {part(1, ofCluster), part(30, flush)}, {nil}},
+			[]history.Base{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
 		"a child's clock is behind its split": {1,
 			[][]*history.Record{{write(1), split}, {nil, nil, write(19)}},
 			[]history.Base{base(1, 3, 19, none)}, none, "0:1"},
@@ -80,6 +84,28 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		_, gap := errors.AsType[*history.GapError](err)
 		if gap != (c.want == "") || !gap && (err != nil || plan.Cut.Text("") != "/"+c.want) {
 			t.Errorf("%s: %+v, %v; want %q", name, plan, err, c.want)
+		}
+	}
+}
+
+// The base of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
+func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
+	id := history.BatchID{Epoch: 1, Counter: 5}
+	for _, batch := range []history.Batch{
+		{ID: id, Members: []history.Member{{Partition: 0}, {Partition: 1}}},
+		{Members: []history.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
+	} {
+		write, flush := &history.Record{Time: 1}, &history.Record{Time: 2, Batch: batch}
+		past := &Past{
+			Source: records{all: [][]*history.Record{{write, flush}, {write, flush, nil}}},
+			Ends:   history.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},
+		}
+		past.Roots = 2
+		past.Bases = []history.Base{{Cursor: history.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
+		events, _ := appendEvent(nil, &history.Record{Index: 2, Time: 2, Batch: batch})
+		plan, err := past.Plan(t.Context(), events[0].Before())
+		if err != nil || plan.Cut.Text("") != "/0:1,1:1" {
+			t.Errorf("%+v: %+v, %v", batch, plan, err)
 		}
 	}
 }
