@@ -90,7 +90,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if err := b.Readable(); err != nil {
 		return refused(err.Error(), "nothing was written")
 	}
-	_, err = loader.Announce(ctx, db, "backup of cluster "+b.ClusterID, b.NextVersionOffset(a.env.Now()))
+	_, err = loader.Announce(ctx, db, "restore a backup of cluster "+b.ClusterID, b.NextVersionOffset(a.env.Now()))
 	if errors.Is(err, client.ErrPermission) {
 		a.notef("%s only an administrator can raise the versions of keys, so fencing tokens may fall",
 			a.errStyle().yellow("warning:"))

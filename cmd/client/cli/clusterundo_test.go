@@ -124,8 +124,8 @@ func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
 		t.Errorf("the version after a restore has no margin: %s", r.out)
 	}
 	text, _ := os.ReadFile(log)
-	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "backup": 1} {
-		line := regexp.MustCompile(`subject="restore ` + subject + `.* user=default remote=127`)
+	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "restore": 1} {
+		line := regexp.MustCompile(`subject="?` + subject + `.* user=default remote=127`)
 		if got := len(line.FindAll(text, -1)); got != want {
 			t.Errorf("%d lines about %s, want %d:\n%s", got, subject, want, text)
 		}

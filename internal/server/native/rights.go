@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -19,11 +20,14 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 		if r.Decode(req.Body) != nil || r.Reads() || r.CompleteMs != 0 { // a follower reports several times a second
 			return
 		}
-		subject := r.Key + r.Node
-		if r.Op == wire.AdminRestore || r.Op == wire.AdminStandby { // the value of a setting may be a secret
-			subject = r.Value
+		subject := strings.TrimSpace(string(r.Op) + " " + r.Key + r.Node) // the value of a setting may be a secret
+		switch r.Op {
+		case wire.AdminStandby:
+			subject += " " + r.Value
+		case wire.AdminRestore: // its value names the command, such as undo
+			subject = cmp.Or(r.Value, subject)
 		}
-		s.conn.Login.AuditOperation("native.admin", strings.TrimSpace(string(r.Op)+" "+subject))
+		s.conn.Login.AuditOperation("native.admin", subject)
 	}
 }
 

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/test/browser"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -205,4 +207,21 @@ func TestConsole_AnotherPageBeginsAtItsTop(t *testing.T) {
 	p.Wait(`scrollY > 0`)
 	browser.Value[any](p, `location.hash = '#/overview'`)
 	p.Wait(`!document.getElementById('overview').hidden && scrollY === 0`)
+}
+
+func TestConsole_FirstPageFailsWhileTheArchiveCannotBeUsed(t *testing.T) {
+	n := node(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
+	db := connect(t, n.Addr(), client.Options{})
+	mount := filepath.Join(t.TempDir(), "mount")
+	setting := fmt.Appendf(nil, `{"op":"settings","key":"archive","value":%q}`, filepath.Join(mount, "archive"))
+	if _, err := db.Admin(t.Context(), setting); err != nil {
+		t.Fatal(err)
+	}
+	p := browser.Open(t, page(n, ""))
+	const first = `document.querySelector('main:not([hidden])')`
+	p.Wait(first + `?.querySelector('h1 .good')`)
+	// A file in the place of the folder keeps the node from making the archive again.
+	suite.EventuallySucceeds(t, func() error { return errors.Join(os.RemoveAll(mount), os.WriteFile(mount, nil, 0o600)) })
+	put(t, db, "a")
+	p.Wait(first + `.querySelector('h1 .bad') && ` + first + `.textContent.includes('the archive cannot be used')`)
 }
