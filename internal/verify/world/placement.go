@@ -5,6 +5,7 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -25,6 +26,7 @@ func (w *World) settles() bool {
 		wrong := fmt.Sprint("no status: ", err)
 		if err == nil {
 			w.operator.tidy(st)
+			w.acceptDamagedUsers(st)
 			wrong = w.misplaced(st)
 		}
 		if wrong == "" {
@@ -37,6 +39,18 @@ func (w *World) settles() bool {
 		}
 	}
 	return false
+}
+
+// acceptDamagedUsers removes a right report from a status: the file USERS was damaged, so the node cannot tell
+// whether its users file was edited. Only a person can decide that.
+func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
+	for _, m := range w.present() {
+		for i, n := range st.Nodes {
+			if m.disk.damaged && n.Addr == m.at(dataPort) && strings.Contains(n.UsersProblem, "is damaged") {
+				st.Nodes[i].UsersProblem = ""
+			}
+		}
+	}
 }
 
 // misplaced describes a difference between the cluster and its target; "": there is none.
