@@ -169,8 +169,9 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	defer runtime.UnlockOSThread()
 	x, keys := largeValues(t)
 	table := types.Table()
-	// The first is always refused, and the front end turns the second into VEGA MOVE.
-	tested := map[string]bool{"object|freq": true, "move": true}
+	// The first is always refused, and the front end turns the second into VEGA MOVE. The last two
+	// copy only what their requests have brought, in a form that no line of text can have.
+	tested := map[string]bool{"object|freq": true, "move": true, "vega|stage": true, "vega|install": true}
 	for _, args := range workRequests(t, x) {
 		name := fmt.Sprintf("%.30q", args[:min(len(args), 7)])
 		spec, err := table.Resolve(args)
