@@ -61,13 +61,13 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	readAll("one disk is full")
 
 	c.Event("all disks are full")
-	for _, n := range c.Nodes() {
-		if err := n.FillDisk(); err != nil {
-			t.Fatal(err)
-		}
-	}
 	err := error(nil)
-	for ; err == nil; i++ {
+	for last := i + 2*diskBytes/(32<<10); err == nil && i < last; i++ {
+		for _, n := range c.Nodes() { // each time, because the history gives its space to the log
+			if err := n.FillDisk(); err != nil {
+				t.Fatal(err)
+			}
+		}
 		err = put(i)
 	}
 	if !errors.Is(err, client.ErrNoSpace) {

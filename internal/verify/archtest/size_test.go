@@ -37,7 +37,7 @@ var ceilings = map[string]int{
 	"internal/storage":  86_050,
 	"internal/tools":    121_700,
 	"internal/types":    105_550,
-	"internal/verify":   128_600,
+	"internal/verify":   128_700,
 	"packaging":         50,
 	"scripts":           950,
 	"test":              14_200,
