@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -89,7 +90,8 @@ func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 		must(t, m.SyncDir("/"))
 		synced, begun, end := 0, make(chan struct{}), make(chan error)
 		go func() {
-			for ; synced < 100_000; synced++ { // without a power cut, the loop ends here
+			// A limit on the count could be reached before the other goroutine gets a processor.
+			for began := time.Now(); time.Since(began) < time.Minute; synced++ {
 				if _, err := f.Write([]byte("x")); err != nil {
 					end <- err
 					return
