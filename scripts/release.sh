@@ -10,7 +10,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 fail() { echo "release: $*" >&2 && exit 1; }
 
-RELEASE=$(sed -n 's/^const Release = "\(.*\)" + tag$/\1/p' internal/base/version/version.go)
+RELEASE=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/base/version/version.go)
+[ -n "$RELEASE" ] || fail "internal/base/version/version.go has no constant Release"
 # GoReleaser does not read the commit of a repository that has no remote.
 COMMIT=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git show --no-patch --format=%ct)
