@@ -36,9 +36,9 @@ type DevConfig struct {
 	// Dir contains the nodes' data directories, node1, node2, …, and is kept. If it is "", the cluster
 	// uses a temporary directory, which Close removes.
 	Dir string
-	// Port is the data port of the first node. Each further node uses a port ten higher. The HTTP
-	// port is the data port plus 1, the peer port the data port plus 2, the proxy port the data
-	// port plus 3. If Port is 0, the nodes use any free ports.
+	// Port is the client port of the first node. Each further node uses a port ten higher. The HTTP
+	// port is the client port plus 1, the peer port that plus 2, the Redis Cluster port that plus 3.
+	// If Port is 0, the nodes use any free ports.
 	Port int
 }
 
@@ -92,8 +92,8 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg.Addr = "127.0.0.1:0"
 	cfg.AdminAddr = "127.0.0.1:0"
 	cfg.PeerAddr = "127.0.0.1:0"
-	if cfg.ProxyAddr != config.ProxyNone {
-		cfg.ProxyAddr = config.ProxyAuto
+	if cfg.RedisClusterAddr != config.RedisClusterNone {
+		cfg.RedisClusterAddr = config.RedisClusterAuto
 	}
 	if i > 0 {
 		cfg.UnixSocket = "" // that of the first node has all data
@@ -147,11 +147,15 @@ func (c *DevCluster) Nodes() []*Node {
 }
 
 // Addrs returns the client addresses of the running nodes.
-func (c *DevCluster) Addrs() []string {
-	var addrs []string
+func (c *DevCluster) Addrs() []string { return c.addrsOf((*Node).Addr) }
+
+// RedisClusterAddrs is Addrs for clients of Redis Cluster.
+func (c *DevCluster) RedisClusterAddrs() []string { return c.addrsOf((*Node).RedisClusterAddr) }
+
+func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
 	for _, node := range c.Nodes() {
-		if node != nil {
-			addrs = append(addrs, node.Addr())
+		if node != nil && addr(node) != "" {
+			addrs = append(addrs, addr(node))
 		}
 	}
 	return addrs

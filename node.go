@@ -51,9 +51,8 @@ func (n *Node) Addr() string { return n.app.Addr() }
 // AdminAddr returns the address of the admin HTTP API, or "" without one.
 func (n *Node) AdminAddr() string { return n.app.AdminAddr() }
 
-// ProxyAddr returns the address of the proxy port, host:port, or "". Clients without cluster support see
-// all data there.
-func (n *Node) ProxyAddr() string { return n.app.ProxyAddr() }
+// RedisClusterAddr returns the address for clients of Redis Cluster, host:port, or "" if that port is closed.
+func (n *Node) RedisClusterAddr() string { return n.app.RedisClusterAddr() }
 
 // PeerAddr returns the address at which other nodes reach this node, or "" without peers.
 func (n *Node) PeerAddr() string { return n.app.PeerAddr() }

@@ -188,7 +188,7 @@ func TestFeed_GoesOnThroughASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 		direct := newFeedUser(t, "", cluster.Addrs()...)
-		proxied := newFeedUser(t, "", cluster.Nodes()[2].ProxyAddr())
+		proxied := newFeedUser(t, "", cluster.Nodes()[2].Addr())
 		n := 0
 		write := func() {
 			n++

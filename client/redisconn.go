@@ -72,7 +72,6 @@ func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 	}{
 		{hello, true, true},
 		{[]string{"CLIENT", "SETNAME", o.Name}, o.Name != "", false}, // refused for a name with a space
-		{[]string{"VEGA", "PROXY"}, true, false},                     // refused by a node without a proxy
 		{[]string{"SELECT", strconv.Itoa(o.Database)}, o.Database != 0, true},
 	} {
 		if !step.needed {

@@ -80,7 +80,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	}
 }
 
-// The same at the data port and through a node that forwards to the others, while a node stops.
+// The same at the Redis Cluster port and through a node that forwards to the others, while a node stops.
 func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -91,8 +91,8 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 			addresses []string
 			stops     int
 		}{
-			"data port":  {cluster, cluster.Addrs(), 0},
-			"proxy port": {proxied, []string{proxied.Nodes()[0].ProxyAddr()}, 1},
+			"Redis Cluster port":  {cluster, cluster.Addrs(), 0},
+			"client port": {proxied, []string{proxied.Nodes()[0].Addr()}, 1},
 		} {
 			bubble.Step(t, name, func(t *testing.T) {
 				c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: test.addresses})

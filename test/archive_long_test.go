@@ -51,7 +51,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	}
 	awaitArchive(t, c)
 	pause := max(5*time.Millisecond, *lasting/5000)
-	work := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, Proxies: c.Proxies(), Pause: pause})
+	work := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	work.Await(50)
 	killAndSplit(t, c, seed)
 	work.Await(50)

@@ -195,7 +195,7 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Parallel()
 	t.Run("single node", func(t *testing.T) { manyClients(t, startMeasured(t, 1)) })
 	if *lasting > 0 { // few writes are executed, so the cluster's part of the formula stays unused
-		t.Run("proxy port", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
+		t.Run("client port", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
 	}
 }
 
@@ -227,7 +227,7 @@ func manyClients(t *testing.T, m *measured) {
 		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	small := [][]string{{"SET", "small", "1"}}
-	if m.addr == m.node.Addr { // at a proxy port, waiting behind all scripts can exceed request-timeout
+	if m.addr == m.node.Addr { // at a client port, waiting behind all scripts can exceed request-timeout
 		small = append(small, []string{"EVAL", "return 1", "0"})
 	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {

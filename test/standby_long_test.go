@@ -161,7 +161,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
 	s.db = s.second.Client(t)
 	pause := max(10*time.Millisecond, *lasting/5000) // each moment is checked against the whole history
-	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, Proxies: s.first.Proxies(), Pause: pause})
+	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
 	s.work.Await(50)
 
 	faults, calm := context.WithCancel(t.Context())

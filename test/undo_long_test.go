@@ -74,7 +74,7 @@ func checkRestorePoints(t *testing.T, o clustertest.Options) {
 	c := clustertest.Start(t, o)
 	db := c.Client(t)
 	pause := max(5*time.Millisecond, *lasting/5000) // each point is checked against the whole history
-	work := traffic.Start(t, db, traffic.Options{Seed: seed, Proxies: c.Proxies(), Pause: pause})
+	work := traffic.Start(t, db, traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	work.Await(50)
 	killAndSplit(t, c, seed)
 	work.Await(50)

@@ -56,6 +56,8 @@ type Node struct {
 	archived archivedNode
 	users    *auth.Manager
 
+	redisClusterAddr string // "": that port is closed
+
 	ready       chan struct{} // closed when the node can serve data
 	loaded      chan struct{} // closed when loading has ended, successfully or not
 	loadErr     error         // set before loaded is closed
@@ -159,7 +161,7 @@ func (n *Node) open() (err error) {
 	if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
-	if err := errors.Join(n.startProxy(), n.startUnixSocket()); err != nil {
+	if err := errors.Join(n.startRedisCluster(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
 	}
 	if n.adminLn != nil {
@@ -211,7 +213,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
-	n.node.Advertise(n.advertised(), n.AdminAddr())
+	n.node.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {
 		return

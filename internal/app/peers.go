@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
-// PeerPortOffset is the difference between the default peer port and the data port: 8344 for 8342.
+// PeerPortOffset is the difference between the default peer port and the client port: 8344 for 8342.
 const PeerPortOffset = 2
 
 // clusterOptions are how the node meets other nodes; nil: it has none.
@@ -38,7 +38,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		return o, nil
 	}
 	if c.PeerAddr == config.PeerAuto {
-		o.PeerAddr = autoAddr(c.Addr, PeerPortOffset)
+		o.PeerAddr = autoAddr("127.0.0.1", c.Addr, PeerPortOffset)
 	}
 	if err := n.probe(o.PeerAddr); err != nil {
 		if c.PeerAddr != config.PeerAuto {
@@ -88,15 +88,15 @@ func (n *Node) loadSecret(o *node.ClusterOptions) error {
 	return err
 }
 
-// autoAddr returns the default address of another port for a data address: on loopback, offset
-// above the data port.
-func autoAddr(addr string, offset int) string {
-	_, port, err := net.SplitHostPort(addr)
-	p, perr := strconv.Atoi(port)
-	if err != nil || perr != nil || p == 0 || p+offset > 65535 {
-		return "127.0.0.1:0"
+// autoAddr returns the default address of another port: on host, and offset above the port of addr. If there
+// is no such port, the system chooses one.
+func autoAddr(host, addr string, offset int) string {
+	_, port, _ := net.SplitHostPort(addr)
+	p, _ := strconv.Atoi(port)
+	if p == 0 || p+offset > 65535 {
+		return net.JoinHostPort(host, "0")
 	}
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(p+offset))
+	return net.JoinHostPort(host, strconv.Itoa(p+offset))
 }
 
 // advertised returns the address at which clients reach the node.

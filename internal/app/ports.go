@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// ports is the part that a node and a router have in common: the data port and the admin port, with their
+// ports is the part that a node and a router have in common: the client port and the admin port, with their
 // certificates, and the connection on which requests go to other nodes.
 type ports struct {
 	settings *config.Server // as at the start
@@ -39,17 +39,17 @@ type ports struct {
 
 // The names of the ports with certificates.
 const (
-	dataPort = "data"
-	peerPort = "peer"
+	clientPort = "data"
+	peerPort   = "peer"
 )
 
-// bind reads the certificate, checks that the data port is free, and opens the admin port. So a node finds
+// bind reads the certificate, checks that the client port is free, and opens the admin port. So a node finds
 // these errors before it changes anything on disk. If the start fails later, call unbind.
 func (p *ports) bind() (err error) {
 	c := p.settings
 	p.certs = map[string]*certs.Certificates{}
 	if c.TLSCert != "" {
-		p.certs[dataPort], err = certs.Load(certs.Files{
+		p.certs[clientPort], err = certs.Load(certs.Files{
 			Cert: c.TLSCert, Key: c.TLSKey, ClientCA: c.TLSClientCA, MinVersion: c.TLSMinVersion,
 		})
 		if err != nil {
@@ -84,14 +84,14 @@ func (p *ports) probe(addr string) error {
 	return ln.Close()
 }
 
-// serveClients completes the options, and opens the data port.
+// serveClients completes the options, and opens the client port.
 func (p *ports) serveClients(o server.Options) error {
 	o.Commands = types.Table()
 	o.Cluster = p.proxy
 	o.Network = p.network
 	o.Logger = p.logger
 	o.Version = version.Build()
-	if c := p.certs[dataPort]; c != nil {
+	if c := p.certs[clientPort]; c != nil {
 		o.TLS = c.Config()
 	}
 	p.server = server.New(o)
@@ -108,7 +108,7 @@ func (p *ports) serveAdmin(o admin.Options) {
 	o.DebugEndpoints = p.settings.DebugEndpoints
 	o.Logger = p.logger
 	if p.settings.AdminTLS {
-		o.TLS = p.certs[dataPort].ConfigForAnyClient()
+		o.TLS = p.certs[clientPort].ConfigForAnyClient()
 	}
 	p.admin = admin.Serve(p.adminLn, o)
 }

@@ -7,25 +7,20 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-const (
-	// proxyPortOffset is the difference between the default proxy port and the data port: 8345 for 8342.
-	proxyPortOffset = 3
-	// proxyRequests is the maximum number of client requests on the proxy port that wait for other nodes.
-	proxyRequests = 16384
-)
+// proxyRequests is the maximum number of client requests that wait for other nodes.
+const proxyRequests = 16384
 
-// newProxy returns the connection to the other nodes for clients of the proxy port. It connects when a
-// client first needs it.
+// newProxy returns the connection to the other nodes for the requests that this node forwards. It connects
+// when a client first needs it.
 func (n *Node) newProxy() *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{
-				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: n.cfg.ProxyTimeout,
+				Addresses: []string{n.advertised()}, Name: "proxy", Connections: 1, Timeout: n.cfg.ProxyTimeout,
 				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,
 			})
 		},
@@ -55,26 +50,6 @@ func (n *Node) serveNode(conn net.Conn) {
 	n.server.ServeNode(conn)
 }
 
-// startProxy opens the proxy port.
-func (n *Node) startProxy() error {
-	addr := n.cfg.ProxyAddr
-	switch addr {
-	case config.ProxyNone:
-		return nil
-	case config.ProxyAuto:
-		addr = autoAddr(n.cfg.Addr, proxyPortOffset)
-	}
-	err := n.server.StartProxy(addr)
-	if err != nil && n.cfg.ProxyAddr == config.ProxyAuto {
-		n.logger.Info("the usual proxy port is taken: another one is used; see --proxy-addr", "taken", addr)
-		err = n.server.StartProxy("127.0.0.1:0")
-	}
-	if err != nil {
-		return fmt.Errorf("cannot serve clients on --proxy-addr: %w", err)
-	}
-	return nil
-}
-
 // startUnixSocket opens the Unix socket, if the settings have one.
 func (n *Node) startUnixSocket() error {
 	if n.cfg.UnixSocket == "" {
@@ -84,13 +59,4 @@ func (n *Node) startUnixSocket() error {
 		return fmt.Errorf("cannot serve clients on --unix-socket: %w", err)
 	}
 	return nil
-}
-
-// ProxyAddr returns the address of the proxy port, host:port, or "". Clients without cluster support see
-// all data there.
-func (n *Node) ProxyAddr() string {
-	if addr := n.server.ProxyAddr(); addr.IsValid() {
-		return addr.String()
-	}
-	return ""
 }

@@ -109,7 +109,7 @@ func startGuarded(t *testing.T) *guardedCluster {
 	}
 	r := launch(t, app.RouterOptions{Logger: logger}, c.leader.Addr(), []func(*config.Router){loggingInAs(t, "ops", "ops")})
 	suite.Eventually(c.t, "the router", func() bool { return r.State().Ready })
-	c.ports = map[string]string{"data port": c.leader.Addr(), "proxy port": c.follower.ProxyAddr(), "router": r.Addr()}
+	c.ports = map[string]string{"Redis Cluster port": c.leader.RedisClusterAddr(), "client port": c.follower.Addr(), "router": r.Addr()}
 	return c
 }
 
@@ -347,7 +347,7 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 						return
 					}
 					turn++
-					port := []string{"data port", "proxy port", "router", "console"}[turn%4]
+					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
 					foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {
@@ -476,7 +476,7 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 		for wayName, send := range c.ways("guest") {
 			for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
 				reply := send([]string{"PUBSUB", list})
-				anyNode := wayName == "data port, native" // the client picks a node, and asks only that one
+				anyNode := wayName == "Redis Cluster port, native" // the client picks a node, and asks only that one
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
 					t.Errorf("%s at the %s: %s", list, wayName, reply)

@@ -58,7 +58,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 			ways := c.ways(name)
 			eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
 				for wayName, send := range ways {
-					if !suite.Long && !containsAny(wayName, "router, script", "proxy port, MULTI", "proxy port, native") {
+					if !suite.Long && !containsAny(wayName, "router, script", "client port, MULTI", "client port, native") {
 						continue
 					}
 					reply := send(args)

@@ -2,7 +2,7 @@ package auth
 
 import "sync"
 
-// A proxy port or router checks the commands of its clients. But the commands of a script are known only
+// A forwarding node or router checks the commands of its clients. But the commands of a script are known only
 // on the node that runs it. So the request carries the user's rules, and that node limits the rights of
 // the sender to them. The node need not know the user.
 

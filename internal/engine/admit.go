@@ -185,8 +185,6 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 		switch {
 		case err != request.ErrOnePartition:
 			return err
-		case r.AtLeader: // the data port asks each leader
-			return request.ErrNeedsCoordinator
 		case isJob(r, e.specs.migrate):
 		case r.Frame == nil:
 			return request.ErrCrossSlot

@@ -225,7 +225,7 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 func (c *Conn) countAwaits(change int64) {
 	state := c.client.State()
 	state.Waiting.Add(change)
-	if !state.FromNode { // otherwise the proxy port counts its client
+	if !state.FromNode { // otherwise the forwarding node counts its client
 		c.engine.awaiting.Add(change)
 	}
 }

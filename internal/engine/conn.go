@@ -43,8 +43,7 @@ type Conn struct {
 	waitingReads []*request.Reply
 	// takeRefusedRead completes the waiting reads that get no permit; nil: they fail.
 	takeRefusedRead func(*request.Request, *request.Reply)
-	takeRefusedJob  func(*request.Request, *request.Reply) // the same for jobs and transactions
-	forwarded       bool                                   // see NoteForwarded
+	forwarded       bool // see NoteForwarded
 	// seen has, for each partition, the highest log index that this connection has seen or written.
 	// It is nil until the first read at the level SessionReads.
 	seen []uint64
@@ -297,19 +296,6 @@ func (c *Conn) Pending() int { return c.pending }
 // OnRefusedRead implements request.LocalBackend.
 func (c *Conn) OnRefusedRead(take func(*request.Request, *request.Reply)) { c.takeRefusedRead = take }
 
-// OnRefusedJob implements request.LocalBackend.
-func (c *Conn) OnRefusedJob(take func(*request.Request, *request.Reply)) {
-	c.takeRefusedJob = take
-	if c.jobs != nil {
-		c.jobs.OnRefused(take)
-	}
-}
-
-// mayHandOver reports whether takeRefusedJob gets a request that is no job, if its leader changes.
-func (c *Conn) mayHandOver(r *request.Request) bool {
-	return r.Form == request.Transaction && c.takeRefusedJob != nil && r.Clustered && r.Ordered()
-}
-
 // NoteForwarded implements request.LocalBackend.
 func (c *Conn) NoteForwarded() { c.forwarded = true }
 
@@ -338,7 +324,6 @@ func (c *Conn) connectJobs() *optimistic.Conn {
 			c.pending--
 			c.noteSeen(home)
 		})
-		c.jobs.OnRefused(c.takeRefusedJob)
 	}
 	return c.jobs
 }

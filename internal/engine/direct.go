@@ -53,9 +53,6 @@ type write struct {
 	// tracker is told of the written keys, for a client with a cache; may be nil.
 	tracker request.Tracker
 	written []writtenKey
-	// transaction has the request if mayHandOver is set. Its memory is used again.
-	transaction *request.Copy
-	mayHandOver bool
 
 	encoder encoder
 }
@@ -182,9 +179,6 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 	}
 	switch {
 	case w.proposed:
-		if c.mayHandOver(r) {
-			w.keep(r)
-		}
 		w.partDone()
 	case w.deferred:
 		e.Node.NotifyDurable(position, w.out.Done)
@@ -192,15 +186,6 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 		w.out.Position = position
 	}
 	return w.deferred, nil
-}
-
-// keep copies a transaction, so that another node can execute it.
-func (w *write) keep(r *request.Request) {
-	if w.transaction == nil {
-		w.transaction = new(request.Copy)
-	}
-	w.transaction.Set(r)
-	w.mayHandOver = true
 }
 
 // commitEach commits a batch in a cluster, where each part is a write of its own. Once a part is on its
@@ -230,12 +215,6 @@ func (w *write) partDone() {
 func (w *write) Resume(out *request.Reply, _ int64) (complete bool) {
 	c := w.conn
 	c.pending--
-	if w.mayHandOver && w.failure != nil && dataset.LeaderChanged(w.failure) {
-		out.Step = nil
-		c.takeRefusedJob(&w.transaction.Request, out)
-		w.release()
-		return false
-	}
 	if !w.receipt.began.IsZero() {
 		w.receipt.waited = time.Since(w.receipt.began)
 		w.receipt.began = time.Time{}
@@ -256,13 +235,6 @@ func (w *write) release() {
 	c := w.conn
 	if w.ticket != nil {
 		c.engine.queues.Leave(w.ticket, true)
-	}
-	if w.mayHandOver {
-		w.mayHandOver = false
-		w.transaction.Caller = request.Caller{}
-		if w.transaction.Size() > keepOwn {
-			w.transaction = nil
-		}
 	}
 	own := w == &c.immediate
 	size := w.encoder.size() + cap(w.replies.Buf) + cap(w.items)*int(unsafe.Sizeof(item{}))

@@ -273,18 +273,11 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 // handOver reports whether the proxy takes a read that has failed, and completes its reply.
 func (rd *pendingRead) handOver(out *request.Reply) (taken bool) {
 	c, r := rd.conn, &rd.request.Request
-	switch {
-	case r.Direct && c.takeRefusedRead != nil:
-		out.Err = nil
-		c.takeRefusedRead(r, out)
-	case c.mayHandOver(r) && dataset.LeaderChanged(out.Err):
-		out.Err, out.Step = nil, nil
-		out.W, out.InTurn = rd.ownW, false
-		out.Hits, out.Misses = 0, 0
-		c.takeRefusedJob(r, out)
-	default:
+	if !r.Direct || c.takeRefusedRead == nil {
 		return false
 	}
+	out.Err = nil
+	c.takeRefusedRead(r, out)
 	return true
 }
 

@@ -55,7 +55,7 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 					return
 				}
 				nodes[i] = n
-				n.Advertise(addr, "")
+				n.Advertise(addr, "", "")
 				if err := n.Load(t.Context()); err != nil {
 					t.Errorf("node %d: %v", i, err)
 				}
@@ -120,7 +120,7 @@ func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
 		}
 		defer member.Close()
 		mustWait("the other seed has data and is starting", "still starting")
-		member.Advertise(addrs[1], "")
+		member.Advertise(addrs[1], "", "")
 		if err := member.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer n.Close()
-		n.Advertise(addrs[1], "")
+		n.Advertise(addrs[1], "", "")
 		if err := n.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -88,7 +88,7 @@ type cluster struct {
 	lost      lostReplicas
 	ownState
 	// Addresses of this node that others get. Set before Load.
-	addr, adminAddr string
+	addr, redisClusterAddr, adminAddr string
 
 	leaders     leaders
 	relay       relayer
@@ -299,10 +299,12 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 // present returns the partitions that exist now, as far as this node knows.
 func (c *cluster) present() []*Partition { return c.partitions[:c.slots.Load().Len()] }
 
-// Advertise sets the addresses for clients and for the admin page. Call it before Load.
-func (n *Node) Advertise(addr, adminAddr string) {
+// Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
+// before Load.
+func (n *Node) Advertise(addr, redisClusterAddr, adminAddr string) {
 	if n.cluster != nil {
 		n.cluster.addr, n.cluster.adminAddr = addr, adminAddr
+		n.cluster.redisClusterAddr = redisClusterAddr
 	}
 }
 
@@ -331,7 +333,7 @@ func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) 
 func (c *cluster) describe() meta.Describe {
 	return meta.Describe{
 		ID: c.self, Addr: c.addr, PeerAddr: cmp.Or(c.o.AdvertisePeer, c.addr), AdminAddr: c.adminAddr, Zone: c.o.Zone,
-		Capacity: max(c.o.Capacity, 1), Version: c.o.Version, Boot: c.boot,
+		Capacity: max(c.o.Capacity, 1), Version: c.o.Version, Boot: c.boot, RedisClusterAddr: c.redisClusterAddr,
 	}
 }
 
@@ -344,7 +346,6 @@ func (c *cluster) metaChanged() {
 			c.sharding.beginCounting()
 		}
 	}
-	c.sharding.metaChanged()
 	c.publishUsers()
 	c.topology.changed()
 	c.worker.maintainSoon.Store(true)
@@ -464,7 +465,6 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.seeVersionOffset(n.meta.view.Load().VersionOffset())
 	n.standby.update(n.meta.view.Load())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
-	n.sharding.metaChanged()
 	if n.clustered.Load() {
 		n.sharding.beginCounting()
 	}

@@ -21,7 +21,6 @@ const (
 	settingAutoSplit    = "auto-split"
 	settingSplitBytes   = "split-bytes"
 	settingSplitRate    = "split-rate"
-	settingOneShard     = "one-shard"
 	settingLeaders      = "leaders"
 	settingEvents       = "keyspace-events"
 )
@@ -48,9 +47,6 @@ func clusterSettings() []clusterSetting {
 			"auto-split divides a partition with so many requests per second; 0: never", checkInt(0, 1<<30)},
 		{settingPerNode, "0",
 			"split until each node has so many partitions, whatever the requests are", checkInt(0, 16)},
-		{settingOneShard, switchAuto,
-			"on: ioredis and phpredis see one shard; auto: it becomes on if they use the only partition",
-			checkOneOf(switchAuto, switchOn, switchOff)},
 		{settingLeaders, placeAuto,
 			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
 			checkOneOf(placeAuto, placeTogether, placeSpread)},

@@ -141,10 +141,8 @@ func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool)
 // beginCluster writes the state of a new cluster with one member to disk.
 func (g *groups) beginCluster(ctx context.Context) error {
 	d := g.describe()
-	self := meta.Member{
-		ID: d.ID, Addr: d.Addr, PeerAddr: d.PeerAddr, AdminAddr: d.AdminAddr, Zone: d.Zone, Capacity: d.Capacity,
-		Version: d.Version, Boot: d.Boot, JoinedMs: g.meta.now(),
-	}
+	self := meta.Member{JoinedMs: g.meta.now()}
+	d.CopyTo(&self)
 	state := meta.Bootstrap(g.dir.Cluster, self, g.dir.Partitions, g.o.Replicas)
 	state.UsersDoc, state.UsersRevision = g.o.FirstUsers, 1
 	if g.autoSplit {

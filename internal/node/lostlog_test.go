@@ -205,7 +205,7 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer n.Close()
-			n.Advertise("client-2:1", "")
+			n.Advertise("client-2:1", "", "")
 			if err = n.Load(t.Context()); err == nil {
 				t.Fatal("it is taken back")
 			}

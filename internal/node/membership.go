@@ -300,9 +300,11 @@ func (w *metaReadWaiter) Done() { w.c.metaCurrent.Store(true) }
 // Failed does nothing, because membership.run tries again.
 func (w *metaReadWaiter) Failed(error) {}
 
+// sameMember reports whether the cluster has the description d of a member.
 func sameMember(m *meta.Member, d *meta.Describe) bool {
-	return m.Addr == d.Addr && m.PeerAddr == d.PeerAddr && m.AdminAddr == d.AdminAddr && m.Zone == d.Zone &&
-		m.Capacity == d.Capacity && m.Version == d.Version && m.Boot == d.Boot
+	described := *m
+	d.CopyTo(&described)
+	return described == *m
 }
 
 // removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.

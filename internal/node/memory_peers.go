@@ -50,7 +50,7 @@ func (s *peerStates) step(node ring.NodeID) byte {
 // flagsTravelMs is the time that the peers get to report their memory after a limit was raised.
 const flagsTravelMs = 500
 
-// limitRaised records that this node's memory limit was raised. CONFIG SET at a proxy port raises it on
+// limitRaised records that this node's memory limit was raised. CONFIG SET at a client port raises it on
 // all nodes at once, and the client's next write may arrive before the peers' new flags.
 func (s *peerStates) limitRaised() { s.outdatedUntil.Store(s.steadyMs() + flagsTravelMs) }
 
@@ -98,7 +98,7 @@ func (n *Node) OverMemoryLimitIn(p *Partition) bool {
 }
 
 // PeersLackMemoryFor reports whether another node with a replica of a partition has reported that its
-// memory is full. A proxy port without a replica can then refuse a write before the leader does.
+// memory is full. A node without a replica can then refuse a write before the leader does.
 func (n *Node) PeersLackMemoryFor(partition int) bool {
 	c := n.cluster
 	if c == nil || !c.peers.anyHasFlag(leadersOverMemory) || c.peers.memoryFlagsOutdated() || c.evictor.enabled() {

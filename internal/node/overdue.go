@@ -1,7 +1,7 @@
 package node
 
 // With the setting busy-reply-threshold, clients notice a slow script by the error BUSY. The clients of a
-// proxy port cannot know which node runs the script, so the nodes tell each other in their frames of leaders.
+// proxy cannot know which node runs the script, so the nodes tell each other in their frames of leaders.
 
 // CountOverdueScripts adds delta to the number of this node's scripts that have exceeded the threshold.
 func (n *Node) CountOverdueScripts(delta int32) {

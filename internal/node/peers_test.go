@@ -101,7 +101,7 @@ func (c *peers) start(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.Advertise(fmt.Sprintf("client-%d:1", i), "")
+	n.Advertise(fmt.Sprintf("client-%d:1", i), "", "")
 	if err := n.Load(c.t.Context()); err != nil {
 		n.Close()
 		c.t.Fatal(err)

@@ -17,6 +17,8 @@ type NotLeaderError struct {
 	Partition int
 	Leader    ring.NodeID // the leader, as far as this node knows
 	Addr      string      // the leader's address for clients, host:port
+	// RedisClusterAddr is its address for clients of Redis Cluster; "": it has none.
+	RedisClusterAddr string
 }
 
 func (e *NotLeaderError) Error() string {
@@ -154,7 +156,7 @@ func (c *cluster) leaderOf(p *Partition) error {
 	if m == nil {
 		return NoLeaderError(p.Number)
 	}
-	return &NotLeaderError{Partition: p.Number, Leader: leader, Addr: m.Addr}
+	return &NotLeaderError{Partition: p.Number, Leader: leader, Addr: m.Addr, RedisClusterAddr: m.RedisClusterAddr}
 }
 
 // partitionMachine implements replica.Machine for a partition.

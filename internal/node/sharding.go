@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,9 +16,8 @@ import (
 
 // Values of the settings auto-split and one-shard.
 const (
-	switchOn   = "on"
-	switchOff  = "off"
-	switchAuto = "auto"
+	switchOn  = "on"
+	switchOff = "off"
 )
 
 func checkOneOf(values ...string) func(string) error {
@@ -57,8 +55,7 @@ func splitRules(view *meta.State) (rules meta.SplitRules) {
 	return rules
 }
 
-// Sharding measures the requests of a node for automatic splits, and knows what cluster clients are shown.
-// It is safe for concurrent use.
+// Sharding measures the requests of a node for automatic splits. It is safe for concurrent use.
 type Sharding struct {
 	*cluster
 	status *statusCollector
@@ -71,9 +68,7 @@ type Sharding struct {
 
 	// usage has the newest measurements of all nodes until the controller takes them.
 	usage atomic.Pointer[clusterUsage]
-	// oneShardSeen is set by NoteOneShardClient, and oneShard follows from it and from the setting.
-	oneShardSeen, oneShard atomic.Bool
-	wake                   chan struct{}
+	wake  chan struct{}
 }
 
 func newSharding(c *cluster, status *statusCollector) *Sharding {
@@ -97,48 +92,6 @@ func (s *Sharding) NoteRequest(sampler *crossing.Sampler, span crossing.Span, we
 	}
 }
 
-// ShowsOneShard reports whether the cluster has several partitions, and hides them from the cluster
-// clients that would break. See docs/decisions/0070.
-func (n *Node) ShowsOneShard() bool {
-	s := n.sharding
-	return s != nil && s.oneShard.Load() && s.isSplit()
-}
-
-// isSplit includes a split that is only reserved, so that connections are prepared when it happens.
-func (s *Sharding) isSplit() bool {
-	view := s.meta.view.Load()
-	return s.slots.Load().Len() > 1 || view != nil && len(view.Placements) > 1
-}
-
-// MayNeedOneShard reports whether NoteOneShardClient would have an effect.
-func (n *Node) MayNeedOneShard() bool {
-	s := n.sharding
-	return s != nil && s.slots.Load().Len() == 1 && !s.oneShardSeen.Load() && !s.oneShard.Load()
-}
-
-// NoteOneShardClient records for ever that a client depends on the cluster having one shard, if it has
-// one partition. It does not block.
-func (n *Node) NoteOneShardClient() {
-	if n.MayNeedOneShard() {
-		n.sharding.oneShardSeen.Store(true)
-		n.sharding.metaChanged()
-		n.sharding.notify()
-	}
-}
-
-// metaChanged follows the state of the cluster.
-func (s *Sharding) metaChanged() {
-	view := s.meta.view.Load()
-	if view == nil {
-		return
-	}
-	mode := settingOf(view, settingOneShard)
-	if mode != switchAuto {
-		s.oneShardSeen.Store(false)
-	}
-	s.oneShard.Store(mode == switchOn || s.oneShardSeen.Load())
-}
-
 // beginCounting is called when requests are counted, because the node is in a cluster.
 func (s *Sharding) beginCounting() {
 	s.countingSince.CompareAndSwap(0, max(1, int64(time.Since(s.began))))
@@ -148,8 +101,8 @@ func (s *Sharding) notify() {
 	timeutil.Signal(s.wake)
 }
 
-// run stores what NoteOneShardClient has learned. On the leader of the meta group, it also collects the
-// usage for the controller, once in each period and when the controller calls notify.
+// run collects the usage for the controller on the leader of the meta group, once in each period and when
+// the controller calls notify.
 func (s *Sharding) run(stop <-chan struct{}) {
 	tick := time.NewTicker(s.period)
 	defer tick.Stop()
@@ -164,22 +117,10 @@ func (s *Sharding) run(stop <-chan struct{}) {
 		if view == nil {
 			continue
 		}
-		if s.oneShardSeen.Load() && settingOf(view, settingOneShard) == switchAuto {
-			s.storeOneShard()
-		}
 		leader, _ := s.leaders.get(0)
 		if leader == s.self && meta.MaySplit(view, splitRules(view)) {
 			s.usage.Store(s.collect(view))
 			s.notifyController()
 		}
-	}
-}
-
-// storeOneShard tries once. After a failure, the next period does it again.
-func (s *Sharding) storeOneShard() {
-	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
-	defer cancel()
-	if _, err := s.meta.propose(ctx, &meta.SetSetting{Key: settingOneShard, Value: switchOn}); err == nil {
-		s.logger.Info("a client depends on one shard: the cluster's setting one-shard is now on")
 	}
 }

@@ -155,10 +155,7 @@ func splitStatus(view *meta.State, reports map[ring.NodeID]nodeReport) wire.Spli
 		usage[id] = r.Usage
 	}
 	rules := splitRules(view)
-	s := wire.SplitStatus{
-		Auto:     settingOf(view, settingAutoSplit) == switchOn,
-		OneShard: settingOf(view, settingOneShard) == switchOn,
-	}
+	s := wire.SplitStatus{Auto: settingOf(view, settingAutoSplit) == switchOn}
 	for p, v := range meta.JudgeSplits(view, rules, mergeUsage(view, usage)) {
 		switch {
 		case v.Obstacle == meta.RequestsCross:

@@ -89,6 +89,8 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 			Address: m.Addr,
 			Zone:    m.Zone,
 			State:   nodeState(m),
+
+			RedisClusterAddress: m.RedisClusterAddr,
 		})
 	}
 	for p := range t.Partitions {

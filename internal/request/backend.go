@@ -53,7 +53,7 @@ type Backend interface {
 	Close()
 }
 
-// LocalBackend is the Backend on the data of this node. A proxy port uses it for the partitions that
+// LocalBackend is the Backend on the data of this node. The proxy uses it for the partitions that
 // the node leads.
 type LocalBackend interface {
 	Backend
@@ -68,11 +68,6 @@ type LocalBackend interface {
 	// OnRefusedRead lets take complete the deferred Direct reads that have got no permit, for example after
 	// a change of leader. take is called in the read's turn. It must set out.Step, and call out.Done.
 	OnRefusedRead(take func(r *Request, out *Reply))
-	// OnRefusedJob lets take complete the deferred RESP requests that need the coordinator, and the
-	// transactions that need another leader. The scripts behind such a request are refused with it. take
-	// is called for all of them in their order, once no other script is pending. It must copy r, and later
-	// pass out to Client.Complete.
-	OnRefusedJob(take func(r *Request, out *Reply))
 	// NoteForwarded reports that another node has executed a request of the connection. Its reads at the
 	// level SessionReads are linearizable from then on.
 	NoteForwarded()

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -30,6 +31,8 @@ var (
 	ErrNoScript    = resp.NewError("NOSCRIPT", "No matching script. Please use EVAL.")
 	ErrNotInMulti  = resp.Err("Command not allowed inside a transaction")
 	ErrCrossSlot   = resp.NewError("CROSSSLOT", "Keys in request don't hash to the same slot")
+
+	ErrClusterDatabase = resp.Err("SELECT is not allowed in cluster mode")
 )
 
 // Other errors of RESP commands.
@@ -97,8 +100,11 @@ const NoSlot = 0xFFFF
 // MovedError says that another node leads the partition of the request's keys.
 type MovedError struct {
 	Address string // of that node; "": not known yet
-	Slot    uint16 // of the keys; may be NoSlot
-	Text    string
+	// RedisClusterAddress is "" if the node has no Redis Cluster port. MOVED then names Address, which
+	// answers for all keys.
+	RedisClusterAddress string
+	Slot                uint16 // of the keys; may be NoSlot
+	Text                string
 }
 
 func (e *MovedError) Error() string { return e.Text }
@@ -139,11 +145,14 @@ func RESPError(err error) *resp.Error {
 		return e
 	}
 	if moved, ok := errors.AsType[*MovedError](err); ok && moved.Address != "" && moved.Slot != NoSlot {
-		return resp.Errorf("MOVED", "%d %s", moved.Slot, RedisAddress(moved.Address))
+		return resp.Errorf("MOVED", "%d %s", moved.Slot, RedisAddress(cmp.Or(moved.RedisClusterAddress, moved.Address)))
 	}
 	status, text := StatusOf(err)
-	if status == wire.NotLeader {
+	switch status {
+	case wire.NotLeader:
 		return ErrTryAgain
+	case wire.NeedsCoordinator: // a script has used a key that it has not declared
+		return ErrCrossSlot
 	}
 	return resp.NewError(status.RESPCode(), text)
 }

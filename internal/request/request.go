@@ -89,7 +89,7 @@ type Op struct {
 type Caller struct {
 	// User has the rights that count; nil: the caller needs no checks.
 	User *auth.User
-	// OnBehalfOf is the client of another server's proxy port, for the audit log; nil: none.
+	// OnBehalfOf is the client of another node or of a router, for the audit log; nil: none.
 	OnBehalfOf *Origin
 	// Database is the one of commands without keys, such as KEYS.
 	Database int
@@ -98,15 +98,14 @@ type Caller struct {
 	// log index of a native request for wire.SessionReads.
 	Level    wire.Consistency
 	LevelArg uint64
+	// RedisCluster is set for a client of the Redis Cluster port.
+	RedisCluster bool
 	// FromReplicas is set after READONLY.
 	FromReplicas bool
 	// Direct is set for a read that a proxy has passed to the engine of its own node.
 	Direct bool
 	// AtLeader is set for the read of WATCH, which goes to the leader whatever its level is.
 	AtLeader bool
-	// NoRedirect is set for a command between WATCH and MULTI that is about the watched keys. A data
-	// port forwards it instead of answering MOVED.
-	NoRedirect bool
 	// Tracker learns which keys the request really uses, for client-side caching. It may be nil.
 	Tracker Tracker
 

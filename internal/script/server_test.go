@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 )
 
-var nodes = flag.Int("nodes", 1, "more than 1: use the proxy port of a cluster with 12 partitions")
+var nodes = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
 
 // In a cluster, the keys a, b and c are in three partitions, and the scripts do not declare c.
 func TestServer_GivesTheResultsOfRedis(t *testing.T) {

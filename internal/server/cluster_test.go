@@ -216,8 +216,8 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	for command, want := range map[string]string{
 		"GET " + there: moved, "SET " + there + " v": moved, "TTL " + there: moved, "DEL {" + there + "}1 {" + there + "}2": moved, "MGET " + there: moved,
 		"GET " + nowhere: down, "INCR " + nowhere: down, "GET " + unknown: again, "SET " + unknown + " v": again,
-		"MSET a 1 b": "-ERR wrong number of arguments for 'mset' command\r\n",
-		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
+		"MSET a 1 {a}b": "-ERR wrong number of arguments for 'mset' command\r\n",
+		"ASKING":        "+OK\r\n", "PING": "+PONG\r\n",
 	} {
 		if got := c.input(command + "\r\n"); got != want {
 			t.Errorf("%s: %q, want %q", command, got, want)
@@ -303,6 +303,7 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 // A write of several partitions on a node that gets its first peer meanwhile must not be executed in part.
 func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
+	h.redisCluster = false
 	c := h.connect()
 	a, b := h.keyIn(0), h.keyIn(1)
 	h.preload(a, 1)
@@ -313,7 +314,7 @@ func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *
 		before := entriesOf(h)
 		c.ses.Meter.Batch.Begin()
 		c.ses.FrontEnd.Consume([]byte(command + "\r\n"))
-		if got := c.send(""); !strings.Contains(got, request.ErrNeedsCoordinator.Text) || len(p.entries) > 0 || entriesOf(h) != before {
+		if got := c.send(""); !strings.Contains(got, request.ErrCrossSlot.Text) || len(p.entries) > 0 || entriesOf(h) != before {
 			t.Errorf("%s: %q, %d entries proposed, %d applied", command, got, len(p.entries), entriesOf(h)-before)
 		}
 	}
@@ -358,7 +359,7 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 // Between the look at the node and the write the node may have got its first peer.
 func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	p.lone = true
+	p.lone, h.redisCluster = true, false
 	c, n := h.connect(), h.connectNative()
 	if got := c.input("SET a 1\r\nMSET a 1 b 2\r\n"); got != "+OK\r\n+OK\r\n" {
 		t.Fatalf("%q", got)

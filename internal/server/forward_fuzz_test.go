@@ -105,7 +105,7 @@ func newForwardingHarness(t testing.TB, change func(*Options)) *harness {
 	return h
 }
 
-// FuzzForwardingSession is FuzzSession for the sessions of a router and of the proxy port. Each request must be answered,
+// FuzzForwardingSession is FuzzSession for the sessions of a router and of the client port. Each request must be answered,
 // in the form of its protocol, and nothing may stay counted.
 func FuzzForwardingSession(f *testing.F) {
 	for _, seed := range sessionInputs() {

@@ -27,6 +27,8 @@ import (
 // harness drives sessions without sockets: what a driver does, in the test's own
 // goroutine.
 type harness struct {
+	redisCluster bool // new connections come to the Redis Cluster port
+
 	t     testing.TB
 	srv   *Server
 	clock *testClock
@@ -92,7 +94,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if o.server != nil {
 		o.server(&options)
 	}
-	h := &harness{t: t, srv: New(options), clock: clock}
+	h := &harness{t: t, srv: New(options), clock: clock, redisCluster: o.peer != nil}
 	t.Cleanup(func() {
 		h.srv.shared.Cancel()
 		h.srv.shared.Background.Wait()
@@ -138,6 +140,7 @@ func (h *harness) connect() *testConn {
 		h.t.Fatalf("connection refused: %s", refused.String())
 	}
 	c.ses = ses
+	ses.RedisCluster = h.redisCluster
 	h.t.Cleanup(func() { h.srv.shared.Remove(ses) })
 	return c
 }

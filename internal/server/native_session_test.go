@@ -521,7 +521,7 @@ func (c *testConn) numbered(sequence uint64, args ...string) wire.Request {
 	return req
 }
 
-// A client of the proxy port whose leader was killed repeats its BLPOP at the next one. The list is empty by then, because the element was removed for it.
+// A client of the client port whose leader was killed repeats its BLPOP at the next one. The list is empty by then, because the element was removed for it.
 func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		expect(t, "push", c.roundTrip(commandOf(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")

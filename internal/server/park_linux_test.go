@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // parkedLoops returns the number of event loops that wait in Go's network poller.
@@ -27,7 +28,7 @@ func epollDescriptors(t *testing.T) int {
 
 // onOneLoop serves h with one event loop, and returns a function that makes it take a turn.
 func onOneLoop(t *testing.T, h *harness) (ping func()) {
-	h.srv.driver = netloop.New(h.srv.shared.DriverOptions(false), 1)
+	h.srv.driver = netloop.New(h.srv.shared.DriverOptions(session.ClientPort), 1)
 	h.listen("loops")
 	conn := h.dial()
 	return func() {

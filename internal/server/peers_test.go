@@ -66,7 +66,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if err := s.Start("127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
-		n.Advertise(s.Addr().String(), "")
+		n.Advertise(s.Addr().String(), "", "")
 		if err := n.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// reportedEngine knows of overdue scripts only by reports, as a proxy port does of those on other nodes.
+// reportedEngine knows of overdue scripts only by reports, as a client port does of those on other nodes.
 type reportedEngine struct {
 	testEngine
 	overdue atomic.Bool

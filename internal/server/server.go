@@ -30,12 +30,12 @@ type Server struct {
 	redis  *redis.Service
 	native *native.Service
 
-	driver      netloop.Driver // of the data port
-	proxyDriver netloop.Driver // of the proxy port; nil: none
-	unixDriver  netloop.Driver // of the Unix socket; nil: none
-	unixSocket  *net.UnixListener
-	nodes       *netloop.Streams // of connections from other nodes and from this process
-	stopOnce    sync.Once
+	driver        netloop.Driver // of the client port
+	clusterDriver netloop.Driver // of the Redis Cluster port; nil: none
+	unixDriver    netloop.Driver // of the Unix socket; nil: none
+	unixSocket    *net.UnixListener
+	nodes         *netloop.Streams // of connections from other nodes and from this process
+	stopOnce      sync.Once
 }
 
 // New returns a server. Start opens it.
@@ -60,8 +60,12 @@ func New(o Options) *Server {
 	shared.AttachNode()
 	settings := o.Live.Current()
 	shared.Hub.SetKeyspaceEvents(settings.KeyspaceEvents)
-	s.nodes = netloop.NewStreams(shared.DriverOptions(false))
-	s.driver = netloop.New(shared.DriverOptions(!shared.HasNode()), settings.IOThreads)
+	s.nodes = netloop.NewStreams(shared.DriverOptions(session.ClientPort))
+	port := session.ClientPort
+	if !shared.HasNode() {
+		port = session.OneServerPort
+	}
+	s.driver = netloop.New(shared.DriverOptions(port), settings.IOThreads)
 	shared.UseDriver(s.driver)
 	return s
 }
@@ -79,27 +83,24 @@ func (s *Server) Start(addr string) error {
 	return nil
 }
 
-// StartProxy opens the proxy port: its clients see one server with the data of the whole cluster.
-// To be called after Start.
-func (s *Server) StartProxy(addr string) error {
-	s.proxyDriver = netloop.New(s.shared.DriverOptions(true), 1)
-	bound, err := s.proxyDriver.Start(addr)
-	if err != nil {
-		s.proxyDriver = nil
-		return fmt.Errorf("listen on %s: %w", addr, err)
+// StartRedisCluster opens the Redis Cluster port, and returns its address. To be called after Start.
+func (s *Server) StartRedisCluster(addr string) (netip.AddrPort, error) {
+	driver := netloop.New(s.shared.DriverOptions(session.RedisClusterPort), s.shared.Live.Current().IOThreads)
+	bound, err := driver.Start(addr)
+	if err == nil {
+		s.clusterDriver = driver
 	}
-	s.shared.ProxyAddr.Store(bound)
-	return nil
+	return bound, err
 }
 
-// StartUnix opens a Unix socket, whose clients are served as at the proxy port, without TLS. To be called
+// StartUnix opens a Unix socket, whose clients see one server in both protocols, without TLS. To be called
 // after Start.
 func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	ln, err := network.ListenUnix(path, mode)
 	if err != nil {
 		return err
 	}
-	options := s.shared.DriverOptions(true)
+	options := s.shared.DriverOptions(session.OneServerPort)
 	options.TLS = nil
 	driver := netloop.New(options, s.shared.Live.Current().IOThreads)
 	if err := driver.StartUnix(ln); err != nil {
@@ -108,9 +109,6 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	s.unixDriver, s.unixSocket = driver, ln
 	return nil
 }
-
-// ProxyAddr returns the address of the proxy port; the zero value without one.
-func (s *Server) ProxyAddr() netip.AddrPort { return s.shared.ProxyAddr.Load() }
 
 // Addr returns the address that clients connect to.
 func (s *Server) Addr() netip.AddrPort { return s.shared.Addr.Load() }
@@ -137,8 +135,8 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		}
 		patience := time.AfterFunc(netloop.StopPatience, s.shared.Cancel)
 		defer patience.Stop()
-		if s.proxyDriver != nil { // its requests end at the other drivers
-			err = s.proxyDriver.Stop(ctx)
+		if s.clusterDriver != nil {
+			err = s.clusterDriver.Stop(ctx)
 		}
 		if s.unixDriver != nil {
 			err = errors.Join(err, s.unixDriver.Stop(ctx))

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
@@ -27,7 +28,7 @@ const patience = time.Minute
 func (h *harness) listen(driver string) {
 	h.t.Helper()
 	if driver == "streams" {
-		h.srv.driver = netloop.NewStreams(h.srv.shared.DriverOptions(false))
+		h.srv.driver = netloop.NewStreams(h.srv.shared.DriverOptions(session.ClientPort))
 	}
 	if err := h.srv.Start("127.0.0.1:0"); err != nil {
 		h.t.Fatal(err)

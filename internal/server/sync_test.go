@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -19,7 +20,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	log := &countingLog{Log: h.srv.shared.Local.Log}
-	o := h.srv.shared.DriverOptions(false)
+	o := h.srv.shared.DriverOptions(session.ClientPort)
 	o.Log = log
 	h.srv.driver = netloop.New(o, 1)
 	h.listen("loops")

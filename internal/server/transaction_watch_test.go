@@ -1,12 +1,10 @@
 package server
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
@@ -61,53 +59,6 @@ func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 		}
 		if got := c.input("MULTI\r\nSET " + other + " 1\r\nEXEC\r\n"); got != "+OK\r\n+QUEUED\r\n*-1\r\n" {
 			t.Errorf("the transaction after the redirection: %q", got)
-		}
-	}
-}
-
-// A data port passes such a transaction to its proxy. The test takes the place of that.
-func TestExec_InFlightIsHandedOverWhenItsLeaderChanges(t *testing.T) {
-	elsewhere := &node.NotLeaderError{Addr: "10.0.0.2:7000"}
-	for _, step := range []struct {
-		command string
-		fault   error
-		want    string // "": it is handed over
-	}{
-		{"INCR", elsewhere, ""},
-		{"INCR", node.NoLeaderError(0), ""},
-		{"GET", elsewhere, ""},
-		{"GET", node.NoLeaderError(0), ""},
-		{"INCR", node.ErrUnknownOutcome, "-ERR " + node.ErrUnknownOutcome.Error() + "\r\n"},
-		{"INCR", node.ErrLocked, "-CLUSTERDOWN " + node.ErrLocked.Error() + "\r\n"},
-	} {
-		h, p := clustered(t, harnessOptions{})
-		c, key := h.connect(), h.keyIn(0)
-		var taken request.Copy
-		var later *request.Reply
-		c.ses.Engine.OnRefusedJob(func(r *request.Request, out *request.Reply) {
-			taken.Set(r)
-			later = out
-		})
-		c.input("MULTI\r\n" + step.command + " " + key + "\r\nEXEC\r\n")
-		if step.command == "GET" {
-			p.grant(0, step.fault)
-		} else {
-			p.fail(step.fault)
-		}
-		if got := c.ready(); got != step.want || (later != nil) != (step.want == "") {
-			t.Fatalf("%s, %v: %q, handed over: %v", step.command, step.fault, got, later != nil)
-		}
-		if later == nil {
-			continue
-		}
-		if got := fmt.Sprintf("%s", taken.Commands[0].Args); got != "["+step.command+" "+key+"]" {
-			t.Errorf("%s was handed over", got)
-		}
-		later.W.Array(1)
-		later.W.Int(7)
-		later.Done()
-		if got := c.ready(); got != "*1\r\n:7\r\n" {
-			t.Errorf("%s, %v: %q", step.command, step.fault, got)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 	}
 	c := &sharded{DevCluster: cluster, tags: make([]string, nodes)}
 	for i, node := range cluster.Nodes() {
-		data := dialPlain(t, node.Addr())
+		data := dialPlain(t, node.RedisClusterAddr())
 		for n := 0; n < 1000; n++ {
 			tag := fmt.Sprintf("{%d}", n)
 			if reply, _ := data.ask("GET " + tag); reply == "$-1" {
@@ -52,7 +52,7 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 			}
 		}
 	}
-	c.proxy = dialPatient(t, cluster.Nodes()[c.coordinator].ProxyAddr())
+	c.proxy = dialPatient(t, cluster.Nodes()[c.coordinator].Addr())
 	return c
 }
 
@@ -194,7 +194,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 			t.Fatal(err)
 		}
 		c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
-		data := dialPatient(t, c.Nodes()[c.coordinator].Addr())
+		data := dialPatient(t, c.Nodes()[c.coordinator].RedisClusterAddr())
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
 		}

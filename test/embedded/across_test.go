@@ -25,7 +25,7 @@ type spread struct {
 	*testing.T
 	cluster *vegadb.DevCluster
 	addr    string
-	// c is at the port. other is at a proxy port, so it is never redirected.
+	// c is at the port. other is at the first node.
 	c, other *pushClient
 	keys     *strings.Replacer
 }
@@ -70,8 +70,8 @@ func (s *spread) awaitWaiters(n int) {
 	})
 }
 
-// keepLeadersSpread stops writes across partitions from gathering the leaders on one node. A data port
-// refuses plain commands while they move.
+// keepLeadersSpread stops writes across partitions from gathering the leaders on one node. A Redis Cluster
+// port refuses plain commands while they move.
 func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"spread"}`)); err != nil {
@@ -79,18 +79,18 @@ func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	}
 }
 
-func TestPartitions_DoNotShowAtAnyPort(t *testing.T) {
+func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
 			cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
 			keepLeadersSpread(t, cluster)
 			router := inprocess.StartRouter(t, cluster.Addrs()).Addr()
-			ports := map[string]string{"proxy port": cluster.Nodes()[nodes-1].ProxyAddr()}
-			for i, addr := range cluster.Addrs() {
-				leadsA := dialRESP3(t, addr).ask("EXISTS "+keyInPartition("a", 1)) == "0"
+			ports := map[string]string{"last node": cluster.Nodes()[nodes-1].Addr()}
+			for i, node := range cluster.Nodes() {
+				leadsA := dialRESP3(t, node.RedisClusterAddr()).ask("EXISTS "+keyInPartition("a", 1)) == "0"
 				if leadsA || suite.Long {
-					ports[fmt.Sprint("data port ", i)] = addr
+					ports[fmt.Sprint("node ", i)] = node.Addr()
 				}
 			}
 			if suite.Long {
@@ -127,7 +127,7 @@ func newSpread(t *testing.T, cluster *vegadb.DevCluster, addr string) *spread {
 	prefix := fmt.Sprint(time.Now().UnixNano(), ":") // each step has keys of its own
 	return &spread{
 		T: t, cluster: cluster, addr: addr,
-		c: dialRESP3(t, addr), other: dialRESP3(t, cluster.Nodes()[0].ProxyAddr()),
+		c: dialRESP3(t, addr), other: dialRESP3(t, cluster.Nodes()[0].Addr()),
 		keys: strings.NewReplacer("$a", keyInPartition(prefix+"a", 1), "$A", keyInPartition(prefix+"A", 1),
 			"$b", keyInPartition(prefix+"b", 5), "$c", keyInPartition(prefix+"c", 6),
 			"$d", keyInPartition(prefix+"d", 11), "$*", prefix+"*"),
@@ -191,9 +191,6 @@ func testScriptOrderAcross(s *spread) {
 			first = "redis.call('INCR', ARGV[2])"
 		}
 		lines = append(lines, s.with(fmt.Sprintf(push, first, "$*", i)))
-	}
-	if reply := s.c.ask(s.with("EXISTS $a")); strings.HasPrefix(reply, "MOVED") {
-		return // a plain script belongs at its leader, whose data port has a test of its own
 	}
 	s.c.conn.Send(strings.Join(lines, "\r\n"))
 	for i := range lines {
@@ -348,15 +345,11 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
-		other := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
-		leader := cluster.Addrs()[0]
-		if strings.HasPrefix(dialRESP3(t, leader).ask("EXISTS a"), "MOVED") {
-			leader = cluster.Addrs()[1]
-		}
+		other := dialRESP3(t, cluster.Nodes()[0].Addr())
 		// a is in the upper half of the slots, and b in the lower.
-		atDataPort, atProxy := dialRESP3(t, leader), dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
-		atDataPort.conn.Send("BLPOP {b}1 {a}1 0")
-		atProxy.conn.Send("BLPOP {a}2 {b}2 0")
+		atFirst, atSecond := dialRESP3(t, cluster.Addrs()[0]), dialRESP3(t, cluster.Addrs()[1])
+		atFirst.conn.Send("BLPOP {b}1 {a}1 0")
+		atSecond.conn.Send("BLPOP {a}2 {b}2 0")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, cluster.Nodes(), 4) })
 
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
@@ -365,16 +358,16 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 		}
 		awaitPartitions(t, admin, 2)
 		other.expect("RPUSH {a}1 x", "1")
-		atDataPort.next("{a}1 x")
+		atFirst.next("{a}1 x")
 		other.expect("RPUSH {b}2 y", "1")
-		atProxy.next("{b}2 y")
+		atSecond.next("{b}2 y")
 	})
 }
 
-func TestMulti_QueuedWriteGetsOOMAtTheProxyPortOfAFullNode(t *testing.T) {
+func TestMulti_QueuedWriteGetsOOMAtTheClientPortOfAFullNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialRESP3(t, vegadbtest.StartCluster(t, 2).Nodes()[1].ProxyAddr(), "SET k v", "CONFIG SET maxmemory 1")
+		c := dialRESP3(t, vegadbtest.StartCluster(t, 2).Nodes()[1].Addr(), "SET k v", "CONFIG SET maxmemory 1")
 		soon(t, "OOM", func() string {
 			c.expect("MULTI", "OK")
 			code, _, _ := strings.Cut(c.ask("SET k w"), " ")
@@ -388,12 +381,12 @@ func TestEval_GoesOnInAnotherPartitionAfterItHasCaughtOOM(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
-		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		c := dialRESP3(t, cluster.Nodes()[0].Addr())
 		for p := range spreadPartitions {
 			c.expect("SET "+keyInPartition("old", p)+" 1", "OK")
 		}
 		for _, node := range cluster.Nodes() {
-			dialRESP3(t, node.Addr(), "CONFIG SET maxmemory 1")
+			dialRESP3(t, node.RedisClusterAddr(), "CONFIG SET maxmemory 1")
 		}
 		for p := range spreadPartitions {
 			c.expect(fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,

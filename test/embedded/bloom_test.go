@@ -51,12 +51,12 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	})
 }
 
-func TestBloom_WorksAtEveryProxyPortOfACluster(t *testing.T) {
+func TestBloom_WorksAtEveryClientPortOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 3).Nodes()
 		for i, node := range nodes {
-			wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
+			wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
 				{fmt.Sprint("BF.ADD k item", i), ":1"},
 				{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), ":1"},
 				{"BF.MEXISTS k item0 other0 none", "*3 :1 :1 :0"},

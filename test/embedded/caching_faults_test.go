@@ -106,7 +106,7 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 		})
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		var caches []*cache
-		for _, addr := range []string{cluster.Nodes()[0].ProxyAddr(), inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
+		for _, addr := range []string{cluster.Nodes()[0].Addr(), inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
 			for _, mode := range []string{"", " BCAST"} {
 				c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
 				caches = append(caches, &cache{pushClient: c, values: map[string]string{}})

@@ -162,8 +162,8 @@ func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
 		for _, port := range []struct{ name, addr, writer string }{
 			{"single node", single.Addr(), single.Addr()},
 			{"router of a single node", inprocess.StartRouter(t, []string{single.Addr()}).Addr(), single.Addr()},
-			{"proxy port", nodes[0].ProxyAddr(), nodes[1].ProxyAddr()},
-			{"router", inprocess.StartRouter(t, cluster.Addrs()).Addr(), nodes[1].ProxyAddr()},
+			{"client port", nodes[0].Addr(), nodes[1].Addr()},
+			{"router", inprocess.StartRouter(t, cluster.Addrs()).Addr(), nodes[1].Addr()},
 		} {
 			bubble.Step(t, port.name, func(t *testing.T) {
 				writer := dialRESP3(t, port.writer, "FLUSHALL")

@@ -89,7 +89,7 @@ func TestClusterClients_FindTheLeaders(t *testing.T) {
 	for _, protocol := range []int{2, 3} {
 		bubble.Run(t, fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			cluster := startThreeNodes(t, 6)
-			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()[1:2], Protocol: protocol})
+			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()[1:2], Protocol: protocol})
 			testFindsTheLeaders(t, cluster,
 				func(key, value string) error { return c.Set(t.Context(), key, value, 0).Err() },
 				func(key string) (string, error) { return c.Get(t.Context(), key).Result() })
@@ -106,7 +106,7 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 		for _, n := range nodes {
 			ids = append(ids, n.Facts().Node.NodeID+"00000000")
 		}
-		c := openRedis(t, &redis.Options{Addr: nodes[0].Addr()})
+		c := openRedis(t, &redis.Options{Addr: nodes[0].RedisClusterAddr()})
 		shards, err := c.ClusterShards(ctx).Result()
 		isFirst := func(s redis.ClusterShard) bool {
 			return len(s.Slots) == 1 && len(s.Nodes) == 1 && s.Nodes[0].Role == "master" && s.Nodes[0].ID == ids[0]
@@ -130,7 +130,7 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 func TestClusterClients_ScanEveryKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, address := t.Context(), startThreeNodes(t, 8).Addrs()[0]
+		ctx, address := t.Context(), startThreeNodes(t, 8).RedisClusterAddrs()[0]
 		const keys = 200
 		for name, options := range map[string]redis.ClusterOptions{"": {}, "ReadOnly": {ReadOnly: true}, "RouteRandomly": {RouteRandomly: true}} {
 			options.Addrs = []string{address}
@@ -159,7 +159,7 @@ func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cluster := t.Context(), startThreeNodes(t, 1)
-		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()[:1], ReadOnly: true, RouteRandomly: true})
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()[:1], ReadOnly: true, RouteRandomly: true})
 		if err := c.Set(ctx, "k", "v", time.Minute).Err(); err != nil {
 			t.Fatal(err)
 		}

@@ -37,8 +37,8 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 300
 		cluster := startThreeNodes(t, 3)
-		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()})
-		loader := patientClient(t, cluster.Nodes()[0].ProxyAddr()) // a data port can refuse writes while leaders move
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()})
+		loader := patientClient(t, cluster.Nodes()[0].Addr()) // a Redis Cluster port can refuse writes while leaders move
 		if _, err := loader.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 			for i := range keys - 2 {
 				p.Set(t.Context(), fmt.Sprint("key-", i), i, 0)
@@ -71,7 +71,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 		var counted, slots int64
 		for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
 			counted, slots = 0, 0
-			for _, addr := range cluster.Addrs() {
+			for _, addr := range cluster.RedisClusterAddrs() {
 				stats, err := patientClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
 				if err != nil {
 					t.Fatal(err)

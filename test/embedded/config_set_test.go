@@ -16,12 +16,12 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
-		proxy := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		proxy := dialRESP3(t, cluster.Nodes()[0].Addr())
 		router := dialRESP3(t, inprocess.StartRouter(t, []string{cluster.Addrs()[0]}).Addr())
 		const get = "CONFIG GET maxmemory-policy"
 		expectEverywhere := func(policy string) {
 			t.Helper()
-			for _, addr := range cluster.Addrs() {
+			for _, addr := range cluster.RedisClusterAddrs() {
 				dialRESP3(t, addr).expect(get, "maxmemory-policy "+policy)
 			}
 			router.expect(get, "maxmemory-policy "+policy)
@@ -44,8 +44,8 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 		expectError(router.ask("EXEC"), "is not a size")
 		expectEverywhere("volatile-lru")
 
-		dialRESP3(t, cluster.Addrs()[0]).expect("CONFIG SET maxmemory-policy noeviction", "OK")
-		dialRESP3(t, cluster.Addrs()[1]).expect(get, "maxmemory-policy volatile-lru")
+		dialRESP3(t, cluster.RedisClusterAddrs()[0]).expect("CONFIG SET maxmemory-policy noeviction", "OK")
+		dialRESP3(t, cluster.RedisClusterAddrs()[1]).expect(get, "maxmemory-policy volatile-lru")
 
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
@@ -62,7 +62,7 @@ func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2).Nodes()
-		a, b := dialRESP3(t, nodes[0].ProxyAddr()), dialRESP3(t, nodes[1].ProxyAddr())
+		a, b := dialRESP3(t, nodes[0].Addr()), dialRESP3(t, nodes[1].Addr())
 		const get = "CONFIG GET slowlog-max-len"
 		confirmed := 0
 		soon(t, "40", func() string {
@@ -82,13 +82,13 @@ func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 }).Nodes()
-		for _, addr := range []string{nodes[0].Addr(), nodes[0].ProxyAddr()} {
+		for _, addr := range []string{nodes[0].RedisClusterAddr(), nodes[0].Addr()} {
 			got := newRetrier(t, addr).send(1, "CONFIG", "SET", "requirepass", "native")
 			if !strings.Contains(got, "can only be set by a Redis client") {
 				t.Errorf("a native client got %s", got)
 			}
 		}
-		proxy := dialRESP3(t, nodes[0].ProxyAddr())
+		proxy := dialRESP3(t, nodes[0].Addr())
 		soon(t, "new", func() string {
 			proxy.ask("CONFIG SET requirepass new")
 			return nodes[1].Settings().RequirePass
@@ -120,28 +120,28 @@ func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
 	})
 }
 
-func TestEval_CausesBusyAtTheProxyPortOfAnotherNode(t *testing.T) {
+func TestEval_CausesBusyAtTheClientPortOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 2)
 	runner := dialRESP3(t, cluster.Addrs()[0], "CONFIG SET busy-reply-threshold 10")
-	other := dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
+	other := dialRESP3(t, cluster.Nodes()[1].Addr())
 	ping := func() string {
 		code, _, _ := strings.Cut(other.ask("PING"), " ")
 		return code
 	}
 	runner.conn.Send(`EVAL "while true do end" 0`)
 	soon(t, "BUSY", ping)
-	dialRESP3(t, cluster.Addrs()[1]).expect("PING", "PONG")
+	dialRESP3(t, cluster.RedisClusterAddrs()[1]).expect("PING", "PONG")
 	other.ask("SCRIPT KILL")
 	soon(t, "PONG", ping)
 }
 
-func TestMulti_QueuedWriteGetsOOMAtAProxyPortWithoutAReplica(t *testing.T) {
+func TestMulti_QueuedWriteGetsOOMAtAClientPortWithoutAReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const partitions = 2
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })
-		c := dialRESP3(t, cluster.Nodes()[1].ProxyAddr())
+		c := dialRESP3(t, cluster.Nodes()[1].Addr())
 		keys := []string{"a", "b"} // one of each partition
 		for _, key := range keys {
 			soon(t, "OK", func() string { return c.ask("SET " + key + " v") })

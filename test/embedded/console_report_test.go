@@ -52,7 +52,7 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 			c.AdminAddr, c.Partitions = "127.0.0.1:0", 4
 		}).Nodes()
 		b := &browser{t: t, node: nodes[0]}
-		port := openRedis(t, &redis.Options{Addr: nodes[1].ProxyAddr(), PoolSize: 1})
+		port := openRedis(t, &redis.Options{Addr: nodes[1].Addr(), PoolSize: 1})
 		defer port.Close()
 		if err := port.FlushAll(t.Context()).Err(); err != nil {
 			t.Fatal(err)

@@ -23,7 +23,7 @@ func patientClient(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
 }
 
-// forNodeAndCluster runs a test at a single node with 12 partitions, and at the proxy port of a cluster.
+// forNodeAndCluster runs a test at a single node with 12 partitions, and at the client port of a cluster.
 func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("node", func(t *testing.T) {
 		t.Parallel()
@@ -31,7 +31,7 @@ func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
-		test(t, startThreeNodes(t, 1).Nodes()[1].ProxyAddr())
+		test(t, startThreeNodes(t, 1).Nodes()[1].Addr())
 	})
 }
 
@@ -205,10 +205,10 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 	})
 }
 
-func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
+func TestEvalSha_InMultiAtAClientPortKnowsTheConnectionsScripts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := patientClient(t, startThreeNodes(t, 6).Nodes()[0].ProxyAddr())
+		c := patientClient(t, startThreeNodes(t, 6).Nodes()[0].Addr())
 		keys := strings.Fields("a b c d")
 		for _, first := range keys {
 			for _, second := range keys {
@@ -228,12 +228,12 @@ func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
 	})
 }
 
-func TestBLPop_AtAProxyPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
+func TestBLPop_AtAClientPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()
-		control := patientClient(t, nodes[0].ProxyAddr())
-		waiting := patientClient(t, nodes[0].ProxyAddr()).Conn()
+		control := patientClient(t, nodes[0].Addr())
+		waiting := patientClient(t, nodes[0].Addr()).Conn()
 		id := waiting.ClientID(t.Context()).Val()
 		go waiting.BLPop(t.Context(), 0, "jobs")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, 1) })
@@ -253,17 +253,17 @@ func TestBLPop_AtAProxyPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 	})
 }
 
-func TestBLPop_ServesTheClientsOfProxyPortsInOrderOfArrival(t *testing.T) {
+func TestBLPop_ServesTheClientsOfClientPortsInOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()
-		control := patientClient(t, nodes[0].ProxyAddr())
+		control := patientClient(t, nodes[0].Addr())
 		for round := range 5 {
 			key := fmt.Sprint("jobs", round)
 			var got [3]chan []string
 			for i := range got {
 				got[i] = make(chan []string, 1)
-				c := patientClient(t, nodes[i*round%len(nodes)].ProxyAddr())
+				c := patientClient(t, nodes[i*round%len(nodes)].Addr())
 				// A key of its own shows when this client has its place at the leader.
 				go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
 				suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, i+2) })

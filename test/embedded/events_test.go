@@ -10,14 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
+func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startUnreplicated(t)
 		nodes := cluster.Nodes()
-		ports := map[string]string{"proxy port": nodes[0].ProxyAddr(), "router": inprocess.StartRouter(t, cluster.Addrs()).Addr()}
+		ports := map[string]string{"client port": nodes[0].Addr(), "router": inprocess.StartRouter(t, cluster.Addrs()).Addr()}
 		for _, n := range nodes {
-			c := dialRESP3(t, n.Addr())
+			c := dialRESP3(t, n.RedisClusterAddr())
 			c.conn.Send("SUBSCRIBE news\r\nPSUBSCRIBE n*\r\nSSUBSCRIBE news")
 			c.until("ssubscribe news 1")
 		}
@@ -42,7 +42,7 @@ func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
 			})
 			bubble.Step(t, name+": keyspace events", func(t *testing.T) {
 				c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
-				for _, at := range append(cluster.Addrs(), addr) {
+				for _, at := range append(cluster.RedisClusterAddrs(), addr) {
 					dialRESP3(t, at).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events $Em")
 				}
 				c.conn.Send("PSUBSCRIBE __keyevent@0__:*")
@@ -60,7 +60,7 @@ func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
 				c.expect("MULTI", "OK")
 				c.expect(`CONFIG SET notify-keyspace-events ""`, "QUEUED")
 				c.expect("EXEC", "OK")
-				for _, at := range cluster.Addrs() {
+				for _, at := range cluster.RedisClusterAddrs() {
 					other := dialRESP3(t, at)
 					soon(t, "notify-keyspace-events ", func() string { return other.ask("CONFIG GET notify-keyspace-events") })
 				}
@@ -75,7 +75,7 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
-		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		c := dialRESP3(t, cluster.Nodes()[0].Addr())
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
 		clients := func() (all []*redis.Client) {
 			for _, node := range cluster.Nodes() {
-				for _, addr := range []string{node.Addr(), node.ProxyAddr()} {
+				for _, addr := range []string{node.RedisClusterAddr(), node.Addr()} {
 					c := openRedis(t, &redis.Options{Addr: addr})
 					all = append(all, c)
 				}

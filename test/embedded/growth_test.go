@@ -103,9 +103,9 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 2, time.Hour) // no request is forgotten, and the observation never ends
-		dialRESP3(t, g.Nodes()[0].ProxyAddr(), "SET a 1")
+		dialRESP3(t, g.Nodes()[0].Addr(), "SET a 1")
 		g.addNode()
-		c := dialRESP3(t, g.Nodes()[2].ProxyAddr())
+		c := dialRESP3(t, g.Nodes()[2].Addr())
 		// Each kind is sent so often that it decides the verdict.
 		for _, kind := range []struct {
 			lines   []string
@@ -130,80 +130,6 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 				}
 				return nil
 			})
-		}
-	})
-}
-
-func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
-	t.Parallel()
-	for name, use := range map[string][]string{
-		"ioredis":  {"CLIENT SETINFO LIB-NAME ioredis", "CLUSTER SLOTS"},
-		"phpredis": {"CLUSTER SLOTS", "MULTI", "SET a 1", "SET b 1", "EXEC"},
-		"neither":  {"CLUSTER SLOTS", "MULTI", "SET a 1", "SET {a}b 1", "EXEC"},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			g := startGrowing(t, 2, 100*time.Millisecond)
-			addr, keeps := g.Addrs()[0], name != "neither"
-			before := dialRESP3(t, addr)
-			for _, line := range use {
-				before.ask(line)
-			}
-			soon(t, fmt.Sprint(keeps), func() string { return fmt.Sprint(g.status().Splits.OneShard) })
-			g.admin(`{"op":"split","partition":0,"force":true}`)
-			awaitPartitions(t, g.db, 2)
-			g.settle() // each node leads one
-			shards := func(c *pushClient) func() string {
-				return func() string { return fmt.Sprint(strings.Count(c.ask("CLUSTER SHARDS"), "slots")) }
-			}
-			soon(t, "2", shards(dialRESP3(t, addr, "CLIENT SETINFO LIB-NAME go-redis")))
-			if !keeps {
-				soon(t, "2", shards(before))
-				return
-			}
-			for _, c := range []*pushClient{before, dialRESP3(t, addr), dialRESP3(t, g.Addrs()[1])} {
-				soon(t, "1", shards(c))
-				c.expect("SET a 2", "OK")
-				c.expect("SET b 2", "OK")
-				soon(t, "2", func() string { return c.ask("DBSIZE") })
-			}
-			native := inprocess.Open(t, client.Options{Addresses: []string{addr}})
-			if topology, err := native.Topology(t.Context()); err != nil || len(topology.Nodes) != 2 {
-				t.Errorf("a native client sees %+v, %v", topology, err)
-			}
-		})
-	}
-}
-
-// Where shards are hidden, the proxy takes over its own reads that fail, but not those of the native protocol.
-func TestGrowth_NativeReadBesideHiddenShardsOutlastsTheLossOfItsLeader(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		g := startGrowing(t, 2, time.Hour)
-		g.admin(`{"op":"settings","key":"one-shard","value":"on"}`)
-		g.admin(`{"op":"split","partition":0,"force":true}`)
-		awaitPartitions(t, g.db, 2)
-		g.settle() // each node leads one
-		keys, stays := []string{"a", "b"}, g.Nodes()[0]
-		dialRESP3(t, stays.Addr(), "MSET a 1 b 1")
-		native := inprocess.Open(t, client.Options{Addresses: g.Addrs()[:1], Timeout: time.Minute})
-		if err := g.Stop(t.Context(), 1); err != nil {
-			t.Fatal(err)
-		}
-		results := make(chan error, len(keys))
-		for _, key := range keys {
-			go func() {
-				_, err := native.Get(t.Context(), key)
-				results <- err
-			}()
-		}
-		soon(t, "2", func() string { return fmt.Sprint(stays.Facts().Cluster.Partitions.WithoutLeader) })
-		if _, err := g.Restart(1); err != nil {
-			t.Fatal(err)
-		}
-		for range keys {
-			if err := <-results; err != nil {
-				t.Error(err)
-			}
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.ProxyAddr, c.Partitions = "127.0.0.1:0", 1 })
-		c := openRedis(t, &redis.Options{Addr: first.ProxyAddr()})
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.Partitions = 1 })
+		c := openRedis(t, &redis.Options{Addr: first.Addr()})
 		popped := make(chan error, 1)
 		go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
 		blocked := func(at *redis.Client, n int) error {

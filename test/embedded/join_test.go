@@ -72,7 +72,7 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 
 		mustSay(t, "another number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
-		mustSay(t, "a data port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
+		mustSay(t, "a client port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
 		mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
 		mustSay(t, "a node that keeps nothing", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 

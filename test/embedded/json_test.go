@@ -92,13 +92,13 @@ func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 	})
 }
 
-func TestJSON_WorksAtEveryProxyPortOfACluster(t *testing.T) {
+func TestJSON_WorksAtEveryClientPortOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 3).Nodes()
-		wantReplies(t, dialPlain(t, nodes[0].ProxyAddr()), [][2]string{{"JSON.SET k $ " + largeJSON(), "+OK"}})
+		wantReplies(t, dialPlain(t, nodes[0].Addr()), [][2]string{{"JSON.SET k $ " + largeJSON(), "+OK"}})
 		for i, node := range nodes {
-			wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
+			wantReplies(t, dialPlain(t, node.Addr()), [][2]string{
 				{jsonScript(1), fmt.Sprint(":", 3001+i)},
 				{"JSON.ARRAPPEND k l 2", fmt.Sprint(":", 2999-i)},
 				{`JSON.RESP k "$.o['m7','m8']"`, fmt.Sprint("*1 :", 8+i)},

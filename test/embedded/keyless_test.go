@@ -74,10 +74,10 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
 		first := cluster.Nodes()[0]
-		plain := openRedis(t, &redis.Options{Addr: first.ProxyAddr(), MaxRetries: -1, ReadTimeout: time.Minute})
-		ports := map[string]*retrier{"data": newRetrier(t, first.Addr()), "proxy": newRetrier(t, first.ProxyAddr())}
+		plain := openRedis(t, &redis.Options{Addr: first.Addr(), MaxRetries: -1, ReadTimeout: time.Minute})
+		ports := map[string]*retrier{"data": newRetrier(t, first.RedisClusterAddr()), "proxy": newRetrier(t, first.Addr())}
 
-		bubble.Step(t, "EVALSHA at a proxy port finds its key", func(t *testing.T) {
+		bubble.Step(t, "EVALSHA at a client port finds its key", func(t *testing.T) {
 			sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
 			for key := range 12 {
 				if n, err := plain.EvalSha(t.Context(), sha, nil, key).Int(); n != 0 || err != nil {
@@ -141,8 +141,8 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
-		plain := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr(), ReadTimeout: time.Minute})
-		r := newRetrier(t, cluster.Nodes()[0].ProxyAddr())
+		plain := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].Addr(), ReadTimeout: time.Minute})
+		r := newRetrier(t, cluster.Nodes()[0].Addr())
 		sequence := 0
 		send := func(flags uint8, script string) string {
 			r.flags = flags

@@ -118,7 +118,7 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 		suite.EventuallySucceeds(t, func() error {
 			leader, follower = nil, nil
 			for _, n := range cluster.Nodes() {
-				if realredis.Dial(t, n.Addr()).Do("EXISTS", "s") == ":0\r\n" {
+				if realredis.Dial(t, n.RedisClusterAddr()).Do("EXISTS", "s") == ":0\r\n" {
 					leader = n
 				} else {
 					follower = n
@@ -129,19 +129,19 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 			}
 			return nil
 		})
-		data, proxy := realredis.Dial(t, leader.Addr()), realredis.Dial(t, follower.ProxyAddr())
+		data, proxy := realredis.Dial(t, leader.RedisClusterAddr()), realredis.Dial(t, follower.Addr())
 		fillMemory(t, proxy)
 
-		limitMemory(t, follower.Addr())
+		limitMemory(t, follower.RedisClusterAddr())
 		soon(t, "-OOM", func() string { return shortReply(data.Do("SET", "n", "1")) })
-		bubble.Step(t, "a follower is full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
-		bubble.Step(t, "a follower is full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+		bubble.Step(t, "a follower is full/Redis Cluster port", func(t *testing.T) { checkAtTheLimit(t, data) })
+		bubble.Step(t, "a follower is full/client port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
 
-		for _, addr := range cluster.Addrs() {
+		for _, addr := range cluster.RedisClusterAddrs() {
 			limitMemory(t, addr)
 		}
-		bubble.Step(t, "all are full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
-		bubble.Step(t, "all are full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+		bubble.Step(t, "all are full/Redis Cluster port", func(t *testing.T) { checkAtTheLimit(t, data) })
+		bubble.Step(t, "all are full/client port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
 
 		bubble.Step(t, "scripts stop at 4/3 of the limit", func(t *testing.T) {
 			const grow = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', 'l', ARGV[1])"

@@ -14,7 +14,7 @@ func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 		cluster := startThreeNodes(t, 4)
 		target := vegadbtest.Start(t)
 		at := strings.Replace(target.Addr(), ":", " ", 1)
-		c := dialPlain(t, cluster.Nodes()[0].ProxyAddr())
+		c := dialPlain(t, cluster.Nodes()[0].Addr())
 		for _, step := range [][2]string{
 			{"SET {t}a 1", "+OK"}, {"SET {t}b 2", "+OK"}, {"SET other 3", "+OK"}, {"MIGRATE " + at + " \"\" 1 5000 KEYS {t}a {t}b", "+OK"}, {"DBSIZE", ":1"},
 			{"MIGRATE " + at + " other 1 5000", "+OK"}, {"MIGRATE " + at + " other 1 5000", "+NOKEY"},

@@ -17,15 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A single node with many partitions, and each proxy port of a cluster with one partition, behave like one Redis server.
-func TestProxyPort_IsLikeOneRedisServer(t *testing.T) {
+// A single node with many partitions, and each client port of a cluster with one partition, behave like one Redis server.
+func TestClientPort_IsLikeOneRedisServer(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		single := vegadbtest.Start(t).Addr()
 		servers := map[string][]*redis.Client{}
 		for _, n := range cluster.Nodes() {
-			for name, addr := range map[string]string{"cluster": n.ProxyAddr(), "node": single} {
+			for name, addr := range map[string]string{"cluster": n.Addr(), "node": single} {
 				c := openRedis(t, &redis.Options{Addr: addr, DB: 3, MaxRetries: -1, ReadTimeout: time.Minute})
 				waitForWatch(t.Context(), t, c)
 				servers[name] = append(servers[name], c)
@@ -37,8 +37,8 @@ func TestProxyPort_IsLikeOneRedisServer(t *testing.T) {
 			bubble.Step(t, name+"/no phantoms", func(t *testing.T) { testNoPhantoms(t, ports) })
 			bubble.Step(t, name+"/subscribers", func(t *testing.T) { testSubscribersOfAllNodes(t, ports) })
 		}
-		bubble.Step(t, "data ports/jobs without writes", func(t *testing.T) {
-			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()})
+		bubble.Step(t, "Redis Cluster ports/jobs without writes", func(t *testing.T) {
+			c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()})
 			tx := c.TxPipeline()
 			tx.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"})
 			_, err := tx.Exec(t.Context())
@@ -145,7 +145,7 @@ func TestScriptKill_WorksAtAnyPort(t *testing.T) {
 	t.Parallel()
 	var ports []*redis.Client
 	for _, n := range startThreeNodes(t, 1).Nodes() {
-		ports = append(ports, patientClient(t, n.ProxyAddr()))
+		ports = append(ports, patientClient(t, n.Addr()))
 	}
 	testKillAtAnyPort(t, ports)
 	testKillAtAnyPort(t, []*redis.Client{patientClient(t, vegadbtest.Start(t).Addr())})

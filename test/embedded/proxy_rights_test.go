@@ -17,9 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 )
 
-// Other nodes execute the requests of the proxy port, and they trust the node that forwards. So that node must check
-// users, rights and TLS as it does on its data port.
-func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
+// Other nodes execute the requests of the client port, and they trust the node that forwards. So that node must check
+// users, rights and TLS as it does on its Redis Cluster port.
+func TestClientPort_ChecksUsersRightsAndTLSAsTheRedisClusterPort(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir, "server")
@@ -67,7 +67,7 @@ func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 		return c
 	}
 
-	for port, addr := range map[string]string{"data": node.Addr(), "proxy": node.ProxyAddr()} {
+	for port, addr := range map[string]string{"data": node.RedisClusterAddr(), "proxy": node.Addr()} {
 		across := dial(addr, "shop")
 		const script = `EVAL "return redis.call('SET', ARGV[1], 1)" 3 shop:1 shop:2 shop:3 `
 		for command, want := range map[string]string{
@@ -80,7 +80,7 @@ func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 				t.Errorf("%s port: %s: %s, want %s", port, command, reply, want)
 			}
 		}
-		if reply, _ := dial(node.ProxyAddr(), "root").ask("EXISTS other"); reply != ":0" {
+		if reply, _ := dial(node.Addr(), "root").ask("EXISTS other"); reply != ":0" {
 			t.Errorf("%s port: a key outside of the prefixes was written: %s", port, reply)
 		}
 
@@ -110,16 +110,16 @@ func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 		{"shop", `VEGA AS rules 3 app - "~* +@all" EVAL "return redis.call('GET', 'other')" 0`, "-ERR ACL failure in script"},
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
-		reply, elements := dial(node.ProxyAddr(), q.user).ask(q.command)
+		reply, elements := dial(node.Addr(), q.user).ask(q.command)
 		if len(elements) > 0 {
 			reply = elements[0]
 		}
 		if !strings.HasPrefix(reply, q.want) {
-			t.Errorf("proxy port, user %q: %s: %s, want %s", q.user, q.command, reply, q.want)
+			t.Errorf("client port, user %q: %s: %s, want %s", q.user, q.command, reply, q.want)
 		}
 	}
 
-	root, shop, viewer := dial(node.ProxyAddr(), "root"), dial(node.ProxyAddr(), "shop"), dial(node.ProxyAddr(), "viewer")
+	root, shop, viewer := dial(node.Addr(), "root"), dial(node.Addr(), "shop"), dial(node.Addr(), "viewer")
 	for i := range 20 { // in partitions of all nodes
 		if reply, _ := root.ask(fmt.Sprint("SET other", i, " x")); reply != "+OK" {
 			t.Fatalf("SET by root: %s", reply)

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
-// Each node leads for a while, so the pipelines at its proxy port change between local and remote.
-func TestProxyPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T) {
+// Each node leads for a while, so the pipelines at its client port change between local and remote.
+func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
@@ -55,9 +55,9 @@ func TestProxyPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T)
 		}
 		for n, node := range cluster.Nodes() {
 			plain, scripted := fmt.Sprint("plain", n), fmt.Sprint("scripted", n)
-			run(node.ProxyAddr(), true, func(int) []any { return []any{"INCR", plain} })
-			run(node.ProxyAddr(), false, func(int) []any { return []any{"GET", plain} })
-			run(node.ProxyAddr(), true, func(i int) []any {
+			run(node.Addr(), true, func(int) []any { return []any{"INCR", plain} })
+			run(node.Addr(), false, func(int) []any { return []any{"GET", plain} })
+			run(node.Addr(), true, func(i int) []any {
 				if i%8 == 7 {
 					return []any{"INCR", scripted}
 				}

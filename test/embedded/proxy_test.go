@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -13,10 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
-	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -77,13 +73,13 @@ func startThreeNodes(t *testing.T, partitions int) *vegadb.DevCluster {
 	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = partitions })
 }
 
-func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
+func TestClientPort_EveryNodeAnswersForTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 6)
 		var clients []*plainClient
 		for _, node := range cluster.Nodes() {
-			clients = append(clients, dialPlain(t, node.ProxyAddr()))
+			clients = append(clients, dialPlain(t, node.Addr()))
 		}
 		const keys = 60
 		for i := range keys {
@@ -102,9 +98,6 @@ func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T
 			}
 			if _, all := c.ask("KEYS *"); len(all) != keys {
 				t.Errorf("KEYS at node %d: %d keys", n+1, len(all))
-			}
-			if reply, _ := c.ask("CLUSTER SLOTS"); !strings.Contains(reply, "cluster support disabled") {
-				t.Errorf("CLUSTER SLOTS at node %d: %s", n+1, reply)
 			}
 			if _, values := c.ask("MGET key1 key2 key3 none"); !slices.Equal(values, []string{"1", "2", "3", "$-1"}) {
 				t.Errorf("MGET at node %d: %q", n+1, values)
@@ -126,14 +119,14 @@ func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T
 		if reply, _ := clients[0].ask("DBSIZE"); reply != ":0" {
 			t.Errorf("DBSIZE after FLUSHALL: %s", reply)
 		}
-		checkProxy(t, cluster.Nodes()[0])
+		checkScanByType(t, cluster.Nodes()[0])
 	})
 }
 
-// checkProxy checks SCAN with TYPE, and an operation on a single node, at the proxy port of a node in an empty cluster.
-func checkProxy(t *testing.T, node *vegadb.Node) {
+// checkScanByType checks SCAN with TYPE at a node in an empty cluster.
+func checkScanByType(t *testing.T, node *vegadb.Node) {
 	t.Helper()
-	plain := openRedis(t, &redis.Options{Addr: node.ProxyAddr()})
+	plain := openRedis(t, &redis.Options{Addr: node.Addr()})
 	plain.Set(t.Context(), "k", "v", 0)
 	plain.HSet(t.Context(), "h", "f", "v")
 	for kind, want := range map[string]string{"string": "k", "hash": "h", "list": ""} {
@@ -144,38 +137,5 @@ func checkProxy(t *testing.T, node *vegadb.Node) {
 		if found != want {
 			t.Errorf("SCAN with TYPE %s finds %q, want %q", kind, found, want)
 		}
-	}
-	db := inprocess.Open(t, client.Options{Addresses: []string{node.ProxyAddr()}})
-	_, port, _ := net.SplitHostPort(node.Addr())
-	if err := db.Snapshot(t.Context()); err == nil || !strings.Contains(err.Error(), "data port "+port) {
-		t.Errorf("an operation on a single node: %v", err)
-	}
-}
-
-func TestProxyPort_OfALoneNodeIsLikeItsDataPort(t *testing.T) {
-	t.Parallel()
-	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
-	node, err := vegadb.Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Close(context.Background())
-	data, proxy := dialPlain(t, node.Addr()), dialPlain(t, node.ProxyAddr())
-	if reply, _ := proxy.ask("SET k v"); reply != "+OK" {
-		t.Error(reply)
-	}
-	if reply, _ := data.ask("GET k"); reply != "v" {
-		t.Error(reply)
-	}
-
-	cfg.ProxyAddr = config.ProxyNone
-	without, err := vegadb.Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer without.Close(context.Background())
-	if addr := without.ProxyAddr(); addr != "" {
-		t.Errorf("proxy port %s with proxy-addr none", addr)
 	}
 }

@@ -26,7 +26,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 		}
 		var ports []string
 		for _, node := range cluster.Nodes() {
-			ports = append(ports, node.Addr(), node.ProxyAddr())
+			ports = append(ports, node.RedisClusterAddr(), node.Addr())
 		}
 		var subscribers []<-chan *redis.Message
 		for i, port := range ports {

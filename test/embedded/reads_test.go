@@ -29,7 +29,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.UsersFile = 1, users })
-		ctx, proxy := t.Context(), cluster.Nodes()[1].ProxyAddr()
+		ctx, proxy := t.Context(), cluster.Nodes()[1].Addr()
 		root := openRedis(t, &redis.Options{Addr: proxy, Username: "root", Password: "secret"})
 		defer root.Close()
 		// endOfLog writes a key, and returns its version: the index of that entry.
@@ -45,7 +45,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		}
 		const rounds = 30
 		for port, c := range map[string]redis.UniversalClient{
-			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs(), Username: "reader", Password: "secret"}),
+			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), Username: "reader", Password: "secret"}),
 			"proxy": openRedis(t, &redis.Options{Addr: proxy, Username: "reader", Password: "secret"}),
 		} {
 			defer c.Close()

@@ -47,7 +47,7 @@ func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
 		c.InMemory, c.DataDir, c.PeerAddr, c.AllowNoAuth = false, t.TempDir(), "127.0.0.1:0", true
 	})
-	c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{node.Addr()}})
+	c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{node.RedisClusterAddr()}})
 	exerciseGoRedis(t, c)
 }
 
@@ -145,7 +145,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 	}
 }
 
-func TestHTTP_OnTheDataPortIsCutOff(t *testing.T) {
+func TestHTTP_OnTheClientPortIsCutOff(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)
 	conn, err := bubble.Dial(t, node.Addr())

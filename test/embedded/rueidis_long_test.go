@@ -98,7 +98,7 @@ func testCache(t *testing.T, addr string) {
 
 func TestRueidis_FindsTheLeadersAndScansEveryKey(t *testing.T) {
 	ctx, cluster := t.Context(), startThreeNodes(t, 8)
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: cluster.Addrs()[2:], DisableCache: true})
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: cluster.RedisClusterAddrs()[2:], DisableCache: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,31 +14,26 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
-	"github.com/prakashpandey/vegadb/internal/verify/testports"
 )
 
-// Clients that know addresses of sentinels get those of proxy ports, and go on when a node ends.
+// Clients that know addresses of sentinels get those of client ports, and go on when a node ends.
 // The nodes use the real clock, because go-redis's client for sentinels holds a lock during its requests.
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	t.Parallel()
-	// Sentinels derive the proxy port from the data port, so these nodes need fixed ports.
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = spreadPartitions, 8<<20, 1<<20
-	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg, Port: testports.Take(t, 30)})
+	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cluster.Close(context.Background())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	var proxies []string
-	for _, node := range cluster.Nodes() {
-		proxies = append(proxies, node.ProxyAddr())
-	}
+	addrs := cluster.Addrs()
 	// The subscriptions come first, because leaders still move in a new cluster.
 	var sentinels []*redis.SentinelClient
 	var subscriptions []*redis.PubSub
-	for _, addr := range proxies {
+	for _, addr := range addrs {
 		s := redis.NewSentinelClient(&redis.Options{Dialer: bubble.Dialer(t), Addr: addr, ReadTimeout: time.Minute})
 		defer s.Close()
 		messages := s.Subscribe(ctx, "+switch-master")
@@ -60,14 +55,14 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 			named = append(named, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
 		}
 		master = named[0]
-		if named[1] != master || named[2] != master || !slices.Contains(proxies, master) {
-			return fmt.Errorf("the sentinels at %q name %q", proxies, named)
+		if named[1] != master || named[2] != master || !slices.Contains(addrs, master) {
+			return fmt.Errorf("the sentinels at %q name %q", addrs, named)
 		}
 		return nil
 	})
-	leader := slices.Index(proxies, master)
+	leader := slices.Index(addrs, master)
 
-	c := redis.NewFailoverClient(&redis.FailoverOptions{Dialer: bubble.Dialer(t), MasterName: "mymaster", SentinelAddrs: proxies, DB: 3})
+	c := redis.NewFailoverClient(&redis.FailoverOptions{Dialer: bubble.Dialer(t), MasterName: "mymaster", SentinelAddrs: addrs, DB: 3})
 	defer c.Close()
 	suite.EventuallySucceeds(t, func() error { return c.Set(ctx, "k", "v", 0).Err() })
 	messages := subscriptions[(leader+1)%3]

@@ -157,18 +157,20 @@ func startPort(t *testing.T, kind, key string) string {
 	case "many partitions":
 		return vegadbtest.Start(t).Addr()
 	}
-	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
+		c.Partitions, c.ProxyTimeout = spreadPartitions, time.Minute
+	})
 	keepLeadersSpread(t, cluster)
-	leader := slices.IndexFunc(cluster.Addrs(), func(addr string) bool {
+	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
 		return dialRESP3(t, addr).ask("EXISTS "+key) == "0"
 	})
 	switch kind {
-	case "data port":
-		return cluster.Addrs()[leader]
-	case "own proxy port":
-		return cluster.Nodes()[leader].ProxyAddr()
-	case "other proxy port":
-		return cluster.Nodes()[(leader+1)%3].ProxyAddr()
+	case "Redis Cluster port":
+		return cluster.RedisClusterAddrs()[leader]
+	case "own client port":
+		return cluster.Nodes()[leader].Addr()
+	case "other client port":
+		return cluster.Nodes()[(leader+1)%3].Addr()
 	}
 	return inprocess.StartRouter(t, cluster.Addrs()).Addr()
 }
@@ -177,7 +179,7 @@ func startPort(t *testing.T, kind, key string) string {
 func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	t.Parallel()
 	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
-	kinds := []string{"data port", "own proxy port", "other proxy port", "router", "one partition", "many partitions"}
+	kinds := []string{"Redis Cluster port", "own client port", "other client port", "router", "one partition", "many partitions"}
 	const ofClusters = 4 // these share the commands in the quick form
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
@@ -221,7 +223,7 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		addr := startPort(t, "data port", "{a}")
+		addr := startPort(t, "Redis Cluster port", "{a}")
 		for range script.Concurrency() {
 			key := newSlowKey("{a}")
 			defer close(key.release)
@@ -324,7 +326,7 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startSharded(t, 2)
-		addr := c.Nodes()[c.coordinator].ProxyAddr()
+		addr := c.Nodes()[c.coordinator].Addr()
 		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
 		key := newSlowKey(c.tag(1))
 		other.expect("SETRANGE "+key.name+" 900000 x", "900001") // too large to travel
@@ -344,7 +346,7 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		addr := startPort(t, "data port", "{a}")
+		addr := startPort(t, "Redis Cluster port", "{a}")
 		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
 		key := newSlowKey("{a}")
 		got := key.during(t, slow, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;INCR {a}n;EXEC", func() {
@@ -362,9 +364,9 @@ func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
-		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr(), "MSET {a}w1 9 {a}w2 8")
+		c := dialRESP3(t, cluster.Nodes()[0].Addr(), "MSET {a}w1 9 {a}w2 8")
 		c.expect("RPUSH {a}ids 1 2", "2")
-		for _, addr := range cluster.Addrs() {
+		for _, addr := range cluster.RedisClusterAddrs() {
 			dialRESP3(t, addr, "READONLY").expect("SORT_RO {a}ids BY {a}w*", "2 1")
 		}
 	})

@@ -49,7 +49,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		nodes := cluster.Nodes()
-		one, other := dialPlain(t, nodes[0].ProxyAddr()), dialPlain(t, nodes[1].ProxyAddr())
+		one, other := dialPlain(t, nodes[0].Addr()), dialPlain(t, nodes[1].Addr())
 		db := inprocess.Open(t, client.Options{Addresses: []string{nodes[2].Addr()}})
 		var replies []string
 		for _, step := range []struct {
@@ -58,7 +58,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 		}{
 			{one, "SET k zero"}, {one, "SELECT 1"}, {one, "SET k one"}, {other, "WATCH k"}, {one, "SWAPDB 0 1"},
 			{other, "GET k"}, {one, "GET k"}, {other, "MULTI"}, {other, "PING"}, {other, "EXEC"},
-			{dialPlain(t, nodes[0].Addr()), "SWAPDB 0 1"},
+			{dialPlain(t, nodes[0].RedisClusterAddr()), "SWAPDB 0 1"},
 		} {
 			reply, _ := step.c.ask(step.request)
 			replies = append(replies, reply)
@@ -76,7 +76,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 func TestSwapDB_ExchangesTheDatabasesOfAllPartitionsOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialPlain(t, startThreeNodes(t, 6).Nodes()[0].ProxyAddr())
+		c := dialPlain(t, startThreeNodes(t, 6).Nodes()[0].Addr())
 		for _, step := range [][2]string{
 			{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
 		} {

@@ -25,8 +25,8 @@ func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 		defer cancel()
 		cluster := vegadbtest.StartCluster(t, 3)
 		for port, c := range map[string]redis.UniversalClient{
-			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.Addrs()}),
-			"proxy": openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()}),
+			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()}),
+			"proxy": openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].Addr()}),
 		} {
 			bubble.Step(t, port, func(t *testing.T) {
 				defer c.Close()
@@ -44,7 +44,7 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		cluster := vegadbtest.StartCluster(t, 3)
-		c := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()})
+		c := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].Addr()})
 		waitForWatch(ctx, t, c)
 		script := redis.NewScript("return redis.call('SET', ARGV[1], ARGV[2])")
 		for i := range 40 {
@@ -112,7 +112,7 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 }
 
 // leaderChanged reports whether a transaction was refused because another node leads its partition now. That happens on a busy machine, and
-// the data port leaves the next attempt to the client, as Redis Cluster does.
+// the Redis Cluster port leaves the next attempt to the client, as Redis Cluster does.
 func leaderChanged(err error) bool {
 	for _, code := range []string{"MOVED ", "EXECABORT ", "TRYAGAIN ", "CLUSTERDOWN "} {
 		if strings.HasPrefix(err.Error(), code) {
@@ -140,7 +140,7 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 func TestExec_TransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).RedisClusterAddrs()})
 		suite.EventuallySucceeds(t, func() error {
 			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
 				return p.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"}).Err()
@@ -154,7 +154,7 @@ func TestExec_SortFindsKeysOfOtherPartitionsByPatterns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 })
-		c := dialRESP3(t, cluster.Nodes()[0].ProxyAddr())
+		c := dialRESP3(t, cluster.Nodes()[0].Addr())
 		c.expect("RPUSH {a}ids 1 2", "2")
 		c.expect("MSET w_1 9 w_2 8", "OK")
 		for _, test := range []struct{ first, sort, want string }{

@@ -114,7 +114,7 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 		c.talk(c.Addrs()[0], "AUTH ops old", "+OK", "ACL DELUSER gone", ":1", "ACL SETUSER ops resetpass >new", "+OK")
 		c.stop(0, 1)
 		n := c.start(2)
-		for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{"AUTH gone old", "AUTH ops old", "HELLO 3 AUTH ops new", "HELLO 3", "GET k", "INFO"} {
 				c.talk(addr, command, "-LOADING")
 			}
@@ -135,21 +135,21 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 
 		c.start(0)
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
-		c.talk(n.ProxyAddr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
+		c.talk(n.Addr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
 		c.talk(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
 	})
 }
 
 func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 	withUsersCluster(t, "", func(t *testing.T, c usersCluster) {
-		c.talk(c.Nodes()[0].ProxyAddr(), "SET k public", "+OK")
+		c.talk(c.Nodes()[0].Addr(), "SET k public", "+OK")
 		suite.Eventually(t, "the node has the key", func() bool { return c.Nodes()[2].Facts().Node.Keys == 1 })
 		c.must(c.Nodes()[2].Snapshot(t.Context()))
 		c.stop(2)
-		c.talk(c.Nodes()[0].ProxyAddr(), "ACL SETUSER default >p", "+OK", "SET k secret", "+OK")
+		c.talk(c.Nodes()[0].Addr(), "ACL SETUSER default >p", "+OK", "SET k secret", "+OK")
 		c.stop(0, 1)
 		n := c.start(2)
-		for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{
 				"GET k", "SET k v", "ACL SETUSER x on", "FLUSHALL", "PUBLISH c m", `EVAL "return 1" 0`, "AUTH p", "MONITOR", "SYNC",
 			} {
@@ -159,14 +159,14 @@ func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
 			t.Errorf("the status: %s", health)
 		}
-		guest := c.talk(n.Addr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
+		guest := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
 		if rest, err := io.ReadAll(guest.in); err != nil {
 			t.Errorf("the connection of the guest stays: %q, %v", rest, err)
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
-		c.talk(n.ProxyAddr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
+		c.talk(n.Addr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
 	})
 }
 
@@ -195,7 +195,7 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		from, to := c.Nodes()[2].Settings().DataDir, filepath.Join(t.TempDir(), "new")
-		c.talk(c.Nodes()[0].ProxyAddr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
+		c.talk(c.Nodes()[0].Addr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
 			`FUNCTION LOAD "#!lua name=lib\nredis.register_function('one', function() return 1 end)"`, "lib")
 		c.stop(2, 1, 0)
 		_, err := node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table(), Dir: from}, to)

@@ -11,14 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// everyPort returns a single node, and the proxy ports and a router of a cluster with one partition.
-// So one of the proxy ports is that of the leader.
+// everyPort returns a single node, and the client ports and a router of a cluster with one partition.
+// So one of the client ports is that of the leader.
 func everyPort(t *testing.T) map[string]string {
 	cluster := vegadbtest.StartCluster(t, 2, func(cfg *vegadb.Config) { cfg.Partitions = 1 })
 	return map[string]string{
 		"single node":       vegadbtest.Start(t).Addr(),
-		"first proxy port":  cluster.Nodes()[0].ProxyAddr(),
-		"second proxy port": cluster.Nodes()[1].ProxyAddr(),
+		"first client port":  cluster.Nodes()[0].Addr(),
+		"second client port": cluster.Nodes()[1].Addr(),
 		"router":            inprocess.StartRouter(t, cluster.Addrs()).Addr(),
 	}
 }

@@ -1,7 +1,7 @@
 // Package sixways tests that a command behaves the same however it arrives.
 //
 // Each conformance file runs six ways: plain, in MULTI, in MULTI beside a script, from Lua, as a
-// native COMMAND, and at the proxy port of a node that does not lead. After each command the test
+// native COMMAND, and at the client port of a node that does not lead. After each command the test
 // compares five things with the plain way: the reply, the keyspace events, the statistics, the
 // invalidations of BCAST, and the invalidations of the keys that the client has read.
 //

@@ -35,7 +35,7 @@ func isMarker(key string) bool { return key == marker }
 type observer struct {
 	t        *testing.T
 	control  *realredis.Conn // at the leader
-	proxy    *realredis.Conn // at the proxy port, which counts the calls of its clients; may be nil
+	proxy    *realredis.Conn // at the client port, which counts the calls of its clients; may be nil
 	listener *realredis.Conn // gets keyspace events and the invalidations of all keys
 	redirect *realredis.Conn // gets the invalidations of the keys that the client has read
 }

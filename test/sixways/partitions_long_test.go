@@ -29,7 +29,7 @@ func TestCommands_GetTheRepliesOfOneNodeFromTwelvePartitions(t *testing.T) {
 func startPartitioned(t *testing.T, now time.Time) server {
 	s, settings := stoppedClock(now)
 	cluster := vegadbtest.StartCluster(t, 3, settings, func(cfg *vegadb.Config) { cfg.Partitions = 12 })
-	s.addr = cluster.Nodes()[2].ProxyAddr()
+	s.addr = cluster.Nodes()[2].Addr()
 	s.nativeAddr = cluster.Addrs()[2]
 	return s
 }

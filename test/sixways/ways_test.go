@@ -31,7 +31,7 @@ const (
 	besideScript way = "MULTI beside a script"
 	lua          way = "Lua"
 	native       way = "native"
-	proxy        way = "proxy port"
+	proxy        way = "client port"
 )
 
 func ways() []way {
@@ -75,7 +75,7 @@ func startServer(t *testing.T, w way, now time.Time) server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.addr, s.leader = second.ProxyAddr(), cluster.Addrs()[0]
+	s.addr, s.leader = second.Addr(), cluster.Addrs()[0]
 	return s
 }
 

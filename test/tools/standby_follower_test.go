@@ -97,7 +97,7 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 			_, target := start(t, nodes[1], 3)
 			f := startFollower(t, &standby.Follower{Source: source, Target: target})
 			f.await()
-			c := dial(t, from.Nodes()[0].ProxyAddr())
+			c := dial(t, from.Nodes()[0].Addr())
 			for _, lines := range []string{
 				"MSET {a}1 1 b 2 c 3,SELECT 2,MSET b 4 d 5,MOVE d 3,RENAME b {a}2,SWAPDB 0 2,APPEND b x,COPY c e DB 7",
 				"SET f 6,FLUSHDB,SET g 7",

@@ -60,12 +60,12 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 					"SET a 5", "MSET a 5 b 5", "RENAME a b", "BLPOP l 1", "BLPOP empty 0", "FLUSHALL", "SWAPDB 0 1", "FCALL put 1 a",
 					"FUNCTION FLUSH", "EVAL redis.call('DEL','a','b') 0",
 				} {
-					expect(n.ProxyAddr(), "READONLY", strings.Fields(line))
+					expect(n.Addr(), "READONLY", strings.Fields(line))
 				}
-				expect(n.ProxyAddr(), "READONLY", []string{"MULTI"}, []string{"INCR", "a"}, []string{"EXEC"})
-				expect(n.ProxyAddr(), "12", []string{"EVAL", both, "0"})
-				expect(n.ProxyAddr(), "12", []string{"EVAL", both, "2", "a", "b"})
-				expect(n.ProxyAddr(), "1", []string{"FCALL", "get", "1", "a"})
+				expect(n.Addr(), "READONLY", []string{"MULTI"}, []string{"INCR", "a"}, []string{"EXEC"})
+				expect(n.Addr(), "12", []string{"EVAL", both, "0"})
+				expect(n.Addr(), "12", []string{"EVAL", both, "2", "a", "b"})
+				expect(n.Addr(), "1", []string{"FCALL", "get", "1", "a"})
 				expect(n.Addr(), "READONLY", []string{"FLUSHDB"})
 			}
 			if _, err := target.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrReadOnly) {
@@ -84,7 +84,7 @@ func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
-			waiting, asking := dial(t, c.Nodes()[0].ProxyAddr()), dial(t, c.Nodes()[0].ProxyAddr())
+			waiting, asking := dial(t, c.Nodes()[0].Addr()), dial(t, c.Nodes()[0].Addr())
 			reply := make(chan error, 1)
 			go func() {
 				_, err := waiting.Do("BLPOP", "empty", "0")
@@ -109,7 +109,7 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
-			conn := dial(t, c.Nodes()[0].ProxyAddr())
+			conn := dial(t, c.Nodes()[0].Addr())
 			const put = "\x01\x00\x01k\x01v"
 			refuses := func(ops, want string) {
 				t.Helper()
@@ -314,7 +314,7 @@ func TestStandby_CallsItselfAReplica(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, n := range c.Nodes() {
-				conn := dial(t, n.ProxyAddr())
+				conn := dial(t, n.Addr())
 				info, _ := conn.Do("INFO", "replication")
 				role, _ := conn.Do("ROLE")
 				hello, _ := conn.Do("HELLO")

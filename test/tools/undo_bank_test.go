@@ -50,6 +50,6 @@ func TestRestore_TearsNoTransferInAClusterThatSplits(t *testing.T) {
 		must(0, cluster.Nodes()[1].Snapshot(t.Context()))
 		work.Await(20)
 		work.Stop()
-		work.CheckUndo(connect(t, cluster.Nodes()[1].ProxyAddr()), 6)
+		work.CheckUndo(connect(t, cluster.Nodes()[1].Addr()), 6)
 	})
 }

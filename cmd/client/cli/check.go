@@ -187,8 +187,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 	return f.judged(r)
 }
 
-// anyNodeDialer returns a function that connects to a random node in the Redis protocol. The node
-// forwards requests like a proxy port.
+// anyNodeDialer returns a function that connects to a random node in the Redis protocol.
 func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn, error), error) {
 	o, err := a.session.options(a.timeout)
 	return func(ctx context.Context) (net.Conn, error) {
@@ -199,7 +198,7 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 			}
 		}
 		server := redisServer(o, addresses[rand.IntN(len(addresses))])
-		r, err := dialOne(ctx, &server, [][]string{{"VEGA", "PROXY"}})
+		r, err := dialOne(ctx, &server, [][]string{{"PING"}})
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@
 // # Redis commands
 //
 // Words that are no command of the program go to the server as they are (redisflags.go), on one
-// connection in Redis's protocol (remote.go). It begins with VEGA PROXY, so a node of a cluster forwards
+// connection in Redis's protocol (remote.go). A node of a cluster forwards
 // the commands, and this package routes nothing. Help, hints and completion come from the table of
 // commands. The program's own commands use the Go client.
 //

@@ -247,7 +247,7 @@ func hint(err error, code int) string {
 	case errors.Is(err, client.ErrPermission):
 		return "an administrator sees the rules of each user with vega-client cluster users"
 	case errors.Is(err, client.ErrProtocol), errors.Is(err, resp.ErrMalformed):
-		return "is this VegaDB's data port? A server with TLS needs --tls"
+		return "is this VegaDB's client port? A server with TLS needs --tls"
 	case errors.Is(err, client.ErrMemoryLimit):
 		return "delete entries, wait until they expire, or raise the server's --memory-limit"
 	case errors.Is(err, client.ErrNoSpace):
@@ -264,7 +264,7 @@ func hint(err error, code int) string {
 		}
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return "the server closed the connection: " +
-				"is this the data port (default 8342), not the port for peers or metrics?"
+				"is this the client port (default 8342), not the port for peers or metrics?"
 		}
 		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 			return "nothing answered: check the address and the firewall, or allow more time with --timeout"

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,25 +46,6 @@ func (a *app) redisNode() (s redis.Server, err error) {
 		return s, err
 	}
 	return redisServer(o, o.Addresses[0]), nil
-}
-
-// redisTarget returns how to reach VegaDB with Redis's protocol: in a cluster through a proxy port.
-func (a *app) redisTarget(ctx context.Context) (redis.Server, error) {
-	s, err := a.redisNode()
-	if err != nil {
-		return s, err
-	}
-	info, err := s.Do(ctx, "INFO", "cluster")
-	if err != nil || !strings.Contains(string(info.Bulk), "cluster_enabled:1") {
-		return s, err
-	}
-	proxy, err := s.Do(ctx, "SENTINEL", "get-master-addr-by-name", "mymaster")
-	if err != nil || len(proxy.Elements) != 2 {
-		return s, errors.Join(fmt.Errorf("%s has no proxy port: use the address of a vega-router as --addr", s.Address),
-			err)
-	}
-	s.Address = net.JoinHostPort(string(proxy.Elements[0].Bulk), string(proxy.Elements[1].Bulk))
-	return s, nil
 }
 
 func (a *app) followCommand() *cobra.Command {
@@ -124,7 +103,7 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 			if err != nil {
 				return err
 			}
-			target, err := a.redisTarget(ctx)
+			target, err := a.redisNode()
 			if err != nil {
 				return err
 			}

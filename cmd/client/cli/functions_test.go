@@ -30,7 +30,7 @@ func TestBackup_CarriesFunctionLibraries(t *testing.T) {
 			return "#!lua name=one\nredis.register_function('answer', function() return " + answer + " end)"
 		}
 		cluster, _ := serveCluster(t, 3)
-		from, to := serve(t), world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].ProxyAddr()}}
+		from, to := serve(t), world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].Addr()}}
 		dir := filepath.Join(t.TempDir(), "backup")
 		for w, answer := range map[*world]string{&from: "42", &to: "1"} {
 			w.run(t, "function", "load", library(answer)).want(t, exitOK, "one\n", "")

@@ -111,7 +111,7 @@ func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
 func refusesImport(t *testing.T, file, want string) {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.ProxyAddr = "127.0.0.1:0", "", "none"
+	cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "", "none"
 	cfg.DataDir, cfg.Import = t.TempDir(), file
 	node, err := vegadb.Start(cfg)
 	if err == nil {

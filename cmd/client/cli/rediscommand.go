@@ -53,22 +53,13 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 // send sends a Redis command and prints its reply. It never repeats a command.
 func (a *app) send(ctx context.Context, words []string) error {
 	s := a.session
-	if strings.EqualFold(words[0], "cluster") && !s.remote.inMulti {
-		// The usual connection would describe one server with all slots, as a proxy port does.
-		direct, err := s.dial(ctx, a.timeout, false)
-		if err != nil {
-			return err
-		}
-		defer direct.close()
-		return a.exchange(ctx, &direct, words)
-	}
 	if s.prompting && s.remote.conn != nil && !s.remote.inTransaction() && s.remote.closedByServer() {
 		s.remote.close()
 	}
 	if err := a.connect(ctx); err != nil {
 		return err
 	}
-	return a.exchange(ctx, &s.remote, words)
+	return a.exchange(ctx, words)
 }
 
 // connect opens the connection for Redis commands, unless it is open.
@@ -77,7 +68,7 @@ func (a *app) connect(ctx context.Context) error {
 	if s.remote.conn != nil {
 		return nil
 	}
-	r, err := s.dial(ctx, a.timeout, true)
+	r, err := s.dial(ctx, a.timeout)
 	if err == nil {
 		s.remote = r
 	}
@@ -87,8 +78,9 @@ func (a *app) connect(ctx context.Context) error {
 // printBytes is the part of a reply after which Ctrl-C can stop the printing to a terminal.
 const printBytes = 64 << 10
 
-// exchange sends a command on a connection, and prints all that the server sends for it.
-func (a *app) exchange(ctx context.Context, r *remote, words []string) error {
+// exchange sends a command on the open connection, and prints all that the server sends for it.
+func (a *app) exchange(ctx context.Context, words []string) error {
+	r := &a.session.remote
 	defer context.AfterFunc(ctx, r.abort)()
 	spec, _ := specOf(words)
 	name := strings.ToLower(words[0])
@@ -115,7 +107,7 @@ func (a *app) exchange(ctx context.Context, r *remote, words []string) error {
 		if reply.Kind != '>' || strings.HasSuffix(name, "subscribe") {
 			left--
 		}
-		if reply.Kind != '>' && !endless && r == &a.session.remote {
+		if reply.Kind != '>' && !endless {
 			if err := a.session.track(words, &reply); err != nil {
 				r.close() // the next command connects again
 			}

@@ -48,7 +48,7 @@ const nextAddressAfter = time.Second
 
 // dial connects to the first address that answers. With allData, a node of a cluster forwards commands
 // to the others, so no command is redirected.
-func (s *session) dial(ctx context.Context, timeout time.Duration, allData bool) (remote, error) {
+func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
 	o, err := s.options(timeout)
 	if err != nil {
 		return remote{}, err
@@ -60,7 +60,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration, allData bool)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the slower attempts
 	attempts := make(chan attempt)
-	setup := s.setupCommands(allData)
+	setup := s.setupCommands()
 	try := func(address string) {
 		server := redisServer(o, address)
 		r, err := dialOne(ctx, &server, setup)
@@ -117,14 +117,11 @@ func dialOne(ctx context.Context, server *redis.Server, setup [][]string) (remot
 }
 
 // setupCommands returns the commands that give a new connection the session's state.
-func (s *session) setupCommands(allData bool) (commands [][]string) {
+func (s *session) setupCommands() (commands [][]string) {
 	if s.replies.version == 3 {
 		commands = append(commands, []string{"HELLO", "3"})
 	}
-	if !allData {
-		return append(commands, []string{"PING"}) // shows that the server answers
-	}
-	commands = append(commands, []string{"VEGA", "PROXY"})
+	commands = append(commands, []string{"PING"}) // shows that the server answers
 	if s.conn.database != 0 {
 		commands = append(commands, []string{"SELECT", strconv.Itoa(s.conn.database)})
 	}
@@ -197,7 +194,7 @@ func (s *session) selected(words []string) {
 // loggedIn repeats the setup, which the server has refused to a client without a user.
 func (s *session) loggedIn(user, password string) error {
 	s.logInAs(user, password)
-	return prepare(s.remote.conn, s.setupCommands(true))
+	return prepare(s.remote.conn, s.setupCommands())
 }
 
 // logInAs sets the credentials of all later connections.

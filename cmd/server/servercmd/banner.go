@@ -19,8 +19,8 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 		overTLS = ", over TLS"
 	}
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", node.Addr(), overTLS)
-	if a := node.ProxyAddr(); a != "" {
-		fmt.Fprintf(w, "  proxy    %s (RESP%s, for clients without cluster support)\n", a, overTLS)
+	if a := node.RedisClusterAddr(); a != "" {
+		fmt.Fprintf(w, "  cluster  %s (RESP%s, only for clients of Redis Cluster)\n", a, overTLS)
 	}
 	if c.UnixSocket != "" {
 		fmt.Fprintf(w, "  socket   %s\n", c.UnixSocket)
@@ -96,12 +96,6 @@ func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
 	host, port, _ := net.SplitHostPort(node.Addr()) // the node listens there
 	fmt.Fprint(w, " Try, and stop it with Ctrl-C:\n")
 	client, redis := "vega-client", "redis-cli -p "+port
-	if inCluster {
-		redis = "redis-cli -c -p " + port
-		if _, proxy, err := net.SplitHostPort(node.ProxyAddr()); err == nil {
-			redis = "redis-cli -p " + proxy
-		}
-	}
 	if node.Addr() != config.Default().Addr {
 		client += " --addr " + node.Addr()
 	}

@@ -64,7 +64,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	return cluster.Close(ctx)
 }
 
-// devPort returns the data port of the first node.
+// devPort returns the client port of the first node.
 func devPort(addr string) (int, error) {
 	host, text, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -82,18 +82,15 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		vegadb.Build(), len(cluster.Nodes()))
 	for i, node := range cluster.Nodes() {
 		fmt.Fprintf(w, "  node %d   %s", i+1, node.Addr())
-		if a := node.ProxyAddr(); a != "" {
-			fmt.Fprintf(w, ", proxy %s", a)
+		if a := node.RedisClusterAddr(); a != "" {
+			fmt.Fprintf(w, ", Redis Cluster %s", a)
 		}
 		if a := node.AdminAddr(); a != "" {
 			fmt.Fprintf(w, ", %s%s", c.AdminScheme(), a)
 		}
 		fmt.Fprintf(w, ", peers %s\n", node.PeerAddr())
 	}
-	if cluster.Nodes()[0].ProxyAddr() != "" {
-		fmt.Fprintf(w,
-			"  ports    clients that support Redis Cluster use a node's first port, all others its proxy port\n")
-	}
+	fmt.Fprintf(w, "  ports    the first port of any node has all data\n")
 	if keep {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
 	} else {

@@ -39,7 +39,7 @@ type Node interface {
 	Addr() string
 	AdminAddr() string
 	PeerAddr() string
-	ProxyAddr() string
+	RedisClusterAddr() string
 	WaitReady(context.Context) error
 	Progress() (what string, done, total int64)
 	Facts() stats.Facts

@@ -51,10 +51,10 @@ func newFakeNode() *fakeNode {
 	return &fakeNode{loaded: make(chan error, 1), reloads: make(chan struct{}, 10), closed: make(chan struct{})}
 }
 
-func (n *fakeNode) Addr() string      { return "127.0.0.1:8342" }
-func (n *fakeNode) AdminAddr() string { return n.cfg.AdminAddr }
-func (n *fakeNode) PeerAddr() string  { return "127.0.0.1:8344" }
-func (n *fakeNode) ProxyAddr() string { return "127.0.0.1:8345" }
+func (n *fakeNode) Addr() string             { return "127.0.0.1:8342" }
+func (n *fakeNode) AdminAddr() string        { return n.cfg.AdminAddr }
+func (n *fakeNode) PeerAddr() string         { return "127.0.0.1:8344" }
+func (n *fakeNode) RedisClusterAddr() string { return "127.0.0.1:8345" }
 func (n *fakeNode) Facts() stats.Facts {
 	return stats.Facts{Node: stats.Node{Keys: 1, Partitions: 64, ClusterID: "0b7d3f1e9a8c4d6fb1a2c3d4e5f60718"}, Cluster: n.cluster}
 }

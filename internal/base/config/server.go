@@ -36,12 +36,15 @@ type Server struct {
 	ReadMaxAge      time.Duration // for the level bounded
 
 	// Cluster.
-	ProxyAddr         string // ProxyAuto, ProxyNone or host:port
+	RedisClusterAddr  string // RedisClusterAuto, RedisClusterNone or host:port
 	ProxyTimeout      time.Duration
 	SentinelNames     string // comma-separated
 	PeerAddr          string // PeerAuto, PeerNone or host:port
 	AdvertiseAddr     string // "": the address on which the node listens
 	AdvertisePeerAddr string // the same for peers
+
+	AdvertiseRedisClusterAddr string // the same for clients of Redis Cluster
+
 	Join              string // peer addresses, comma-separated
 	Zone              string
 	Capacity          int
@@ -104,13 +107,13 @@ type Server struct {
 	ShutdownTimeout time.Duration
 }
 
-// Special values of PeerAddr.
+// Special values of PeerAddr and RedisClusterAddr.
 const (
-	PeerAuto = "auto" // only if HasPeers; on loopback, at the data port plus 2, or at any free port if that is taken
+	PeerAuto = "auto" // only if HasPeers; on loopback, at the client port plus 2, or at any free port if that is taken
 	PeerNone = "none" // no peers
 
-	ProxyAuto = "auto" // on loopback, at the data port plus 3, or at any free port if that is taken
-	ProxyNone = "none" // no proxy port
+	RedisClusterAuto = "auto" // on the host of Addr, at its port plus 3; closed if that is taken
+	RedisClusterNone = "none" // closed
 )
 
 // What the console may do, as Server.Console names it.
@@ -157,7 +160,8 @@ func Default() Server {
 		ReadConsistency: "linearizable",
 		ReadMaxAge:      time.Second,
 
-		PeerAddr: PeerAuto, ProxyAddr: ProxyAuto, ProxyTimeout: 5 * time.Second, SentinelNames: "mymaster",
+		PeerAddr: PeerAuto, RedisClusterAddr: RedisClusterAuto,
+		ProxyTimeout: 5 * time.Second, SentinelNames: "mymaster",
 		Capacity: 1,
 		Replicas: 3,
 

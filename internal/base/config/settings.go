@@ -43,19 +43,18 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "addr", Example: "127.0.0.1:7000",
 			Help: "address for clients; one port serves both the native protocol and RESP",
-			Detail: "With port 0 the system chooses a free port. An address other than loopback " +
-				"needs `users-file`, `requirepass` or `tls-client-ca`, or an explicit `allow-no-auth`.",
+			Detail: "Redis clients find all data here, at any node. With port 0 the system chooses a free port. " +
+				"An address other than loopback needs `users-file`, `requirepass` or `tls-client-ca`, " +
+				"or an explicit `allow-no-auth`.",
 			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
-			Name: "proxy-addr", Example: "127.0.0.1:7003",
-			Help: "address where clients without cluster support find all data; none: no such port",
-			Detail: "Use this port for plain Redis clients, " +
-				"and `addr` for clients that support Redis Cluster. " +
-				"It forwards requests for other nodes' partitions and never answers `MOVED`. " +
-				"`auto` uses loopback and the data port plus 3 or, if that is taken, any free port. Users, " +
+			Name: "redis-cluster-addr", Example: "127.0.0.1:7003",
+			Help: "address for clients of Redis Cluster, which find the leaders themselves; none: no such port",
+			Detail: "It answers `MOVED` and `CROSSSLOT`, and has only database 0. " +
+				"`auto` uses the host of `addr` and its port plus 3; if that is taken, the node logs a warning. Users, " +
 				"TLS and limits are those of `addr`, and so is the rule for addresses other than loopback.",
-			value: stringValue{&c.ProxyAddr, "host:port"},
+			value: stringValue{&c.RedisClusterAddr, "host:port"},
 		},
 		{
 			Name: "proxy-timeout", Example: "30s",
@@ -67,7 +66,7 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "unix-socket", Redis: "unixsocket", Example: "/run/vegadb/vega.sock",
 			Help: "path of a Unix socket for clients on this machine; empty for none",
-			Detail: "Its clients find all data, as at `proxy-addr`. Users and limits apply, TLS does not: " +
+			Detail: "Its clients find all data. Users and limits apply, TLS does not: " +
 				"with `tls-client-ca` and no password, only `unix-socket-mode` protects it.",
 			value: stringValue{&c.UnixSocket, "file"},
 		},
@@ -79,7 +78,7 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "sentinel-names", Example: "mymaster,sessions", Runtime: true,
 			Help: "names, separated by commas, under which clients of Redis Sentinel find this server",
-			Detail: "Each port answers the commands of Redis Sentinel. Give clients the proxy ports of some nodes " +
+			Detail: "Each port answers the commands of Redis Sentinel. Give clients the `addr` of some nodes " +
 				"as the addresses of their sentinels: see [Sentinel clients](redis-compatibility.md#sentinel-clients). " +
 				"Empty: `SENTINEL` is refused.",
 			value: stringValue{&c.SentinelNames, "name,…"},
@@ -225,7 +224,7 @@ func peerSettings(c *Server) []*Setting {
 			Name: "peer-addr", Example: "127.0.0.1:8344",
 			Help: "address for other nodes; auto: only if a setting below needs it; none: single node without peers",
 			Detail: "`auto` opens a port on loopback if `cluster-secret-file`, `peer-tls-cert`, " +
-				"`join` or `advertise-peer-addr` is set. It uses the data port plus 2 or, " +
+				"`join` or `advertise-peer-addr` is set. It uses the port of `addr` plus 2 or, " +
 				"if that is taken, any free port. Peers must authenticate: set `cluster-secret-file`, " +
 				"or `peer-tls-cert`, `peer-tls-key` and `peer-tls-ca`, " +
 				"or `allow-no-auth`. A node with `in-memory` has no peers.",
@@ -254,6 +253,11 @@ func peerSettings(c *Server) []*Setting {
 			Name: "advertise-addr", Example: "db1.example.com:8342",
 			Help:  "address at which clients reach this node, if it differs from addr",
 			value: stringValue{&c.AdvertiseAddr, "host:port"},
+		},
+		{
+			Name: "advertise-redis-cluster-addr", Example: "db1.example.com:8345",
+			Help:  "address at which clients reach redis-cluster-addr; default: its port on the host of advertise-addr",
+			value: stringValue{&c.AdvertiseRedisClusterAddr, "host:port"},
 		},
 		{
 			Name: "advertise-peer-addr", Example: "db1.example.com:8344",
@@ -352,7 +356,7 @@ func securitySettings(c *Server) []*Setting {
 		},
 		{
 			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
-			Help:   "PEM certificate chain; turns on TLS for the data port; reloaded when the file changes",
+			Help:   "PEM certificate chain; turns on TLS for clients; reloaded when the file changes",
 			Detail: "Connections without TLS are then refused.",
 			value:  stringValue{&c.TLSCert, "file"},
 		},

@@ -53,8 +53,9 @@ func (c *Server) checkPeers() error {
 			"give one of them, because certificates authenticate peers too")
 	}
 	for name, addr := range map[string]string{
-		"advertise-addr":      c.AdvertiseAddr,
-		"advertise-peer-addr": c.AdvertisePeerAddr,
+		"advertise-addr":               c.AdvertiseAddr,
+		"advertise-peer-addr":          c.AdvertisePeerAddr,
+		"advertise-redis-cluster-addr": c.AdvertiseRedisClusterAddr,
 	} {
 		host, port, err := net.SplitHostPort(addr)
 		if addr != "" && (err != nil || host == "" || port == "" || port == "0") {
@@ -181,7 +182,10 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 		certificates  bool // clients need one
 	}{
 		{"addr", c.Addr, false, c.TLSClientCA != ""},
-		{"proxy-addr", c.ProxyAddr, c.ProxyAddr == ProxyAuto || c.ProxyAddr == ProxyNone, c.TLSClientCA != ""},
+		{
+			"redis-cluster-addr", c.RedisClusterAddr,
+			c.RedisClusterAddr == RedisClusterAuto || c.RedisClusterAddr == RedisClusterNone, c.TLSClientCA != "",
+		},
 		{"admin-addr", c.AdminAddr, c.AdminAddr == "", false},
 	} {
 		if port.skip {

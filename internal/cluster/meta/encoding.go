@@ -68,7 +68,7 @@ func (s *State) check() error {
 			return errors.New("the members are not in order")
 		}
 		m := &s.Members[i]
-		if max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr)) > maxAddress ||
+		if max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr)) > maxAddress ||
 			len(m.Zone) > maxZone || len(m.Version) > maxVersion {
 			return fmt.Errorf("the description of the node %v is too long", m.ID)
 		}

@@ -34,7 +34,7 @@ func describe(n int) Describe {
 func member(n int) Member {
 	var m Member
 	d := describe(n)
-	d.copyTo(&m)
+	d.CopyTo(&m)
 	return m
 }
 

@@ -21,14 +21,17 @@ type Describe struct {
 	Capacity  uint32      `json:"capacity"`
 	Version   string      `json:"version"`
 	Boot      uint64      `json:"boot"`
+
+	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
 }
 
-// copyTo sets the fields of m that a node reports about itself.
-func (d *Describe) copyTo(m *Member) {
+// CopyTo sets the fields of m that a node reports about itself.
+func (d *Describe) CopyTo(m *Member) {
 	m.ID = d.ID
 	m.Addr = d.Addr
 	m.PeerAddr = d.PeerAddr
 	m.AdminAddr = d.AdminAddr
+	m.RedisClusterAddr = d.RedisClusterAddr
 	m.Zone = d.Zone
 	m.Capacity = d.Capacity
 	m.Version = d.Version
@@ -45,9 +48,9 @@ func (d *Describe) check() error {
 		return fmt.Errorf("the version %.32q is not text of at most %d bytes", d.Version, maxVersion)
 	}
 	for _, a := range []struct{ name, value string }{
-		{"client", d.Addr}, {"peer", d.PeerAddr}, {"admin", d.AdminAddr},
+		{"client", d.Addr}, {"peer", d.PeerAddr}, {"admin", d.AdminAddr}, {"Redis Cluster", d.RedisClusterAddr},
 	} {
-		if a.value == "" && a.name == "admin" {
+		if a.value == "" && (a.name == "admin" || a.name == "Redis Cluster") {
 			continue
 		}
 		if !validAddress(a.value) {
@@ -157,7 +160,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
 	m := Member{JoinedMs: s.StampMs}
-	c.Node.copyTo(&m)
+	c.Node.CopyTo(&m)
 	at, _ := s.memberIndex(m.ID)
 	s.Members = slices.Insert(slices.Clone(s.Members), at, m)
 	s.Meta.Target = append(slices.Clone(s.Meta.Target), Replica{m.ID, s.Meta.NextID, Learner})
@@ -190,7 +193,7 @@ func (s *State) update(d *Describe) (bool, Result) {
 		return false, r
 	}
 	updated := *m
-	d.copyTo(&updated)
+	d.CopyTo(&updated)
 	updated.DownSinceMs = 0
 	return s.setMember(updated), Result{}
 }

@@ -11,7 +11,7 @@ import (
 func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testing.T) {
 	was := Describe{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
 	var m Member
-	was.copyTo(&m)
+	was.CopyTo(&m)
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
 	now := was
 	now.Addr, now.PeerAddr, now.Boot = "10.0.0.7:1", "10.0.0.7:2", 2

@@ -66,6 +66,8 @@ type Member struct {
 	Capacity  uint32      `json:"capacity"`   // relative to other nodes; 0 counts as 1
 	Version   string      `json:"version"`    // of its program
 	Boot      uint64      `json:"boot"`       // identifies one run of the node's process
+	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
+	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
 
 	// The following fields are set by the cluster, not by the node.
 
@@ -208,7 +210,7 @@ func (s *State) Clone() *State {
 func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *State {
 	node.State, node.DownSinceMs = Active, 0
 	// These strings have not come in a command: see encodedState.
-	for _, text := range []*string{&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.Zone} {
+	for _, text := range []*string{&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.RedisClusterAddr, &node.Zone} {
 		*text = strings.ToValidUTF8(*text, "?")
 	}
 	single := func() Placement {

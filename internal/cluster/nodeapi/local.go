@@ -81,11 +81,6 @@ type State interface {
 	Slots() *atomic.Pointer[ring.Table]
 	// KeyspaceEvents returns the cluster's setting keyspace-events; "": none. OnTopology reports changes.
 	KeyspaceEvents() string
-	// ShowsOneShard reports whether the cluster hides its splits from the clients that depend on one shard.
-	// NoteOneShardClient reports such a client, which has an effect only if MayNeedOneShard.
-	ShowsOneShard() bool
-	MayNeedOneShard() bool
-	NoteOneShardClient()
 	// Observation reports changes of keys.
 	Observation() *store.Observation
 	// VersionOffset returns what clients see added to a log index.

@@ -24,9 +24,6 @@ func (h *Health) noteSplits(v *View) {
 		h.note("%s cannot use %s: automatic splits need the setting auto-split, and 2 replicas or more",
 			CountOf(len(st.Partitions), "partition"), CountOf(members, "node"))
 	}
-	if s.OneShard && len(st.Partitions) > 1 {
-		h.note("ioredis, phpredis and clients without a name are shown one shard: see the setting one-shard")
-	}
 }
 
 // noteZones warns of each zone that the cluster could not lose. It says nothing if all nodes are in one.

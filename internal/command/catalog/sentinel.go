@@ -23,7 +23,7 @@ func sentinelCommands() []*command.Spec {
 		Name: "sentinel", Arity: -2, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on the subcommand",
 		Summary: "Commands of Redis Sentinel, for clients that ask it for the server's address.",
 		Subs: []*command.Spec{
-			ofMaster("get-master-addr-by-name", "2.8.4", "O(1)", "Returns the address of a proxy port."),
+			ofMaster("get-master-addr-by-name", "2.8.4", "O(1)", "Returns the address of a node for clients."),
 			{
 				Name: "masters", Arity: 2, Flags: flags, Since: "2.8.4", Complexity: perNode,
 				Summary: "Describes the server under each of its names, see the setting sentinel-names.",

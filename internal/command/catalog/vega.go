@@ -28,13 +28,6 @@ func vegaCommands() []*command.Spec {
 				Summary: "Describes the node's partitions in the cluster, and this connection.",
 			},
 			{
-				Name: "proxy", Arity: 2, Flags: flags | command.FlagNoScript | command.FlagNoMulti,
-				Categories: "connection", Since: "7.2.0", Complexity: "O(1)",
-				RightsOf: "hello", // it changes the route of commands, and none of the user's rights
-				Summary: "Lets this connection behave like one to the proxy port from now on: " +
-					"it has all data of the cluster, and never gets MOVED.",
-			},
-			{
 				Name: "exec", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction", RightsOf: "exec",
 				Since: "7.2.0", Complexity: "Depends on the commands",
 				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]",
@@ -70,7 +63,7 @@ func vegaCommands() []*command.Spec {
 				Syntax: "RULES numwords:integer [word...] command [arg...]",
 				Kind:   command.KindEngine, FindKeys: restrictedKeys, KeyFlags: "RW access update",
 				Summary: "Executes a script or VEGA EXEC with at most these rights. " +
-					"Proxy ports and routers send it for their users. The words after RULES are the user's name, " +
+					"Nodes and routers send it for their users. The words after RULES are the user's name, " +
 					"its address and its ACL rules.",
 			},
 			{

@@ -97,7 +97,9 @@ func ClientError(err error, slot uint16) error {
 		return nil
 	}
 	if moved, ok := errors.AsType[*node.NotLeaderError](err); ok {
-		return &request.MovedError{Address: moved.Addr, Slot: slot, Text: err.Error()}
+		return &request.MovedError{
+			Address: moved.Addr, RedisClusterAddress: moved.RedisClusterAddr, Slot: slot, Text: err.Error(),
+		}
 	}
 	// After ErrClustered, the next attempt is planned for a cluster.
 	if errors.Is(err, wal.ErrBusy) || errors.Is(err, node.ErrClustered) {
@@ -107,12 +109,6 @@ func ClientError(err error, slot uint16) error {
 		return wire.NewError(status, text)
 	}
 	return err
-}
-
-// LeaderChanged reports whether a request was not executed, and another node may be able to execute it.
-func LeaderChanged(err error) bool {
-	return StatusOf(err) == wire.NotLeader || errors.Is(err, node.ErrNoLeader) ||
-		errors.Is(err, node.ErrNotHere) || errors.Is(err, ErrPermitEnded)
 }
 
 // StatusOf returns the native status of any error.

@@ -380,9 +380,6 @@ func (b *batch) goOnSlowly() bool {
 
 // runJob runs one job on the copies.
 func (b *batch) runJob(j *job) error {
-	if j.conn.refusals.stops(j) {
-		return request.ErrNeedsCoordinator
-	}
 	ws := b.ws
 	ws.job = j
 	ws.caller = j.request.Caller

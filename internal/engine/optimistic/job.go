@@ -30,8 +30,6 @@ type job struct {
 	// and answered is closed instead.
 	later    *request.Reply
 	answered chan struct{}
-	// number is the place of an ordered request among those of its connection; 0: it has none.
-	number uint64
 	// amongOthers is set if other requests of the connection may be pending, with replies of any size.
 	amongOthers bool
 
@@ -207,9 +205,6 @@ func (c *Conn) Start(r *request.Request, at Location, out *request.Reply) (pendi
 	later := c.client.Defer()
 	later.Step = j
 	j.later, j.w = later, later.W
-	if r.Ordered() {
-		c.refusals.start(j)
-	}
 	inPipeline := r.Ordered() && r.Form == request.Single && request.IsScript(r.Commands[0].Spec) &&
 		j.scope == OnePartition
 	if inPipeline {
@@ -258,22 +253,11 @@ func (j *job) Resume(out *request.Reply, _ int64) (complete bool) {
 	}
 	c.scripts.Note(len(out.W.Buf))
 	out.Position = j.position
-	var err error
-	if j.err != nil {
-		out.W.Buf = out.W.Buf[:0]
-		err = dataset.ClientError(j.err, j.slot)
-	}
-	if j.number != 0 {
-		kept := c.refusals.end(j)
-		c.handOver()
-		if kept {
-			return false
-		}
-	}
 	defer j.recycle()
 	c.finished(j.home)
-	if err != nil {
-		out.Err = err
+	if j.err != nil {
+		out.W.Buf = out.W.Buf[:0]
+		out.Err = dataset.ClientError(j.err, j.slot)
 		return true
 	}
 	if j.session != nil && !j.decided() {
@@ -320,7 +304,6 @@ var errRolledBack = errors.New("the transaction was rolled back")
 func (j *job) fail(err error) {
 	j.failed = true
 	j.storesError = false
-	j.conn.refusals.note(j, err)
 	if errors.Is(err, errEnded) {
 		return
 	}

@@ -94,8 +94,6 @@ type Conn struct {
 	scripts request.Window // of pending scripts
 	gone    atomic.Bool    // the client has hung up, and a script was ended for that
 
-	refusals refusals
-
 	uncheckedSteps int // of direct attempts: see timeIsOld
 }
 

@@ -134,7 +134,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 		return errWritesInReadOnly
 	case !flags.NoWrites && !flags.AllowOOM && ws.direct == nil && e.Node.OverMemoryLimitIn(ws.home):
 		return request.ErrOutOfMemory
-	case flags.NoCluster && e.Node.Clustered():
+	case flags.NoCluster && ws.caller.RedisCluster:
 		return errNoClusterFlag
 	}
 	return nil

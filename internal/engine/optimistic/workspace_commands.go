@@ -195,6 +195,9 @@ func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) err
 		if err != nil {
 			return err
 		}
+		if db != 0 && ws.caller.RedisCluster {
+			return request.ErrClusterDatabase
+		}
 		ws.Database = db
 		w.OK()
 		return nil

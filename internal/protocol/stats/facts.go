@@ -118,7 +118,7 @@ type History struct {
 	Gaps          uint64    `json:"gaps_total" metric:"history_gaps_total" help:"Times that records of the history could not be stored or read."`
 }
 
-// Server holds statistics of the data port.
+// Server holds statistics of the client port.
 type Server struct {
 	Connections   map[string]int64  `json:"connections" metric:"connections protocol" help:"Open connections by protocol."`
 	Accepted      uint64            `json:"accepted_total" metric:"connections_accepted_total" help:"Connections accepted."`

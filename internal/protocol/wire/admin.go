@@ -389,9 +389,8 @@ type HistoryStatus struct {
 
 // SplitStatus describes the automatic splits of a cluster.
 type SplitStatus struct {
-	Auto     bool `json:"auto,omitempty"`      // the setting auto-split is on
-	OneShard bool `json:"one_shard,omitempty"` // the setting one-shard is on
-	Waiting  int  `json:"waiting,omitempty"`   // partitions that will be split
+	Auto    bool `json:"auto,omitempty"`    // the setting auto-split is on
+	Waiting int  `json:"waiting,omitempty"` // partitions that will be split
 	// Partitions that should be split, but whose requests would cross the border, or whose nodes lack memory.
 	Crossed []int `json:"crossed,omitempty"`
 	NoRoom  []int `json:"no_room,omitempty"`

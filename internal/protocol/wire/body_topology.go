@@ -40,11 +40,15 @@ func (s NodeState) String() string {
 type TopologyNode struct {
 	ID string `json:"id"`
 
-	// host:port of the data port; empty: the address to which the client has connected
+	// host:port of the client port; empty: the address to which the client has connected
 	Address string `json:"address"`
 
 	Zone  string    `json:"zone"`
 	State NodeState `json:"state,omitempty"`
+
+	// RedisClusterAddress is host:port of the Redis Cluster port; empty: it is closed. Only nodes know it:
+	// it is not encoded.
+	RedisClusterAddress string `json:"-"`
 }
 
 // TopologyPartition lists the nodes of one partition, as indexes into Topology.Nodes.

@@ -15,7 +15,7 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row := func(name, text string) { rows = append(rows, [2]string{name, text}) }
 	row("version", f.Node.Version)
 	row("node", f.Node.NodeID)
-	row("data port", f.Node.Addr)
+	row("client port", f.Node.Addr)
 	row("up for", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", promiseOf(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",

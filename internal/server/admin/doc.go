@@ -16,7 +16,7 @@
 //     comment.
 //   - If there are users, all paths except /healthz and /readyz require one (HTTP basic
 //     authentication, right to INFO). Profiles require an administrator, because they show memory. Failed
-//     logins count towards the same limit as on the data port.
+//     logins count towards the same limit as on the client port.
 //   - All paths except /healthz and /readyz refuse host names that are not configured. Otherwise a
 //     web page could read them by DNS rebinding.
 //   - No response contains a key, a value or a password, except for the console and profiles.

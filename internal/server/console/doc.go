@@ -31,7 +31,7 @@
 // The admin server checks the host name, the user and the password before a request arrives here. Three limits
 // apply together:
 //
-//   - the user's rules, which are those of the data port: the console executes commands on a
+//   - the user's rules, which are those of the client port: the console executes commands on a
 //     connection to this node, as that user;
 //   - the setting console: by default the console only reads, also for administrators;
 //   - the browser: a request that changes something must come from the console's own page. Browsers

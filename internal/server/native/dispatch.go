@@ -2,7 +2,6 @@ package native
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -132,7 +131,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return s.publish(req)
 	}
 	if s.conn.UsesProxy() && !announcesRestore(req) {
-		return s.service.errAskANode()
+		return errAskANode
 	}
 	switch req.Op {
 	case wire.OpSnapshot:
@@ -145,16 +144,9 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	return wire.ErrUnknownOp
 }
 
-// errAskANode refuses operations on a single node. At a proxy port, it names the data port of the same node.
-func (s *Service) errAskANode() error {
-	text := "this operation is about a single node: connect to that node, not to the router"
-	if s.HasNode() {
-		text = fmt.Sprintf(
-			"this operation is about a single node: connect to the node's data port %d, not to its proxy port",
-			s.Addr.Load().Port())
-	}
-	return wire.NewError(wire.Unsupported, text)
-}
+// errAskANode refuses operations on a single node for a client that sees one server. Never change it.
+var errAskANode = wire.NewError(wire.Unsupported,
+	"this operation is about a single node: connect to that node's addr, not to a router or a Unix socket")
 
 // async answers the present request on a goroutine of its own. work appends the body of the reply.
 func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *session.PendingReply {

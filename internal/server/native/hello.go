@@ -142,7 +142,7 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 	s.sendHello(&reply)
 }
 
-// addClusterOffer adds the features and limits of the cluster to the hello of a proxy port.
+// addClusterOffer adds the features and limits of the cluster to the hello of a session that forwards.
 func (s *frontEnd) addClusterOffer(reply *wire.ServerHello) {
 	v := s.shared.Options.Cluster.View()
 	reply.ClusterID = v.ClusterID

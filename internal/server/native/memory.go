@@ -38,7 +38,7 @@ func (s *frontEnd) makeRoomForRequest(req *wire.Request) error {
 		return nil
 	}
 	err := s.conn.Memory.Charge(0)
-	// A proxy port or router sends the small requests of some clients beside the large ones of others.
+	// A forwarding node or router sends the small requests of some clients beside the large ones of others.
 	if err != nil && s.conn.Memory.Request <= session.SmallRequest &&
 		s.conn.Account.TakeReserve(s.conn.Memory.Request) {
 		s.conn.Memory.Charged += s.conn.Memory.Request

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// publish sends a message to the subscribers of this node, and at a proxy port to those of all nodes.
+// publish sends a message to the subscribers of this node, and through the proxy to those of all nodes.
 func (s *frontEnd) publish(req *wire.Request) error {
 	var body wire.PublishBody
 	if err := body.Decode(req.Body, &s.shared.Limits); err != nil {

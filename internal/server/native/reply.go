@@ -35,8 +35,8 @@ func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
 	id.searches = frame.Op == wire.OpHistory
 	if frame.Flags&wire.FlagEpoch != 0 {
-		// The clients of the proxy port know only one node.
-		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && s.conn.Proxy == nil {
+		// A client that sees one server needs no new topology.
+		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && !s.conn.Status.Proxied.Load() {
 			id.epoch = epoch
 		}
 		frame.Flags &^= wire.FlagEpoch

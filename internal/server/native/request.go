@@ -168,7 +168,7 @@ func (s *frontEnd) serveCommand(frame *wire.Request) error {
 		return err
 	}
 	spec, frameCalls := cmd.Spec, s.calls
-	if !s.conn.State.FromNode { // otherwise the proxy port has counted the command
+	if !s.conn.State.FromNode { // otherwise the forwarding node has counted the command
 		s.calls = &s.conn.Meter.Counts.Commands[spec.ID]
 	}
 	r := s.newRequest(request.Single, frame)
@@ -215,7 +215,7 @@ func (s *frontEnd) serveKeyless(r *request.Request) error {
 		return errNotKeyed
 	}
 	s.conn.Login.Audit(cmd.Spec, cmd.Args)
-	// At a data port it is about this node, because that is where the others send it.
+	// Without the proxy it is about this node, because that is where the others send it.
 	args := request.CloneArgs(cmd.Args)
 	user := s.conn.Login.User
 	toAll := s.conn.UsesProxy()

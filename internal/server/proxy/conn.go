@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Proxy makes the backends of the connections at a proxy port or router. All fields are required.
+// Proxy makes the backends of the connections that forward their requests. All fields are required.
 type Proxy struct {
 	Cluster  *Cluster
 	Commands *command.Table
@@ -112,16 +112,6 @@ const (
 // Connect returns the Backend of a new connection. address is that of its client. engine is that of
 // this node, and own is the client's backend there. Both are nil in a router.
 func (p *Proxy) Connect(client request.Client, address string, engine request.Engine, own request.LocalBackend) *Conn {
-	c := p.newConn(client, address, engine, own)
-	if engine != nil {
-		c.direct.backend = own
-		own.OnRefusedRead(c.reroute)
-	}
-	return c
-}
-
-// newConn is Connect without direct reads.
-func (p *Proxy) newConn(client request.Client, address string, engine request.Engine, own request.LocalBackend) *Conn {
 	c := &Conn{proxy: p, cluster: p.Cluster, client: client, engine: engine, own: own, address: address}
 	c.lane = p.Cluster.lanes.Add(1)
 	c.maxDepth = firstMaxDepth
@@ -130,6 +120,10 @@ func (p *Proxy) newConn(client request.Client, address string, engine request.En
 	settings := p.Live.Current()
 	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
 	c.window.Allowed = int(max(leastWindow, min(firstWindow, fitting)))
+	if engine != nil {
+		c.direct.backend = own
+		own.OnRefusedRead(c.reroute)
+	}
 	return c
 }
 

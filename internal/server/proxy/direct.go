@@ -11,7 +11,7 @@ import (
 )
 
 // A connection that only reads needs neither idempotency keys nor an order by key. So its reads of the
-// partitions that this node leads go directly to the engine, exactly as at the data port. If a read gets no
+// partitions that this node leads go directly to the engine, exactly as at the Redis Cluster port. If a read gets no
 // permit there, a worker sends it to the new leader. The later ones wait for their turn meanwhile.
 
 // directReads is the state of the reads that bypass the proxy.

@@ -1,6 +1,6 @@
 // Package proxy is the second request.Backend: it lets the leaders of the partitions execute the
-// requests. vega-router has no other backend; a node uses it at its proxy port. Its clients see one
-// server with the data of the whole cluster.
+// requests. vega-router has no other backend; a node in a cluster uses it for RESP at its client
+// port. Its clients see one server with the data of the whole cluster.
 //
 //	cluster := proxy.New(options) // one for the process; it uses the Go client
 //	cluster.Connect()
@@ -9,7 +9,7 @@
 // A Request in progress is a value of type forward. It has one part, also with keys in several partitions
 // (coordinator.go). Only WATCH and native batches have a part for each partition. A part is one native
 // frame. The leader decodes the same Request from it (request.Request.Unwrap), so its engine chooses the
-// same strategy as for its own clients. A data port forwards some requests in the same way (dataport.go).
+// same strategy as for its own clients.
 //
 //	                       ┌─▶ engine of this node, if it leads (local.go) ─┐
 //	Conn.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ Conn.post ─▶ Conn.receive
@@ -44,7 +44,7 @@
 //   - A request of a stream gets its reply after its predecessor. Its attempts without a predecessor begin
 //     only then, and only if the outcome of that one is known.
 //   - At most MaxRequests client requests are in progress. The parts of a request count as one.
-//     Direct reads have the limits of the data port instead.
+//     Direct reads have the limits of the engine instead.
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
 //   - The rights of the user are checked here, because the nodes trust this process. A script carries

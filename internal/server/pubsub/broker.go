@@ -34,7 +34,7 @@ type Message struct {
 	Payload []byte
 	Key     []byte // the stored key that a notification is about; nil in other messages
 	After   uint64 // log position that must be safe before a client gets the message
-	Relayed bool   // a keyspace event of another node, only for clients of the proxy port or router
+	Relayed bool   // a keyspace event of another node, only for clients that see the whole cluster
 }
 
 // Subscriber receives messages.

@@ -31,7 +31,7 @@ type Connection interface {
 type Client struct {
 	hub  *Hub
 	conn Connection
-	// proxied is set for a client of the proxy port or a router, which sees the whole cluster.
+	// proxied is set for a client of the client port or a router, which sees the whole cluster.
 	proxied   bool
 	usesRelay bool
 
@@ -46,7 +46,7 @@ type Client struct {
 	inbox        inbox      // guarded by mu
 }
 
-// NewClient returns the state of a connection. proxied is set at the proxy port and in a router.
+// NewClient returns the state of a connection. proxied is set at the client port and in a router.
 func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
 	c := &Client{hub: h, conn: conn, proxied: proxied}
 	c.subscriptions.memory.Open(h.subscribed)

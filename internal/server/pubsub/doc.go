@@ -28,7 +28,7 @@
 // value for ever. So the Tracker delays an invalidation until the requests that were open at its
 // arrival have finished. By then it also knows whether the client has made the change itself.
 //
-// # The proxy port and the router
+// # The client port and the router
 //
 // Their clients read keys of all partitions, so they need the changes of all partitions. While
 // such a client exists, the relay of its process polls the leader of each partition (long polling,

@@ -56,8 +56,8 @@ type Hub struct {
 	// letters is the setting notify-keyspace-events; nil: no events are published.
 	letters atomic.Pointer[string]
 
-	local   table // for clients of the data port: the changes in this node's replicas
-	proxied table // for clients of the proxy port or router: the changes in the cluster
+	local   table // for clients of the Redis Cluster port: the changes in this node's replicas
+	proxied table // for clients of the client port or router: the changes in the cluster
 	feeds   feeds
 	relay   relay
 }
@@ -148,7 +148,7 @@ func (h *Hub) observe(n int) {
 	}
 }
 
-// forwards reports whether clients of the proxy port or router get their data from other processes.
+// forwards reports whether clients of the client port or router get their data from other processes.
 func (h *Hub) forwards() bool { return h.cluster != nil && (h.node == nil || h.node.Clustered()) }
 
 // countTimeout is short, because a script waits for the count while other clients wait for its keys.

@@ -17,6 +17,8 @@ type question struct {
 	request.Command
 	user *auth.User
 	now  time.Time // it stands still while a script runs
+	// redisCluster is set for a client of the Redis Cluster port.
+	redisCluster bool
 }
 
 // answer writes the reply to a question.
@@ -37,7 +39,7 @@ func newAnswers(table *command.Table) []answer {
 			w.List(synced, synced*s.acknowledgedReplicas())
 		},
 		"info": func(s *Service, w *resp.Writer, q question) {
-			writeInfo(w, q.Args, infoView{Service: s, asCluster: s.clusterMode()}, infoSections(s))
+			writeInfo(w, q.Args, infoView{Service: s, asCluster: q.redisCluster}, infoSections(s))
 		},
 		"cluster|keyslot": func(_ *Service, w *resp.Writer, q question) {
 			w.Int(int64(request.SlotOfKey(q.Args[2])))

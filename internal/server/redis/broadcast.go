@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// Each node has its own subscribers, running scripts, script cache and settings. The proxy port and the
+// Each node has its own subscribers, running scripts, script cache and settings. The client port and the
 // router look like one server, so they send a command about these to all nodes, and join the replies.
 
 // broadcastCommand is such a command.
@@ -22,7 +22,7 @@ type broadcastCommand struct {
 	join func(replies [][]byte) []byte
 	// everywhere executes it for all nodes, if that takes more than to join their replies.
 	everywhere func(ctx context.Context, s *Service, w *resp.Writer, args [][]byte)
-	// kills is set for commands that reach all nodes from a data port, too. For the others, clients
+	// kills is set for commands that reach all nodes from a Redis Cluster port, too. For the others, clients
 	// of Redis Cluster ask each node themselves.
 	kills bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.

@@ -16,7 +16,6 @@ import (
 
 // finishNaming ends a command that sets the client's name, or reports its error.
 func finishNaming(s *frontEnd, err *resp.Error) {
-	s.conn.NoteNames(s.names.LibName, s.names.Name)
 	s.publishInfo()
 	writeOKOr(s.out, err)
 }

@@ -24,7 +24,7 @@ func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
 }
 
 // handleClientCapa records the capabilities of a client for CLIENT LIST, and ignores unknown ones. Valkey
-// sends REDIRECT to such clients at a replica; the proxy port forwards their requests instead.
+// sends REDIRECT to such clients at a replica; the client port forwards their requests instead.
 func handleClientCapa(s *frontEnd, _ *command.Spec, args [][]byte) {
 	for _, capability := range args[2:] {
 		s.followsRedirects = s.followsRedirects || resp.EqualFold(capability, "redirect")

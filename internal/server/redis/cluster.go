@@ -5,10 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// clusterHandlers answer as a Redis Cluster does, and refuse as a single Redis server does
-// (see clusterMode).
+// clusterHandlers answer as a Redis Cluster does. The client port and a router show one shard.
 func clusterHandlers() map[string]handler {
-	handlers := map[string]handler{
+	return map[string]handler{
 		"asking":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.OK() },
 		"readonly":        func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.out.OK() },
 		"readwrite":       func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.out.OK() },
@@ -18,9 +17,9 @@ func clusterHandlers() map[string]handler {
 		},
 		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
 		"cluster|info":            fromView(clusterView.WriteInfo),
-		"cluster|nodes":           fromView(clusterView.WriteNodes),
-		"cluster|slots":           handleClusterSlots,
-		"cluster|shards":          fromView(clusterView.WriteShards),
+		"cluster|nodes":           unlessStandalone(fromView(clusterView.WriteNodes)),
+		"cluster|slots":           fromView(clusterView.WriteSlots),
+		"cluster|shards":          unlessStandalone(fromView(clusterView.WriteShards)),
 		"cluster|links":           fromView(clusterView.WriteLinks),
 		"cluster|replicas":        handleClusterReplicas,
 		"cluster|slaves":          handleClusterReplicas,
@@ -29,16 +28,24 @@ func clusterHandlers() map[string]handler {
 		"cluster|slot-stats":      handleOnBackend,
 		"clusterscan":             handleOnBackend,
 	}
-	for name, h := range handlers {
-		handlers[name] = func(s *frontEnd, spec *command.Spec, args [][]byte) {
-			if !s.clusterMode() && s.shared.HasNode() { // a router answers cluster clients as the only node
-				s.out.Errorf("ERR", "This instance has cluster support disabled")
-				return
-			}
-			h(s, spec, args)
+}
+
+// unlessStandalone refuses a command at the client port of a node that can have no peers, as a single
+// Redis server does. Clients that support both kinds of server find out the kind with such a command.
+// If it succeeds, they refuse keys of several slots in one request.
+func unlessStandalone(h handler) handler {
+	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		if !s.conn.RedisCluster && !s.service.mayHavePeers() {
+			s.out.Errorf("ERR", "This instance has cluster support disabled")
+			return
 		}
+		h(s, spec, args)
 	}
-	return handlers
+}
+
+// mayHavePeers reports whether this process is a router, or a node that is or can be part of a cluster.
+func (s *Service) mayHavePeers() bool {
+	return !s.HasNode() || s.Local.Clustered() || s.Live.Current().HasPeers()
 }
 
 func (s *Service) MyRedisID() string {
@@ -49,17 +56,12 @@ func (s *Service) MyRedisID() string {
 // clusterView returns the cluster as the client is shown it.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
-	return clusterView{Topology: s.conn.ShownTopology(), Self: self, TLS: s.shared.Options.TLS != nil}
+	return clusterView{Topology: s.conn.RedisTopology(), Self: self, TLS: s.shared.Options.TLS != nil}
 }
 
 // fromView returns the handler for a subcommand without arguments.
 func fromView(write func(clusterView, *resp.Writer)) handler {
 	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), s.out) }
-}
-
-func handleClusterSlots(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	s.conn.NoteSlotsRead()
-	viewOf(s).WriteSlots(s.out)
 }
 
 func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {

@@ -47,7 +47,7 @@ func setHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	writeOKOr(w, err)
 }
 
-// setEverywhere executes CONFIG SET for a native client of the proxy port or the router.
+// setEverywhere executes CONFIG SET for a native client that sees the whole cluster.
 func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs, err := parseSettings(args)
 	if err == nil {
@@ -80,7 +80,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 	return names
 }
 
-// getWithNodes executes CONFIG GET at the proxy port or the router. A router adds the settings of one
+// getWithNodes executes CONFIG GET at the client port or the router. A router adds the settings of one
 // node to its own. If no node answers, that is an error unless the router has a setting that matches.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs := s.Options.Parameters(matchSettings(args))

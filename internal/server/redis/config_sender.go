@@ -18,7 +18,7 @@ import (
 
 // This file sends CONFIG SET and CONFIG GET to the nodes of a cluster.
 //
-// Each node has its own settings. The proxy port and the router look like one server, so they send
+// Each node has its own settings. The client port and the router look like one server, so they send
 // CONFIG SET to all nodes, and answer OK only if each node has. A restart undoes the change, as in Redis.
 //
 // Applications set notify-keyspace-events once, at their start, and would lose events after a restart of

@@ -99,7 +99,7 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 			s.names.Name = newName
 		}
 		s.publishInfo()
-		writeHello(w, s.conn.ID, redisMode(s.clusterMode()), s.service.replicationRole("replica"))
+		writeHello(w, s.conn.ID, redisMode(s.conn.RedisCluster), s.service.replicationRole("replica"))
 	}
 	switch {
 	case h.User != nil:
@@ -112,21 +112,6 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 		finish(s.out)
 	}
 }
-
-// clusterMode reports whether the node is a Redis Cluster to its clients. It is one when it
-// has peers, and from the start when its settings say that it may get some, so that cluster
-// clients keep working when the first peer joins. Any other node is a single Redis server:
-// clients may then use keys of several slots in one command. HELLO, INFO and CLUSTER go by
-// this, because clients such as rueidis take any server that answers CLUSTER SLOTS for a cluster.
-//
-// A router is a cluster of one node, so that cluster clients work through it too.
-func (s *Service) clusterMode() bool {
-	return !s.HasNode() || s.Local.Clustered() || s.Live.Current().HasPeers()
-}
-
-// clusterMode is the server's mode as the session's client is shown it. The proxy port is a single
-// Redis server.
-func (s *frontEnd) clusterMode() bool { return s.conn.Proxy == nil && s.service.clusterMode() }
 
 // redisMode is the mode's name in HELLO and INFO.
 func redisMode(cluster bool) string {

@@ -6,10 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-var errClusteredDatabase = resp.Err("SELECT is not allowed in cluster mode")
-
 func handleMove(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if s.clusterMode() {
+	if s.conn.RedisCluster {
 		s.out.Errorf("ERR", "MOVE is not allowed in cluster mode")
 		return
 	}
@@ -18,7 +16,7 @@ func handleMove(s *frontEnd, _ *command.Spec, args [][]byte) {
 }
 
 func handleSwap(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if s.clusterMode() {
+	if s.conn.RedisCluster {
 		s.out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
 		return
 	}
@@ -38,8 +36,8 @@ func handleSelect(s *frontEnd, _ *command.Spec, args [][]byte) {
 // parseSelect parses the arguments of SELECT.
 func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 	db, err = request.ParseDatabase(args[1])
-	if err != request.ErrNotInteger && (err != nil || db > 0) && s.clusterMode() {
-		err = errClusteredDatabase
+	if err != request.ErrNotInteger && (err != nil || db > 0) && s.conn.RedisCluster {
+		err = request.ErrClusterDatabase
 	}
 	return db, err
 }

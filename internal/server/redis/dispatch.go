@@ -102,7 +102,7 @@ func (s *frontEnd) executeAs(spec *command.Spec, args [][]byte, err error) {
 
 // dispatch checks a command, and passes it to the transaction, the backend or its handler.
 func (s *frontEnd) dispatch(spec *command.Spec, args [][]byte, err error) {
-	if err == nil && spec.Kind == command.KindServer && isMove(spec) && !s.clusterMode() {
+	if err == nil && spec.Kind == command.KindServer && isMove(spec) && !s.conn.RedisCluster {
 		if rename, invalid := request.RewriteMove(s.shared.Table, args); invalid == nil {
 			spec, args = rename.Spec, rename.Args
 			s.conn.Hint = request.Hint{}

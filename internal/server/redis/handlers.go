@@ -137,7 +137,6 @@ func basicHandlers() map[string]handler {
 		// VEGA
 		"vega|consistency": handleVegaConsistency,
 		"vega|info":        handleVegaInfo,
-		"vega|proxy":       handleVegaProxy,
 		"vega|trace":       handleVegaTrace,
 
 		// Scripts

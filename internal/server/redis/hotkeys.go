@@ -44,7 +44,7 @@ func hotKeysHandlers() map[string]handler {
 }
 
 func startHotKeys(s *frontEnd, args [][]byte, now time.Time) {
-	o, err := hotkeys.ParseStart(args, s.clusterMode())
+	o, err := hotkeys.ParseStart(args, s.conn.RedisCluster)
 	if err == nil && !s.service.hotKeys.Start(o, now) {
 		err = resp.Err("hotkey tracking session already in progress")
 	}

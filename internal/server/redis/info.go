@@ -24,7 +24,7 @@ import (
 // infoView is the server as one client is shown it.
 type infoView struct {
 	*Service
-	asCluster bool // see clusterMode
+	asCluster bool // at the Redis Cluster port
 	viaProxy  bool // other nodes may have the keys of the client that asks
 	// databases has the figures of the whole cluster. nil: the section Keyspace is about this node.
 	databases []wire.DatabaseCount
@@ -60,7 +60,7 @@ func handleInfo(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if s.shared.Engine != nil {
 		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // it counts keys
 	}
-	view := infoView{Service: s.service, asCluster: s.clusterMode(), viaProxy: s.conn.UsesProxy()}
+	view := infoView{Service: s.service, asCluster: s.conn.RedisCluster, viaProxy: s.conn.UsesProxy()}
 	withSizes := asksForKeySizes(args) && s.shared.Engine != nil && s.shared.Local.Ready()
 	ofCluster := s.conn.UsesProxy() && wantedSections(args).include(infoSection{Name: "Keyspace"})
 	if s.withinExec || !withSizes && !ofCluster {

@@ -55,11 +55,7 @@ func (s *frontEnd) admitCommand(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 	}
-	if len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args) {
-		s.conn.Request.NoRedirect = true
-		s.conn.RequestReusable = false
-	}
-	return s.conn.Backend.Admit(&s.conn.Request)
+	return s.conn.Admit(&s.conn.Request, len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args))
 }
 
 // submit executes the Request that the backend has just admitted. spec and args are the client's

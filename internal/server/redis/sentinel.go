@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Clients that find their server through Redis Sentinel get the address of a proxy port, and a
+// Clients that find their server through Redis Sentinel get the address of a client port, and a
 // message when another node takes over. All nodes name the same one: the leader of the first
 // partition. In a cluster with a single group, no request has to be forwarded then.
 
@@ -76,16 +75,6 @@ func (s *Service) sentinelNames() []string {
 	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// proxyOf returns the address of a node's proxy port. All nodes must have the same distance between
-// that port and the data port.
-func (s *Service) proxyOf(dataAddr string) string {
-	host, port := request.SplitAddress(dataAddr)
-	if n, err := strconv.Atoi(port); err == nil && s.ProxyAddr.Load().IsValid() {
-		port = strconv.Itoa(n + int(s.ProxyAddr.Load().Port()) - int(s.Addr.Load().Port()))
-	}
-	return net.JoinHostPort(host, port)
-}
-
 // masterAddr returns the address for clients, or "" if the client's own one is right, because this
 // process is alone. It announces each change itself. So every address that a client has got is followed by
 // a message, even if that node has led only for a moment.
@@ -100,20 +89,21 @@ func (s *Service) masterAddr() string {
 		before := s.master
 		s.master = t.Nodes[t.Partitions[0].Leader].Address
 		if before != "" && before != s.master {
-			s.publishSwitch(s.proxyOf(before), s.proxyOf(s.master))
+			s.publishSwitch(before, s.master)
 		}
 	}
-	if s.master == "" {
-		return ""
-	}
-	return s.proxyOf(s.master) // during an election, the last leader
+	return s.master // during an election, the last leader
 }
 
 func (s *frontEnd) masterAddr() (host, port string) {
 	if addr := s.service.masterAddr(); addr != "" {
 		return request.SplitAddress(addr)
 	}
-	return request.SplitAddress(s.conn.LocalAddr.String())
+	host, port = request.SplitAddress(s.conn.LocalAddr.String())
+	if s.conn.RedisCluster {
+		port = strconv.Itoa(int(s.shared.Addr.Load().Port()))
+	}
+	return host, port
 }
 
 // AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each
@@ -168,7 +158,7 @@ func writeSentinels(s *frontEnd) {
 	others := sentinels(s)
 	s.out.Array(len(others))
 	for _, n := range others {
-		host, port := request.SplitAddress(s.service.proxyOf(n.Address))
+		host, port := request.SplitAddress(n.Address)
 		flags := "sentinel"
 		if n.State == wire.StateDown {
 			flags = "s_down,sentinel,disconnected"

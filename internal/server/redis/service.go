@@ -53,7 +53,7 @@ func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
 	answer := s.answers[c.Spec.ID]
 	if answer != nil {
-		answer(s, w, question{Command: c, user: caller.Rights(), now: now})
+		answer(s, w, question{Command: c, user: caller.Rights(), now: now, redisCluster: caller.RedisCluster})
 	}
 	return answer != nil
 }

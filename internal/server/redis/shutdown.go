@@ -49,7 +49,7 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 		return request.ErrSyntax
 	case options["abort"]:
 		return resp.Err("No shutdown in progress.")
-	case options["failover"] && !s.clusterMode():
+	case options["failover"] && !s.mayHavePeers():
 		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
 	case s.Options.Shutdown == nil:
 		return resp.Err("this server is part of another program: only that program can stop it")

@@ -166,7 +166,7 @@ func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	}
 	conn.Command[0] = request.Command{Spec: spec, Args: args}
 	r.Form = request.Queued
-	err := conn.Backend.Admit(r)
+	err := conn.Admit(r, false)
 	r.Form = request.Single
 	return err
 }
@@ -224,16 +224,13 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 	r.Database = t.database
 	r.Checks = t.watched
 	r.Commands = t.queue
-	if s.clusterMode() {
-		s.conn.NoteTransaction(r)
-	}
 	var here []bool // for each command, whether this session executes it
 	var err error
 	if t.keyless > 0 {
 		r.Commands, here, err = t.divide(r, s.shared.Live.Current().MaxValueBytes)
 	}
 	if err == nil {
-		err = s.conn.Backend.Admit(r) // rights, memory and leader may have changed since the commands were queued
+		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued
 	}
 	if err != nil {
 		noteDenied(s, err, spec)

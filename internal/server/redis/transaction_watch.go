@@ -12,9 +12,9 @@ import (
 
 // A connection that watches keys must not be redirected. After MOVED, TRYAGAIN or CLUSTERDOWN, cluster
 // clients repeat the rest of the transaction at the new leader. That node knows nothing of the WATCH, so
-// another client's update would be lost. So a data port forwards the transaction, and the commands on the
-// partitions of the watched keys (proxy.DataPort). If that fails, EXEC answers nil, as if a watched key had
-// changed. The client then begins again with WATCH.
+// another client's update would be lost. So the Redis Cluster port forwards the transaction, and the commands
+// on the partitions of the watched keys (session.Session.Admit). If that fails, EXEC answers nil, as if a
+// watched key had changed. The client then begins again with WATCH.
 
 // errWatchLost answers a command between WATCH and MULTI. Its code is one that no client retries.
 var errWatchLost = resp.Err(
@@ -66,7 +66,7 @@ func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
 
 // admitWatch admits the request for the versions.
 func admitWatch(s *frontEnd, r *request.Request, spec *command.Spec, args [][]byte) error {
-	err := s.conn.Backend.Admit(r)
+	err := s.conn.Admit(r, false)
 	if err != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code) {
 		return errWatchLost
 	}

@@ -61,14 +61,6 @@ func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.Verbatim("txt", b.String())
 }
 
-// handleVegaProxy serves clients that reach only the data port, such as the shell on another machine.
-func handleVegaProxy(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	if s.conn.Proxy == nil && s.shared.Options.Cluster != nil {
-		s.conn.AttachProxy()
-	}
-	s.out.OK()
-}
-
 // readLevel is the consistency level of a connection's reads.
 type readLevel struct {
 	Level    wire.Consistency

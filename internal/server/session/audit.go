@@ -32,7 +32,7 @@ func (l *Login) AuditOperation(name, subject string) {
 	}
 }
 
-// logAudit writes a line. claimed is the client of a proxy port or router, from VEGA AS; nil: none. It is
+// logAudit writes a line. claimed is the client of a forwarding node or router, from VEGA AS; nil: none. It is
 // safe for concurrent use.
 func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	s := l.session
@@ -46,7 +46,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 		user = u.Name
 	}
 	if s.State.FromNode {
-		remote = "proxy port"
+		remote = "another node"
 	}
 	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)

@@ -7,25 +7,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// chooseBackend decides where a session finds its data. The proxy port of a single node needs no proxy,
-// because that node has all data.
+// chooseBackend decides where a client that sees one server finds its data. A single node needs no proxy,
+// because it has all data.
 func (s *Session) chooseBackend() {
+	forwards := s.Clustered || s.Engine == nil
+	s.useProxy(forwards)
+	s.Ready = s.Ready || forwards
+	s.Clustered = false
+}
+
+// useProxy makes the proxy or the engine the backend of the next requests.
+func (s *Session) useProxy(forwards bool) {
 	var backend request.Backend = s.Engine
-	if s.Proxy != nil && (s.Clustered || s.Engine == nil) {
+	if forwards {
+		if s.Proxy == nil {
+			s.Proxy = s.Shared.proxies.Connect(backendClient{s}, FormatAddr(s.RemoteAddr), s.Shared.Engine, s.Engine)
+			s.Shared.Options.Cluster.Connect()
+		}
 		backend = s.Proxy
-		s.Shared.Options.Cluster.Connect()
-		s.Ready = true
-		s.Clustered = false // its clients see one server
-	} else if s.Clustered && !s.unordered && s.Shared.Options.Cluster != nil {
-		if s.dataPort == nil {
-			address := func() string { return FormatAddr(s.RemoteAddr) }
-			s.dataPort = s.Shared.proxies.ConnectDataPort(backendClient{s}, address, s.Shared.Engine, s.Engine)
-		}
-		backend = s.dataPort
-		if proxy := s.oneShardBackend(); proxy != nil {
-			backend = proxy
-			s.Clustered = false
-		}
 	}
 	if backend != s.Backend {
 		s.Switched = s.Queue.Open > 0
@@ -33,22 +32,19 @@ func (s *Session) chooseBackend() {
 	}
 }
 
-// AttachProxy prepares a session of the proxy port.
+// AttachProxy lets the session's client see one server with the data of the whole cluster.
 func (s *Session) AttachProxy() {
-	s.Proxy = s.Shared.proxies.Connect(backendClient{s}, FormatAddr(s.RemoteAddr), s.Shared.Engine, s.Engine)
-	s.Status.Proxied.Store(true)
+	s.Status.Proxied.Store(s.Shared.Options.Cluster != nil)
 	s.Refresh()
 }
 
-// UsesProxy reports whether other nodes have the session's data now. Commands that describe the server
-// need to know; requests for data do not.
-func (s *Session) UsesProxy() bool {
-	return s.Proxy != nil && s.Backend == s.Proxy || s.shardsHidden()
-}
+// UsesProxy reports whether the client sees one server, and other nodes have its data now. Commands that
+// describe the server need to know; requests for data do not.
+func (s *Session) UsesProxy() bool { return s.Backend == s.Proxy && !s.RedisCluster }
 
 // backends returns the backends that the session has.
 func (s *Session) backends() (all []request.Backend) {
-	for _, b := range []request.Backend{s.Engine, s.Proxy, s.dataPort, s.oneShard} {
+	for _, b := range []request.Backend{s.Engine, s.Proxy} {
 		if b != nil {
 			all = append(all, b)
 		}
@@ -66,7 +62,8 @@ func (s *Session) NewRequest(form request.Form) *request.Request {
 	r.User = s.Login.Rights
 	r.OnBehalfOf = nil
 	r.Tracker = nil
-	r.AtLeader, r.NoRedirect = false, false
+	r.AtLeader = false
+	r.RedisCluster = s.RedisCluster
 	r.Now, r.Clustered = s.Now, s.Clustered
 	return r
 }
@@ -74,6 +71,9 @@ func (s *Session) NewRequest(form request.Form) *request.Request {
 // Execute executes a request that the backend has admitted. If the reply is deferred, Execute returns its
 // PendingReply. Otherwise the reply is in s.Reply, and its bytes are in w.
 func (s *Session) Execute(r *request.Request, w *resp.Writer) (deferred *PendingReply) {
+	if r.Tracker != nil && s.RedisCluster {
+		s.trackLedKeys(r)
+	}
 	out := &s.Reply
 	out.W = w
 	out.Err = nil
@@ -91,7 +91,7 @@ func (s *Session) Execute(r *request.Request, w *resp.Writer) (deferred *Pending
 	deferred.key.Set(r.FirstKey())
 	s.beginPending(deferred)
 	deferred.Charge(deferred.Reply.Memory)
-	s.Paused = s.Paused || s.Backend.Full() && (s.Proxy != nil || s.shardsHidden())
+	s.Paused = s.Paused || s.Backend.Full() && s.Backend == s.Proxy
 	return deferred
 }
 
@@ -133,7 +133,7 @@ func (c backendClient) ChargeOutput(charged *int, bytes int) bool {
 
 func (c backendClient) CountCalls(spec *command.Spec, calls, errors uint64, inScript bool) {
 	if c.s.State.FromNode && !inScript {
-		return // the proxy port has counted them
+		return // the forwarding node has counted them
 	}
 	counts := &c.s.Meter.Counts.Commands[spec.ID]
 	counts.Add(calls, 0)

@@ -107,7 +107,7 @@ func (s *Shared) connectionsWithin(limit int64) int {
 }
 
 // UseDriver sets what each connection is charged when it is accepted, which depends on the driver of
-// the data port.
+// the client port.
 func (s *Shared) UseDriver(driver netloop.Driver) {
 	s.connectionBytes = loopConnectionBytes
 	if _, streams := driver.(*netloop.Streams); streams || s.Options.TLS != nil {

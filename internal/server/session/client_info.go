@@ -35,7 +35,7 @@ type ClientActivity struct {
 func UnixPeer() netip.AddrPort { return netloop.UnixPeer() }
 
 // FormatAddr is an address in CLIENT LIST. Connections inside the process, such as that of the
-// proxy port, have none.
+// proxy, have none.
 func FormatAddr(a netip.AddrPort) string {
 	if !a.IsValid() {
 		return "internal:0"

@@ -10,10 +10,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// DriverOptions returns the options of a driver. If proxy is set, its sessions serve the whole cluster.
-func (s *Shared) DriverOptions(proxy bool) netloop.Options {
+// Port says what the clients of a listener are shown.
+type Port uint8
+
+// The values of Port.
+const (
+	ClientPort       Port = iota // one server in RESP, and the nodes of the cluster in the native protocol
+	RedisClusterPort             // a Redis Cluster
+	OneServerPort                // one server in both protocols: a router, or a Unix socket
+)
+
+// DriverOptions returns the options of a driver.
+func (s *Shared) DriverOptions(port Port) netloop.Options {
 	return netloop.Options{
-		Host:         &driverHost{s, proxy},
+		Host:         &driverHost{s, port},
 		Log:          s.Local.Log,
 		SyncAlways:   s.Durability == wire.DurabilityAlways,
 		Network:      s.Options.Network,
@@ -27,8 +37,8 @@ func (s *Shared) DriverOptions(proxy bool) netloop.Options {
 
 // driverHost implements netloop.Host for one port.
 type driverHost struct {
-	srv   *Shared
-	proxy bool
+	srv  *Shared
+	port Port
 }
 
 func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (netloop.Session, []byte) {
@@ -42,7 +52,8 @@ func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (ne
 		return nil, h.srv.refusal(refused)
 	}
 	c.Session = ses
-	if h.proxy {
+	ses.RedisCluster = h.port == RedisClusterPort
+	if h.port == OneServerPort {
 		ses.AttachProxy()
 	}
 	return c, nil
@@ -192,9 +203,7 @@ func (s *Shared) AcceptUser(conn netloop.Conn, from netip.AddrPort, user *auth.U
 	return s.acceptInternal(conn, from, s.Addr.Load(), func(ses *Session) {
 		ses.Meter.Counts = &s.internalCounters
 		ses.Login.LogIn(user)
-		if s.Options.Cluster != nil {
-			ses.AttachProxy()
-		}
+		ses.AttachProxy()
 	})
 }
 

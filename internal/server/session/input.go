@@ -68,7 +68,8 @@ func (s *Session) detectProtocol(first byte) {
 	if s.Protocol == metrics.ProtocolNative {
 		s.FrontEnd = s.Shared.NewNative(s)
 		s.unordered = true
-		s.revealShards()
+	} else if !s.RedisCluster && !s.State.FromNode {
+		s.AttachProxy() // a native client finds the leaders itself
 	}
 	s.Status.Protocol.Store(uint32(s.Protocol))
 	s.Meter.Traffic.Connections[s.Protocol].Add(1)
@@ -104,12 +105,6 @@ func (b *inputBuffer) release() {
 func (s *Session) finishInput(progress bool) {
 	if s.Proxy != nil {
 		s.Proxy.Flush()
-	}
-	if s.dataPort != nil {
-		s.dataPort.Flush()
-	}
-	if s.oneShard != nil {
-		s.oneShard.Flush()
 	}
 	s.publishUnread()
 	if !s.Postponed {

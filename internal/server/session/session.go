@@ -47,13 +47,12 @@ type Session struct {
 	Queue ReplyQueue
 	Gate  Gate
 
-	// Backend executes the requests for data. It is one of the other four: see chooseBackend.
-	Backend  request.Backend
-	Engine   request.LocalBackend // nil in a router
-	Proxy    request.Backend      // nil at a data port
-	dataPort request.Backend      // nil until the node is in a cluster
-	oneShard request.Backend      // nil until the shards are hidden: see shards.go
-	library  library
+	// RedisCluster is set for a client of the Redis Cluster port: see redis_cluster.go.
+	RedisCluster bool
+	// Backend executes the requests for data. It is Engine or Proxy: see useProxy.
+	Backend request.Backend
+	Engine  request.LocalBackend // nil in a router
+	Proxy   request.Backend      // nil until it is needed
 	// Switched is set while requests are pending that an earlier backend executes.
 	Switched bool
 	State    request.ClientState
@@ -98,7 +97,7 @@ type Status struct {
 	hashing    atomic.Bool  // the server is checking a password
 	hashedMs   atomic.Int64 // the time of all earlier checks
 	Subscribed atomic.Bool  // the client has subscribed to channels
-	Proxied    atomic.Bool  // Session.Proxy is set
+	Proxied    atomic.Bool  // the client sees one server: see AttachProxy
 	Protocol   atomic.Uint32
 	Info       atomic.Pointer[ClientInfo]
 	user       atomic.Pointer[auth.User] // login.user; see LoadUser
@@ -118,10 +117,11 @@ func (s *Session) Refresh() {
 	s.Now = shared.NowMs()
 	s.Ready = shared.Local.Ready()
 	s.Clustered = shared.Local.Clustered()
-	s.Busy.update(shared.Engine != nil && shared.Engine.ScriptOverdue(s.Proxy != nil), s.Now)
+	proxied := s.Status.Proxied.Load()
+	s.Busy.update(shared.Engine != nil && shared.Engine.ScriptOverdue(proxied), s.Now)
 	s.RequestReusable = false
 	s.Login.CurrentUser()
-	if s.Proxy != nil || s.Clustered || s.dataPort != nil {
+	if proxied {
 		s.chooseBackend()
 	}
 }

@@ -35,8 +35,8 @@ type Options struct {
 	// neither.
 	Local     nodeapi.Local
 	NewEngine func(request.Environment) request.Engine
-	// Cluster executes the requests of the proxy port, and all requests if there is no Node. nil: no proxy
-	// port.
+	// Cluster executes the requests of clients that see one server, and all requests if there is no Node.
+	// nil: nothing is forwarded.
 	Cluster *proxy.Cluster
 	Live    *config.Live
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
@@ -83,8 +83,7 @@ type Shared struct {
 	NewRESP, NewNative func(*Session) FrontEnd
 	DescribeClient     func(*Session) string // the line of CLIENT LIST
 	Engine             request.Engine        // nil without a node
-	Addr               BoundAddr             // of the data port
-	ProxyAddr          BoundAddr             // of the proxy port
+	Addr               BoundAddr             // of the client port
 
 	Local      nodeapi.Local
 	Slots      *atomic.Pointer[ring.Table] // the node's; nil without one

@@ -10,7 +10,7 @@ import (
 // Topology returns the topology for this session's client. If a node does not know its own address, the
 // topology contains the address that the client has used.
 func (s *Session) Topology() (t *wire.Topology, version uint64) {
-	if s.Proxy != nil {
+	if s.Status.Proxied.Load() {
 		return s.proxyTopology(), 0
 	}
 	t, version = s.Shared.Local.Topology()
@@ -26,12 +26,14 @@ func (s *Session) Topology() (t *wire.Topology, version uint64) {
 	return &shown, version
 }
 
-// proxyTopology returns the topology for clients of the proxy port: one node that leads all partitions,
+// proxyTopology returns the topology for clients that see one server: one node that leads all partitions,
 // at the address that the client has used.
 func (s *Session) proxyTopology() *wire.Topology {
 	id, clusterID := s.Shared.Identity()
-	if v := s.Shared.Options.Cluster.View(); v != nil && s.UsesProxy() {
-		clusterID = v.ClusterID
+	if s.UsesProxy() {
+		if v := s.Shared.Options.Cluster.View(); v != nil {
+			clusterID = v.ClusterID
+		}
 	}
 	slots := s.Backend.Slots()
 	t := &wire.Topology{
@@ -42,4 +44,31 @@ func (s *Session) proxyTopology() *wire.Topology {
 		t.Partitions[p].Replicas = []uint16{0}
 	}
 	return t
+}
+
+// RedisTopology returns what the commands of Redis Cluster show.
+//
+// The client port shows one shard. All nodes name the same master, the leader of the first partition. The
+// other nodes are listed as replicas, so that a client knows whom to ask when the master is lost.
+func (s *Session) RedisTopology() *wire.Topology {
+	t, _ := s.Shared.Local.Topology()
+	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a router or a single node
+		t = s.proxyTopology()
+		t.Nodes[0].RedisClusterAddress = s.Shared.Live.Current().AdvertiseRedisClusterAddr
+	}
+	shown := *t
+	shown.Nodes = slices.Clone(t.Nodes)
+	all := wire.TopologyPartition{Leader: t.Partitions[0].Leader}
+	for i, n := range t.Nodes {
+		if s.RedisCluster {
+			shown.Nodes[i].Address = cmp.Or(n.RedisClusterAddress, n.Address)
+		}
+		if n.State != wire.StateDown {
+			all.Replicas = append(all.Replicas, uint16(i))
+		}
+	}
+	if !s.RedisCluster {
+		shown.Partitions, shown.Firsts = []wire.TopologyPartition{all}, nil
+	}
+	return &shown
 }

@@ -29,7 +29,7 @@ type Options struct {
 	Slack time.Duration
 
 	// Dial, if set, adds the workload of transactions. It returns a connection in the Redis protocol
-	// that reaches all keys, such as one to a proxy port.
+	// that reaches all keys, such as one to the client port.
 	Dial func(context.Context) (net.Conn, error)
 
 	// OnTick, if set, is called about once per second while the workload runs. OnPhase is called when a new

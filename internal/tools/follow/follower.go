@@ -17,7 +17,7 @@ import (
 // Options configure a Follower.
 type Options struct {
 	Source redis.Server
-	Target redis.Server   // VegaDB's port for Redis's protocol; in a cluster the proxy port or a router
+	Target redis.Server   // VegaDB: the client port of any node, or a router
 	Client *client.Client // the same VegaDB
 	// Load is for the snapshot: how to store records, and how many at once.
 	Load loader.LoadOptions

@@ -18,7 +18,7 @@ var different = map[string]string{
 	"client|pause":            "concerns the clients of one node",
 	"slowlog|get":             "has arguments only if slowlog-log-slower-than is below 100000",
 	"debug":                   "does not exist",
-	"swapdb":                  "not at the data port of a cluster",
+	"swapdb":                  "not at the Redis Cluster port",
 	"cluster|countkeysinslot": "counts the keys of one node",
 }
 

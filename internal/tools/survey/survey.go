@@ -131,7 +131,7 @@ func (s *survey) databases() {
 		}
 	}
 	if used > 1 {
-		s.works("%d databases; in a cluster at the proxy port, not at the data port", used)
+		s.works("%d databases; only the first one at the Redis Cluster port", used)
 	}
 }
 

@@ -176,7 +176,7 @@ func reads() []*command.Spec {
 			Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path...]",
 			Summary: "Returns the values at one or more paths as JSON text.",
 			Do:      execute(doGet),
-			// A proxy port sends such reads together, as it does with HGET.
+			// The proxy sends such reads together, as it does with HGET.
 			Flags: command.FlagFast, Categories: "-fast slow",
 			Unbounded: func(args [][]byte) bool { return len(args) > 3 || unbounded(args) },
 		},

@@ -16,12 +16,12 @@ import (
 // If a folder needs more, first look for code that the change replaces. Then raise its ceiling in the same
 // commit, and say why in the message.
 var ceilings = map[string]int{
-	".":                 1_750,
+	".":                 1800,
 	"bench":             11_550,
 	"client":            53_600,
 	"cmd":               56_350,
 	"examples":          350,
-	"internal/app":      7_750,
+	"internal/app":      7900,
 	"internal/auth":     17_400,
 	"internal/base":     32_400,
 	"internal/cluster":  100_900,
@@ -33,7 +33,7 @@ var ceilings = map[string]int{
 	"internal/request":  11_700,
 	"internal/retry":    2_450,
 	"internal/script":   44_700,
-	"internal/server":   142_550,
+	"internal/server":   140700,
 	"internal/storage":  86_050,
 	"internal/tools":    121_700,
 	"internal/types":    105_550,

@@ -193,7 +193,7 @@ func (c *Cluster) address(n *Node) error {
 	n.Addr = at(0)
 	n.Admin = at(1)
 	n.Peer = at(2)
-	n.Proxy = at(3) // the default
+	n.RedisCluster = at(3) // the default
 	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
 	if !slices.Contains(c.options.Args, "--in-memory") {
 		n.args = append(n.args, "--data-dir", n.dataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))

@@ -22,10 +22,11 @@ import (
 // Node is one server of a cluster: a directory, addresses and, while it runs, a process.
 type Node struct {
 	Number int    // from 1
-	Addr   string // of the data port
+	Addr   string // of the client port
 	Admin  string // of the admin port
 	Peer   string // of the peer port
-	Proxy  string // of the proxy port
+
+	RedisCluster string // of the Redis Cluster port
 
 	cluster *Cluster
 	binary  string // path of its program; changes only while the node is stopped

@@ -36,21 +36,17 @@ func (c *Cluster) OpenClient(ctx context.Context) (*client.Client, error) {
 	return client.Open(ctx, c.clientOptions())
 }
 
-// Proxies returns the addresses of the nodes' proxy ports.
-func (c *Cluster) Proxies() (addresses []string) {
+// Addrs returns the addresses of the nodes' client ports.
+func (c *Cluster) Addrs() (addresses []string) {
 	for _, n := range c.Nodes() {
-		addresses = append(addresses, n.Proxy)
+		addresses = append(addresses, n.Addr)
 	}
 	return addresses
 }
 
 func (c *Cluster) clientOptions() client.Options {
-	var addresses []string
-	for _, n := range c.Nodes() {
-		addresses = append(addresses, n.Addr)
-	}
 	// A short timeout, because tests often connect to dead nodes.
-	return client.Options{Addresses: addresses, DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}
+	return client.Options{Addresses: c.Addrs(), DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}
 }
 
 // lossyDial opens connections that break after about this time, at any point, so that replies are lost.

@@ -20,7 +20,7 @@ var (
 	sequences = flag.Int("sequences", 1000, "number of sequences of commands")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first sequence; 0: by the clock")
 	only      = flag.String("section", "", "section of the table from which most commands are drawn; empty: every section in turn")
-	nodes     = flag.Int("nodes", 1, "more than 1: use the proxy port of a cluster with 12 partitions")
+	nodes     = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
 	server    = flag.String("server", "", "address of the server to compare with Redis; empty: a node of its own")
 )
 

@@ -16,7 +16,7 @@ import (
 
 const partitions = 12
 
-// OneServer returns the address of what a client sees as one Redis server: a single node, or a proxy port of
+// OneServer returns the address of what a client sees as one Redis server: a single node, or a node of
 // a cluster with 12 partitions. It is the last node's, which lacks some replicas if there are more than three.
 func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (address string) {
 	t.Helper()
@@ -25,7 +25,7 @@ func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (addres
 	}
 	divide := func(c *vegadb.Config) { c.Partitions = partitions }
 	cluster := vegadbtest.StartCluster(t, nodes, append([]func(*vegadb.Config){divide}, options...)...)
-	return cluster.Nodes()[nodes-1].ProxyAddr()
+	return cluster.Nodes()[nodes-1].Addr()
 }
 
 // StartRouter starts a router in front of the nodes at these addresses, and waits until it has reached them.

@@ -20,9 +20,9 @@ import (
 // Options configure a Traffic.
 type Options struct {
 	Seed uint64
-	// Proxies are the addresses of proxy ports, for half of the callers. Without any, all use the Go client.
-	Proxies []string
-	Pause   time.Duration // of a caller between two requests; 0: 5 ms
+	// RESP has the addresses at which half of the callers speak RESP. Without any, all use the Go client.
+	RESP  []string
+	Pause time.Duration // of a caller between two requests; 0: 5 ms
 }
 
 const (
@@ -57,11 +57,11 @@ func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 	for i := range callers {
 		rng := rand.New(rand.NewPCG(o.Seed, uint64(i)))
 		var caller *checker.Caller
-		if i%2 == 0 || len(o.Proxies) == 0 {
+		if i%2 == 0 || len(o.RESP) == 0 {
 			caller = w.txns.NativeCaller(rng, db)
 		} else {
 			caller = w.txns.RedisCaller(rng, func(ctx context.Context) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, "tcp", o.Proxies[rng.IntN(len(o.Proxies))])
+				return new(net.Dialer).DialContext(ctx, "tcp", o.RESP[rng.IntN(len(o.RESP))])
 			})
 		}
 		w.running.Go(func() { w.call(ctx, caller, cmp.Or(o.Pause, 5*time.Millisecond)) })

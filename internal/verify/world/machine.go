@@ -19,8 +19,9 @@ import (
 
 // Ports of each machine.
 const (
-	dataPort = "8342"
-	peerPort = "8344"
+	clientPort  = "8342"
+	clusterPort = "8345" // of Redis Cluster
+	peerPort    = "8344"
 )
 
 // machine is a computer that runs a node, one process after the other.

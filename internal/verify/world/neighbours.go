@@ -67,7 +67,7 @@ func (n *neighbours) depose(old *machine) {
 }
 
 func (n *neighbours) run(ctx context.Context, m *machine) {
-	address := m.at(dataPort)
+	address := m.at(clientPort)
 	db, err := client.Open(ctx, client.Options{
 		Addresses: []string{address},
 		Dial: func(ctx context.Context, network, to string) (net.Conn, error) {

@@ -60,7 +60,7 @@ func (o *observer) talk(client, node netip.AddrPort) *talk {
 		return o.talks[id]
 	}
 	for _, m := range o.w.machines {
-		if m.at(dataPort) == node.String() {
+		if m.at(clientPort) == node.String() {
 			o.talks[id] = &talk{client: FirstClient + int(ip[3]) - 1, node: m.number, open: map[uint32]openRequest{}}
 		}
 	}

@@ -69,7 +69,7 @@ const askPatience = 3 * time.Second
 // connect returns a new client that knows only one machine at first.
 func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, error) {
 	return client.Open(ctx, client.Options{
-		Addresses:   []string{m.at(dataPort)},
+		Addresses:   []string{m.at(clientPort)},
 		Connections: 1,
 		Dial:        o.network.DialContext,
 		Timeout:     time.Minute,

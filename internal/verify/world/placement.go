@@ -46,7 +46,7 @@ func (w *World) settles() bool {
 func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
 	for _, m := range w.present() {
 		for i, n := range st.Nodes {
-			if m.disk.damaged && n.Addr == m.at(dataPort) && strings.Contains(n.UsersProblem, "is damaged") {
+			if m.disk.damaged && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is damaged") {
 				st.Nodes[i].UsersProblem = ""
 			}
 		}
@@ -82,7 +82,7 @@ func (w *World) wrongMembers(v *status.View) string {
 			return fmt.Sprintf("node %d is not ready", m.number)
 		case n == nil || n.Leaving:
 			return fmt.Sprintf("node %d has not joined or not left", m.number)
-		case n.Addr != m.at(dataPort) || n.PeerAddr != m.at(peerPort):
+		case n.Addr != m.at(clientPort) || n.PeerAddr != m.at(peerPort):
 			return fmt.Sprintf("node %d is at %s, not at %s", m.number, m.address, n.PeerAddr)
 		case n.Replicas != n.Target:
 			return fmt.Sprintf("node %d has %d replicas instead of %d", m.number, n.Replicas, n.Target)

@@ -24,7 +24,7 @@ func (w *World) runRouter(ctx context.Context) {
 	rng := w.cfg.random("router")
 	for ctx.Err() == nil {
 		settings := config.DefaultRouter()
-		settings.Cluster = strings.Join(w.addresses(dataPort), ",")
+		settings.Cluster = strings.Join(w.addresses(clientPort), ",")
 		settings.Front.Addr, settings.Front.AdminAddr = routerAddress, ""
 		settings.Front.AllowNoAuth = true
 		goroutines, network := seeded.NewMachine(), w.net.Start(routerHost)

@@ -32,7 +32,7 @@ type person struct {
 func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) {
 	p = &person{s: s, index: index, address: fmt.Sprintf("10.0.1.%d", index+1), versions: map[string]uint64{}}
 	p.client, err = client.Open(ctx, client.Options{
-		Addresses: s.w.addresses(dataPort),
+		Addresses: s.w.addresses(clientPort),
 		Dial:      s.w.net.Start(p.address).DialContext,
 		Observer:  p,
 		Timeout:   -1,
@@ -46,7 +46,7 @@ func (p *person) Begin(context.Context, string, string) func(client.Outcome) { r
 // FirstAddress returns the node for the first attempt of the current step; "": the client chooses.
 func (p *person) FirstAddress() string {
 	if m := p.s.machines(p.step.Node); m != nil && p.attempt == nil {
-		return m[0].at(dataPort)
+		return m[0].at(clientPort)
 	}
 	return ""
 }

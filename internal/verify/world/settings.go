@@ -22,10 +22,10 @@ const (
 func (m *machine) config(l *life) vegadb.Config {
 	run := &m.w.cfg
 	c := vegadb.DefaultConfig()
-	c.Addr = m.at(dataPort)
+	c.Addr = m.at(clientPort)
 	c.PeerAddr = m.at(peerPort)
 	c.AdminAddr = ""
-	c.ProxyAddr = m.at(proxyPort)
+	c.RedisClusterAddr = m.at(clusterPort)
 	c.AllowNoAuth = true
 	c.DataDir = dataDir
 	c.Join = m.w.seeds()

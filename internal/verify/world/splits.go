@@ -73,14 +73,14 @@ func (w *World) delayDrop(ctx context.Context) {
 // longestSplitPause is how long a request may take while its key moves to a new partition.
 const longestSplitPause = 100 * time.Millisecond
 
-// drillQuietSplit splits a partition while clients use a moving key, at the data port and the proxy port of
-// each node. No request may fail or take long.
+// drillQuietSplit splits a partition while clients use a moving key, at each node.
+// No request may fail or take long.
 func (w *World) drillQuietSplit(ctx context.Context, _ *client.Client, _ *machine, _ string) error {
 	slots := w.placed.Partitions[0].Slots
 	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
 	var addresses []string
 	for _, m := range w.present() {
-		addresses = append(addresses, m.at(dataPort), m.at(proxyPort))
+		addresses = append(addresses, m.at(clientPort))
 	}
 	errs := make([]error, len(addresses))
 	until := time.Now().Add(time.Second)

@@ -28,7 +28,7 @@ func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
 func (c *worker) open(ctx context.Context) error {
 	c.network = c.w.net.Start(c.address())
 	for {
-		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(dataPort), Dial: c.network.DialContext})
+		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(clientPort), Dial: c.network.DialContext})
 		if err == nil {
 			c.client, c.store = cl, checker.Store(cl)
 			return nil

@@ -69,7 +69,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featurePipelines:
 			start(&pipelines{w: w})
 		case featureLogins:
-			w.workloads.logins = &logins{admin: w.newUser(name, 0).speakRedis(proxyPort)}
+			w.workloads.logins = &logins{admin: w.newUser(name, 0).speakRedis(clientPort)}
 			start(w.workloads.logins)
 		case featureExpiry:
 			start(&expiry{user: w.newUser(name, 1)})

@@ -32,7 +32,7 @@ func (l *databases) run(ctx context.Context) {
 	l.rec = history.NewRecorder(l.w.rec.Now)
 	var all sync.WaitGroup
 	for i := range 2 {
-		u := l.w.newUser(featureDatabases, i).speakRedis(proxyPort)
+		u := l.w.newUser(featureDatabases, i).speakRedis(clientPort)
 		all.Go(func() {
 			u.repeat(ctx, func(ctx context.Context) {
 				l.write(ctx, u)
@@ -94,7 +94,7 @@ func (l *databases) send(ctx context.Context, u *user, kind history.Kind, reques
 
 func (l *databases) check(ctx context.Context) {
 	l.w.correctClocks()
-	u := l.w.newUser(featureDatabases, 0).speakRedis(proxyPort)
+	u := l.w.newUser(featureDatabases, 0).speakRedis(clientPort)
 	l.w.eventually(ctx, "reading a database", func() error { return errorOf(l.read(ctx, u)) })
 	l.w.checkObject(featureDatabases, l.rec.History(), databasesModel)
 }

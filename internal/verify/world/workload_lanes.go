@@ -40,7 +40,7 @@ func (l lanes) run(ctx context.Context) {
 	start := func(u *user, step func(visit)) {
 		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(visit{u, l.current(), ctx}) }) })
 	}
-	for i, port := range []string{dataPort, proxyPort} {
+	for i, port := range []string{clusterPort, clientPort} {
 		start(l.w.newUser(l.name, i).speakRedis(port), func(v visit) { v.sendScripts(i) })
 	}
 	start(l.w.newUser(l.name, 2), disturbLanes)

@@ -76,7 +76,7 @@ func (l *logins) tryAtStart(m *machine) {
 func (l *logins) try(m *machine, applied []int) (judged bool) {
 	ctx, cancel := timeLimit(requestTime)
 	defer cancel()
-	conn, err := l.admin.network.DialContext(ctx, "tcp", m.at(proxyPort))
+	conn, err := l.admin.network.DialContext(ctx, "tcp", m.at(clientPort))
 	if err != nil {
 		return false
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // objects is a workload in which three users share an object, such as a queue. Two have the Go
-// client, and one sends Redis commands to a proxy port. Their history must be linearizable by the
+// client, and one sends Redis commands to a client port. Their history must be linearizable by the
 // object's model.
 type objects struct {
 	w     *World
@@ -58,7 +58,7 @@ func (l *objects) current() *object {
 func (l *objects) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, u := range []*user{
-		l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(proxyPort),
+		l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(clientPort),
 	} {
 		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.step(visit{u, l.current(), ctx}) }) })
 	}

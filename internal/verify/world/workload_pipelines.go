@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
-// pipelines is a workload in which connections to proxy ports push numbers to lists of their own, with
+// pipelines is a workload in which connections to client ports push numbers to lists of their own, with
 // commands or with scripts, and do not wait for the replies. At the end, each list must have the numbers
 // once and in their order, without a hole behind an unknown outcome. Another connection only reads.
 type pipelines struct {
@@ -37,7 +37,7 @@ type push struct {
 const (
 	pushGroups = 10
 	pushGap    = 250 * time.Millisecond // between two groups, at most
-	// pushTime is longer than two timeouts of a proxy port, so that the client sees what follows them.
+	// pushTime is longer than two timeouts of a client port, so that the client sees what follows them.
 	pushTime   = 12 * time.Second
 	pushScript = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
 )
@@ -45,10 +45,10 @@ const (
 func (l *pipelines) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for i := range 4 {
-		u := l.w.newUser(featurePipelines, i).speakRedis(proxyPort)
+		u := l.w.newUser(featurePipelines, i).speakRedis(clientPort)
 		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.fill(ctx, u, i%2 == 1) }) })
 	}
-	reader := l.w.newUser(featurePipelines, 4).speakRedis(proxyPort)
+	reader := l.w.newUser(featurePipelines, 4).speakRedis(clientPort)
 	all.Go(func() { reader.repeat(ctx, func(ctx context.Context) { l.measure(ctx, reader) }) })
 	all.Wait()
 }
@@ -72,7 +72,7 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 		reply := c.receive(deadline)
 		switch {
 		case strings.HasPrefix(reply.Error, "!MOVED"):
-			l.w.fail("a proxy port has redirected a read: %s", reply.Error)
+			l.w.fail("a client port has redirected a read: %s", reply.Error)
 		case reply.Outcome != history.OK:
 		case integer(reply.Got) < least:
 			l.w.fail("%s has the length %s, after %d", list.key, reply.Got, least)
@@ -130,7 +130,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 	}
 }
 
-// isolate lets the next requests of a proxy port get lost, and cuts it off until the faults end. Other
+// isolate lets the next requests of a client port get lost, and cuts it off until the faults end. Other
 // faults are shorter than its timeout.
 func (l *pipelines) isolate(m *machine) {
 	w := l.w

@@ -37,10 +37,10 @@ type subscriber struct {
 
 func (l *messages) run(ctx context.Context) {
 	user := func(i int) *user { return l.w.newUser(featurePubSub, i) }
-	l.publishers = append(l.publishers, user(0), user(1).speakRedis(dataPort), user(2).speakRedis(proxyPort))
+	l.publishers = append(l.publishers, user(0), user(1).speakRedis(clusterPort), user(2).speakRedis(clientPort))
 	l.subscribers = []*subscriber{
-		{user: user(4).speakRedis(dataPort), command: []string{"subscribe", "news"}},
-		{user: user(5).speakRedis(proxyPort), command: []string{"psubscribe", "n*"}},
+		{user: user(4).speakRedis(clusterPort), command: []string{"subscribe", "news"}},
+		{user: user(5).speakRedis(clientPort), command: []string{"psubscribe", "n*"}},
 	}
 	for _, s := range l.subscribers {
 		go func() {

@@ -107,7 +107,7 @@ type sleepers struct {
 func (l *sleepers) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
 
 func (l *sleepers) run(context.Context) {
-	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newUser("sleeper", 1).speakRedis(proxyPort)}
+	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newUser("sleeper", 1).speakRedis(clientPort)}
 	for i, u := range l.asleep {
 		go func() {
 			for u.blockingPop(l.key(i), time.Hour).Outcome != history.OK {

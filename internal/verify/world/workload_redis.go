@@ -16,8 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-const proxyPort = "8345"
-
 // redisConn is a simple client of the Redis protocol. It knows nothing of clusters and never
 // repeats a command. After a broken connection it connects to any node.
 type redisConn struct {

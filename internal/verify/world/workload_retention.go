@@ -119,7 +119,7 @@ func (l *retention) checkErasure() {
 	})
 	time.Sleep(shortHistory + time.Second)
 	for _, m := range w.present() {
-		conn := &redisConn{u: l.user, port: dataPort, only: m}
+		conn := &redisConn{u: l.user, port: clientPort, only: m}
 		erased := w.eventually(ctx, "BGREWRITEAOF", func() error {
 			if err := errorOf(conn.do(ctx, "bgrewriteaof")); err != nil {
 				return err

@@ -14,8 +14,8 @@ import (
 )
 
 // serial is the workload of vega-client check --transactions: requests with several keys must be
-// strictly serializable. Two users have the Go client. The others send Redis commands to proxy ports,
-// to a router, and to data ports, where they do not follow MOVED.
+// strictly serializable. Two users have the Go client. The others send Redis commands to client ports,
+// to a router, and to Redis Cluster ports, where they do not follow MOVED.
 type serial struct {
 	w       *World
 	txns    *checker.Transactions
@@ -46,7 +46,7 @@ func newSerial(w *World) *serial {
 		return func(u *user) string { return pick(u.rng, w.present()).at(port) }
 	}
 	router := func(*user) string { return routerAddress }
-	for i, address := range []func(*user) string{nil, anyNode(proxyPort), nil, router, anyNode(dataPort)} {
+	for i, address := range []func(*user) string{nil, anyNode(clientPort), nil, router, anyNode(clusterPort)} {
 		u := w.newUser(featureSerial, i)
 		l.users = append(l.users, u)
 		if address == nil {

@@ -44,7 +44,7 @@ func streamStep(v visit) {
 	}
 }
 
-// consume takes the new entries. At the proxy port it waits for them.
+// consume takes the new entries. At the client port it waits for them.
 func (v visit) consume() {
 	block := ""
 	if v.redis != nil {

@@ -133,7 +133,7 @@ func TestConsole_HashShowsWhenItsFieldsExpire(t *testing.T) {
 func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	n := node(t)
 	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann')`)
-	if reply := send(t, n.ProxyAddr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
+	if reply := send(t, n.Addr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
 		t.Fatal(reply)
 	}
 	p := browser.Open(t, "about:blank")
@@ -142,10 +142,10 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	p.Wait(elements + `.join() === 'name Ann'`)
 }
 
-// run executes a script, at the node's proxy port, as a client would.
+// run executes a script, at the node's client port, as a client would.
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()
-	if reply := send(t, n.ProxyAddr(), "EVAL", script, "0"); reply[0] == '-' {
+	if reply := send(t, n.Addr(), "EVAL", script, "0"); reply[0] == '-' {
 		t.Fatal(reply)
 	}
 }

@@ -55,7 +55,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	fmt.Println(n.ProxyAddr())
+	fmt.Println(n.Addr())
 	_, _ = os.Stdin.Read(make([]byte, 1)) // ends with the test's process
 }
 

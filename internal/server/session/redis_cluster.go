@@ -1,0 +1,85 @@
+package session
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// At the Redis Cluster port, the keys of a request must be in one slot, also on a single node. So a program
+// that works there keeps working after a split. The engine executes what this node leads, and answers
+// MOVED for the rest.
+//
+// Only transactions go to the proxy, because some clients lose writes after a MOVED inside MULTI. So do
+// WATCH and the commands near watched keys, because a client that follows MOVED leaves its WATCH behind.
+// This is decided before the execution: the engine never returns a request. See docs/decisions/0089.
+
+// Admit is request.Backend.Admit for a RESP request. It may change the session's Backend: see Switched.
+// nearWatchedKeys is set for a command between WATCH and MULTI that is about their partitions.
+func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
+	if !s.RedisCluster {
+		return s.Backend.Admit(r)
+	}
+	if spansSlots(r) {
+		return request.ErrCrossSlot
+	}
+	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
+	forwards := inTransaction && s.Clustered && s.Shared.Options.Cluster != nil
+	s.useProxy(forwards)
+	if forwards {
+		// Neither backend knows what the connection has seen through the other one.
+		s.Engine.NoteForwarded()
+		if r.Level == wire.SessionReads {
+			r.Level = wire.Linearizable
+		}
+		r.Clustered = false
+		s.RequestReusable = false
+	}
+	return s.Backend.Admit(r)
+}
+
+// spansSlots reports whether the keys of a request are in several slots. The keys that SORT finds by a
+// pattern count, too: SORT {shop}ids BY {shop}price_* stays in one slot.
+func spansSlots(r *request.Request) bool {
+	first := uint16(request.NoSlot)
+	for key := range r.Keys() {
+		slot := ring.Slot(key)
+		if first != request.NoSlot && slot != first {
+			return true
+		}
+		first = slot
+	}
+	for _, cmd := range r.Commands {
+		for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
+			before, _, _ := bytes.Cut(pattern, []byte("*"))
+			if !ring.HasTag(before) || ring.Slot(before) != first {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// trackLedKeys prepares a request of a caching client that may read on other nodes.
+func (s *Session) trackLedKeys(r *request.Request) {
+	if s.Clustered && (s.Backend == s.Proxy || r.Form != request.Single || !r.Commands[0].Spec.OneKey()) {
+		r.Tracker = ledKeys{r.Tracker, s.Engine}
+	}
+}
+
+// ledKeys is the request.Tracker of such a request. The Redis Cluster port learns only of the changes on
+// its own node. So after a read elsewhere, the client must drop its whole cache.
+type ledKeys struct {
+	request.Tracker
+	own request.LocalBackend
+}
+
+// Read implements request.Tracker.
+func (t ledKeys) Read(key []byte) {
+	t.Tracker.Read(key)
+	if !t.own.Leads(t.own.Slots().Of(key)) {
+		t.ReadUnknown()
+	}
+}
