@@ -256,6 +256,8 @@ func hint(err error, code int) string {
 		return "write to its source, or make it the primary with vega-client promote"
 	case errors.Is(err, client.ErrTooLarge):
 		return "vega-server --help lists the limits: --max-value-bytes and others"
+	case errors.As(err, new(*loader.LineError)):
+		return "load --on-error skip leaves such records out"
 	}
 	switch code {
 	case exitUnreachable:

@@ -178,6 +178,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		if errors.Is(err, rdb.ErrCutOff) {
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
+		if errors.As(err, new(rdb.UnsupportedError)) { // --skip does not get past such a record
+			advice = "VegaDB has only the keys before it"
+		}
 		if errors.Is(err, rdb.ErrDamaged) {
 			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
 		}

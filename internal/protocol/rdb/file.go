@@ -16,7 +16,6 @@ const (
 	opSlotImport   = 0xf3 // Valkey 9; Redis 8.6 uses it for metadata of keys
 	opSlotInfo     = 0xf4
 	opLibrary      = 0xf5
-	opOldLibrary   = 0xf6
 	opModule       = 0xf7
 	opIdle         = 0xf8
 	opFrequency    = 0xf9
@@ -27,6 +26,10 @@ const (
 	opDatabase     = 0xfe
 	opEnd          = 0xff
 )
+
+// firstOpcode separates the types of values, which begin with a key, from other records. Servers
+// number their types from 0 upward, and their opcodes far above: Redis Enterprise has 107.
+const firstOpcode = 64
 
 // The newest versions of files that this package knows.
 const (
@@ -39,6 +42,10 @@ var ErrCutOff = errors.New("the file ends too early")
 
 // ErrDamaged is the error for a file whose checksum is wrong. Any key that was read may be wrong.
 var ErrDamaged = errors.New("the checksum is wrong: the file is damaged")
+
+// ErrImporting is the error for a file that Valkey has written while slots were moving to it.
+var ErrImporting = errors.New("the server was importing slots, " +
+	"so the file has only some of their keys: save again when the slots have moved")
 
 // Reader reads a snapshot file.
 //
@@ -200,7 +207,7 @@ func (r *Reader) Next() bool {
 		switch {
 		case r.d.err != nil:
 			return r.stop(r.size(), r.d.err)
-		case code < opSlotImport:
+		case code < firstOpcode:
 			return r.entry(code)
 		case code == opEnd:
 			return r.end()
@@ -225,8 +232,8 @@ func (r *Reader) entry(code uint8) bool {
 		shape = ""
 	}
 	r.d.skip(shape)
-	if r.d.err == nil && shape == "" {
-		r.d.err = UnsupportedError{code}
+	if shape == "" { // also after an error: the record may have no key
+		r.d.err = UnsupportedError{Code: code}
 	}
 	all := r.buf[r.begin:]
 	key := decoder{b: all[1:max(value, 1)], room: r.d.room[:0]}
@@ -314,13 +321,12 @@ func (r *Reader) between(code uint8) error {
 		d.skip("m")
 	case opSlotImport:
 		if r.Valkey {
-			return errors.New("the server was importing slots, " +
-				"so the file has only some of their keys: save again when the slots have moved")
+			return ErrImporting
 		}
 		r.leaveOut("metadata that modules have added to keys")
 		d.skip("(4m)")
 	default:
-		return fmt.Errorf("section %#x is unknown to this version", code)
+		return UnsupportedError{Code: code}
 	}
 	return d.err
 }

@@ -37,7 +37,7 @@ const (
 )
 
 var dialects = []struct{ name, file, want string }{
-	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module; 0/z`},
+	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module that VegaDB does not have: its type is vectorset; 0/z`},
 	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
 	{"array", "REDIS0014\x1c\x01a\x02\x01\x01" + "\x00\x03\x01q" + "\x01\x01abcdefgh" + lastKey,
 		`at byte 9: key "a": the value is an array of Redis 8.8, a type that VegaDB does not have; 0/z`},
@@ -46,8 +46,11 @@ var dialects = []struct{ name, file, want string }{
 	{"243 of Redis", "REDIS0013\xf3\x01name" + allItems + lastKey, "0/z; metadata that modules have added to keys"},
 	{"243 of Valkey", "VALKEY080\xf3", "at byte 9: the server was importing slots"},
 	{"244", "REDIS0012\xf4\x05\x01\x00" + lastKey, "0/z"},
-	{"22 of Redis", "REDIS0012\x16\x01h", `at byte 9: key "h": the value has type 22`},
-	{"24 of Valkey", "VALKEY080\x18\x01h", `at byte 9: key "h": the value has type 24`},
+	{"22 of Redis", "REDIS0012\x16\x01h", `at byte 9: key "h": record type 22`},
+	{"24 of Valkey", "VALKEY080\x18\x01h", `at byte 9: key "h": record type 24`},
+	{"107 of Redis Enterprise", "REDIS0012\x6b\x28" + lastKey, "at byte 9: record type 107"},
+	{"unknown type without a key", "REDIS0012\x3f\x28" + lastKey, `at byte 9: key "": record type 63`},
+	{"246", "REDIS0010\xf6" + lastKey, "at byte 9: record type 246 (0xf6)"},
 	{"newer Redis", "REDIS0099" + lastKey, "the file has version 99"},
 	{"newer Valkey", "VALKEY099" + lastKey, "the file has version 99"},
 }

@@ -11,9 +11,6 @@ import (
 // an UnsupportedError.
 var knownModules = []string{"MBbloom--", JSONType}
 
-// ErrUnknownModule is that error.
-var ErrUnknownModule error = UnsupportedError{codeModule}
-
 // ModuleValue is the value of a module: a sequence of numbers and strings, whose meaning only the
 // module knows.
 type ModuleValue struct {
@@ -21,6 +18,9 @@ type ModuleValue struct {
 	Version int    // of the module's format, below 1024
 	Items   []Item
 }
+
+// Unsupported returns the error for a value whose module or version VegaDB cannot read.
+func (m *ModuleValue) Unsupported() error { return UnsupportedError{codeModule, m.Name, m.Version} }
 
 // Item is a number or a string in a ModuleValue.
 type Item struct {
@@ -81,7 +81,7 @@ func (d *decoder) module() *ModuleValue {
 	id := d.length()
 	m := &ModuleValue{Name: moduleName(id), Version: int(id & (1<<versionBits - 1))}
 	if !slices.Contains(knownModules, m.Name) {
-		d.fail(ErrUnknownModule)
+		d.fail(m.Unsupported())
 	}
 	for kind := d.length(); kind != 0 && d.mayRead(1); kind = d.length() {
 		item := Item{Kind: ItemKind(min(kind, math.MaxUint8))}

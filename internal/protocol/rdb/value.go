@@ -69,7 +69,6 @@ const (
 	codeSortedText   = 3 // scores as text
 	codeHash         = 4
 	codeSorted       = 5
-	codeOldModule    = 6 // before the release of Redis 4
 	codeModule       = 7
 	codeHashZipmap   = 9 // before Redis 2.6
 	codeListZip      = 10
@@ -97,17 +96,26 @@ var (
 	errBad   = errors.New("the value is damaged")
 )
 
-// UnsupportedError is the error for a type that this package cannot read.
-type UnsupportedError struct{ Code uint8 }
+// UnsupportedError is the error for a type of value or record that VegaDB cannot read.
+type UnsupportedError struct {
+	Code uint8
+	// Module and Version are the name of a module's type and the version of its format.
+	Module  string
+	Version int
+}
 
 func (e UnsupportedError) Error() string {
-	switch e.Code {
-	case codeOldModule, codeModule:
-		return "the value belongs to a module"
-	case codeArray:
+	switch {
+	case slices.Contains(knownModules, e.Module):
+		return fmt.Sprintf("the value has version %d of the format of %s, which VegaDB cannot read: "+
+			"if it is an old one, let Redis 8.8 load the data and save it again", e.Version, e.Module)
+	case e.Code == codeModule:
+		return "the value belongs to a module that VegaDB does not have: its type is " + e.Module
+	case e.Code == codeArray:
 		return "the value is an array of Redis 8.8, a type that VegaDB does not have"
 	}
-	return fmt.Sprintf("the value has type %d, which is unknown to this version", e.Code)
+	return fmt.Sprintf("record type %d (%#x) is unknown to this version: use a newer VegaDB, "+
+		"or copy the keys into Redis 8.8 and save them there", e.Code, e.Code)
 }
 
 // Skippable reports whether a Reader finds the keys behind such a value.
@@ -141,7 +149,7 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 	case codeModule:
 		v.Type, v.Module = Module, d.module()
 	default:
-		return UnsupportedError{code}
+		return UnsupportedError{Code: code}
 	}
 	return d.err
 }

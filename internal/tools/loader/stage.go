@@ -83,6 +83,9 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		unsent -= chunkBytes
 		return k.err
 	})
+	if err != nil && k.err == nil { // the value itself is the cause, and nothing was sent
+		return err
+	}
 	if err != nil {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 		defer cancel()

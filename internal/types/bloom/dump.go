@@ -14,7 +14,7 @@ import (
 //	for each layer: capacity, error rate, hashes, bits per item, bits, log2, the bits, items
 const formatVersion = 4
 
-var errBadValue = errors.New("the Bloom filter is damaged, or in an old format")
+var errBadValue = errors.New("the Bloom filter is damaged")
 
 func dump(e *store.Entry) rdb.Value {
 	f := filter(e.Value)
@@ -37,6 +37,9 @@ func dump(e *store.Entry) rdb.Value {
 }
 
 func restore(v *rdb.Value) ([]byte, error) {
+	if v.Module.Version != formatVersion {
+		return nil, v.Module.Unsupported()
+	}
 	r := itemReader{items: v.Module.Items}
 	o := outline{header: header{
 		items:     r.unsigned(math.MaxUint64),
@@ -60,7 +63,7 @@ func restore(v *rdb.Value) ([]byte, error) {
 		o.descriptors = append(o.descriptors, d)
 		blob = append(d.append(blob), bits...)
 	}
-	if v.Module.Version != formatVersion || r.bad || len(r.items) > 0 || !o.valid() {
+	if r.bad || len(r.items) > 0 || !o.valid() {
 		return nil, errBadValue
 	}
 	return blob, nil

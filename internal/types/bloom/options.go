@@ -4,16 +4,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// The defaults and limits of Redis.
+// The limits of Redis.
 const (
-	defaultErrorRate = 0.01
-	defaultCapacity  = 100
-	defaultExpansion = 2
-
 	maxErrorRate = 0.25 // a higher rate is lowered to this one
 	maxCapacity  = 1 << 30
 	maxExpansion = 32768
@@ -47,7 +44,7 @@ type settings struct {
 }
 
 func defaultSettings() settings {
-	return settings{errorRate: defaultErrorRate, capacity: defaultCapacity, expansion: defaultExpansion}
+	return settings{errorRate: rdb.BloomErrorRate, capacity: rdb.BloomCapacity, expansion: rdb.BloomExpansion}
 }
 
 // header returns the header of a filter without layers.
@@ -94,7 +91,7 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	find := func(word string) int {
 		return slices.IndexFunc(options, func(arg []byte) bool { return resp.EqualFold(arg, word) })
 	}
-	s = settings{errorRate: rate, capacity: capacity, expansion: defaultExpansion}
+	s = settings{errorRate: rate, capacity: capacity, expansion: rdb.BloomExpansion}
 	s.nonScaling = find("nonscaling") >= 0
 	at := find("expansion")
 	if at < 0 {

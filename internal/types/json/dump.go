@@ -62,7 +62,7 @@ func parseModule(m *rdb.ModuleValue) (value, error) {
 func textOf(m *rdb.ModuleValue) ([]byte, error) {
 	switch {
 	case m.Version < versionWithIndex || m.Version > versionCBOR:
-		return nil, fmt.Errorf("version %d of Redis's format for JSON is not supported", m.Version)
+		return nil, m.Unsupported()
 	case len(m.Items) == 0, m.Items[0].Kind != rdb.ItemText:
 		return nil, errBadValue
 	case len(m.Items) > 1 && m.Version != versionWithIndex:

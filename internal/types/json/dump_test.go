@@ -2,6 +2,7 @@ package json_test
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -60,7 +61,7 @@ func TestRestore_ReadsTheVersionsOfRedis(t *testing.T) {
 func TestRestore_RefusesDamageAndKeepsTheOldValue(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", "1")
-	bad := []string{payload(3, `{"a":`), payload(3, "1", rdb.Unsigned(0)), payload(5, "1"), payload(0, "1")}
+	bad := []string{payload(3, `{"a":`), payload(3, "1", rdb.Unsigned(0))}
 	for _, digits := range []string{
 		"", "01 01", "a1 01 01", "9b ffffffffffffffff", "9f ff", "61 ff", "f97e00", "f7", "d84d 41 00",
 		"c1 40", "d854 42 007c", "3b ffffffffffffffff", strings.Repeat("81", 200) + "01",
@@ -85,6 +86,15 @@ func TestEqual_IgnoresTheVersionAndTheOrderOfMembers(t *testing.T) {
 	} {
 		if v := rdb.JSON([]byte(text)); types.Table().Equal(cbor, &v) != want {
 			t.Errorf("%s: want %v", text, want)
+		}
+	}
+}
+
+func TestRestore_NamesAVersionThatItCannotRead(t *testing.T) {
+	for _, version := range []int{0, 5} {
+		got := newDatabase(t).do("RESTORE", "k", "0", payload(version, "1"))
+		if !strings.Contains(got, fmt.Sprintf("version %d of the format of ReJSON-RL", version)) {
+			t.Errorf("%q", got)
 		}
 	}
 }
