@@ -96,7 +96,8 @@ func (j JSON) Merge(ctx context.Context, path string, patch any) error {
 	return noResult(writeJSON(ctx, j, asStored, "JSON.MERGE", path, patch))
 }
 
-// Delete removes the values at a path, and returns their number. The path $ removes the key.
+// Delete removes the values at a path, and returns their number. The path $ removes the key,
+// and so does removing the last member or element of the document.
 func (j JSON) Delete(ctx context.Context, path string) (int64, error) {
 	return writeJSON(ctx, j, asInt, "JSON.DEL", path)
 }

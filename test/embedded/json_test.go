@@ -51,12 +51,18 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 				[2]string{fmt.Sprint("COPY k copy", i), ":1"},
 				[2]string{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
 				[2]string{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
+				// The last path does not see the new member, also when a log is replayed.
+				[2]string{fmt.Sprintf("JSON.MSET %s $.new {} k $.n 1 %[1]s $.new.a 1", moved), "+OK"},
+				[2]string{fmt.Sprintf("JSON.SET emptied%d $ [1]", i), "+OK"},
+				[2]string{fmt.Sprintf("JSON.DEL emptied%d $[0]", i), ":1"},
 				[2]string{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
 					"-ERR new objects must be created at the root"})
 			reads = append(reads,
 				[2]string{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", "*3 :5 :0 :1"},
 				[2]string{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, "*2 :9 :499"},
-				[2]string{"JSON.STRLEN " + moved + " s", ":3002"})
+				[2]string{"JSON.STRLEN " + moved + " s", ":3002"},
+				[2]string{"JSON.OBJLEN " + moved + " new", ":0"},
+				[2]string{fmt.Sprint("EXISTS emptied", i), ":0"})
 		}
 		save := [][2]string{{"SAVE", "+OK"}}
 		for _, steps := range [][][2]string{writes, append(reads, save...), reads} {

@@ -17,37 +17,39 @@ const (
 	raise
 )
 
-// apply appends the result for two numbers. It is an integer if both are.
+// apply appends the result for two numbers. As in Redis, it is an integer if both are int64 and the
+// result fits into 64 bits, with or without a sign. Example: 2^63-1 plus 1 is the integer 2^63, and
+// 2^63 plus 1 is a float64.
 func (op operation) apply(dst []byte, a, b value) ([]byte, *resp.Error) {
-	if isFloat(a.body()) || isFloat(b.body()) {
-		f := op.onFloats(floatOf(a), floatOf(b))
-		if math.IsNaN(f) || math.IsInf(f, 0) {
-			return nil, errNotANumber
-		}
-		return appendFloat(dst, f), nil
-	}
 	var room [maxNumberBytes]byte
 	x, xFits := intOf(a)
 	y, yFits := intOf(b)
-	if sum := x + y; op == add && xFits && yFits && (sum > x) == (y > 0) {
+	switch sum := x + y; {
+	case !xFits || !yFits:
+	case op == add && (sum > x) == (y > 0):
 		return appendValue(dst, tagLiteral, strconv.AppendInt(room[:0], sum, 10)), nil
-	}
-	// Clients with signed integers never get a number that they cannot read.
-	n := op.onIntegers(bigIntOf(a), bigIntOf(b))
-	if n == nil || !n.IsInt64() && (xFits && yFits || !n.IsUint64()) {
+	case op == raise && y < 0:
 		return nil, errOverflow
+	default:
+		if n := op.onIntegers(big.NewInt(x), big.NewInt(y)); n != nil && (n.IsInt64() || n.IsUint64()) {
+			return appendValue(dst, tagLiteral, n.Append(nil, 10)), nil
+		}
 	}
-	return appendValue(dst, tagLiteral, n.Append(nil, 10)), nil
+	f := op.onFloats(floatOf(a), floatOf(b))
+	if math.IsNaN(f) || math.IsInf(f, 0) {
+		return nil, errNotANumber
+	}
+	return appendFloat(dst, f), nil
 }
 
-// onIntegers returns nil for a negative exponent, and for one that is certainly too large.
+// onIntegers returns nil for an exponent that is certainly too large.
 func (op operation) onIntegers(x, y *big.Int) *big.Int {
 	switch {
 	case op == add:
 		return x.Add(x, y)
 	case op == multiply:
 		return x.Mul(x, y)
-	case y.Sign() < 0, x.BitLen() > 1 && y.BitLen() > 6:
+	case x.BitLen() > 1 && y.BitLen() > 6:
 		return nil
 	}
 	return x.Exp(x, y, nil)

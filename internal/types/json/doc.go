@@ -37,7 +37,7 @@
 //
 // # Limits
 //
-// A document nests at most 128 arrays and objects, and its compact text fits into max-value-bytes. A
+// A document nests at most 127 arrays and objects, and its compact text fits into max-value-bytes. A
 // path has at most 64 KiB. Each value that a command visits counts against work-limit, copies of a
 // value against memory-limit, and parsed text, matches and printed text against buffer-limit. The
 // matches of a path are also limited by the size of the document (selection.eachInDocument). A
@@ -45,6 +45,6 @@
 //
 // # Left out
 //
-// The extensions of JSONPath in Redis 8.10, the undocumented FORMAT EXPAND, and the versions 0 and
+// The extensions of JSONPath in Redis 8.10, the undocumented option FORMAT, and the versions 0 and
 // 5 of Redis's format. See docs/decisions/0066 for the alternatives to this layout.
 package json

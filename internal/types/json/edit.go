@@ -108,10 +108,13 @@ func (d *document) exchange(old, v value) value {
 // nameSize returns what a member adds to the size beside its value.
 func nameSize(name []byte) int64 { return int64(len(name) + len(`"":`)) }
 
+// emptyContainerSize is the result of measure for [] and {}.
+const emptyContainerSize = int64(len("[],"))
+
 // measure returns the size of a value: the length of its compact text, with a comma after it and
 // after each value in it. If remove is true, measure also deletes the records of the value.
 func (d *document) measure(v value, remove bool) (size int64) {
-	size = int64(len("[],"))
+	size = emptyContainerSize
 	switch v.tag() {
 	case tagLiteral:
 		return int64(len(v.body()) + len(","))

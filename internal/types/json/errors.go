@@ -24,7 +24,7 @@ var (
 	errLongPath    = resp.Err("the path is longer than 64 KiB")
 	errManyMatches = resp.Err("the path selects the same values too often")
 	errLongPattern = resp.Err("the regular expression is too large")
-	errFormat      = resp.Err("only the formats STRING and JSON are supported")
+	errFormat      = resp.Err("FORMAT is not supported, except as STRING or JSON in JSON.GET and JSON.SET")
 )
 
 // errNoSuch is for a legacy path that selects no value of a type.

@@ -81,7 +81,8 @@ func (p *pathParser) term(to *term) bool {
 	case '@', '$':
 		p.at++
 		to.fromRoot = first == '$'
-		return p.segments(&to.path)
+		withoutDot := nameBytes[p.next()] || p.next() == '*' // Redis reads @f as @.f
+		return (!withoutDot || p.dotted(&to.path, false)) && p.segments(&to.path)
 	case '"', '\'':
 		text, ok := p.quoted()
 		to.literal = appendValue(nil, tagString, text)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -256,7 +257,7 @@ func TestLimits_ARefusedWriteChangesNothing(t *testing.T) {
 		for _, line := range []string{
 			"JSON.SET k $ " + large, "JSON.SET k $.o " + large, "JSON.SET k $..id " + shapes()[4].document(2100),
 			"JSON.MSET other $ 1 k $.a 2 k $.o 3", `JSON.MERGE k $ {"o":{"field1":null,"x":1},"a":0}`,
-			"JSON.DEL k $..tags", "JSON.DEL k $.a", "JSON.CLEAR k $.*", "JSON.NUMINCRBY k $..id 1",
+			"JSON.DEL k $..tags", "JSON.DEL k $.a", "JSON.MSET k $.a[-1].id 1 k $..id 2", "JSON.CLEAR k $.*", "JSON.NUMINCRBY k $..id 1",
 			`JSON.STRAPPEND k $..name "more"`, "JSON.ARRAPPEND k $..* 1 2", "JSON.ARRPOP k $..* 0",
 			"JSON.SET k $.a[0].id 77", "JSON.ARRPOP k $.a", "JSON.ARRTRIM k $.a 1 20",
 		} {
@@ -302,20 +303,20 @@ func TestLimits_StopWhatAShortRequestCanCause(t *testing.T) {
 		`JSON.SET k $[*] "twenty-bytes-of-text"`:                                        "memory-limit",
 		"JSON.GET k $[?" + strings.Repeat("(", 40):                                      "fewer nested conditions",
 		"JSON.GET k $." + strings.Repeat("a", 64<<10):                                   "longer than 64 KiB",
-		"JSON.SET k $ " + strings.Repeat("[", 129):                                      "limit exceeded at line 1 column 129",
-		"JSON.SET k $[0] " + strings.Repeat("[", 128) + strings.Repeat("]", 128):        "recursion limit",
-		"JSON.ARRAPPEND deep $..* " + strings.Repeat("[", 29) + strings.Repeat("]", 29): "recursion limit",
+		"JSON.SET k $ " + strings.Repeat("[", 128):                                      "limit exceeded at line 1 column 128",
+		"JSON.SET k $[0] " + strings.Repeat("[", 127) + strings.Repeat("]", 127):        "recursion limit",
+		"JSON.ARRAPPEND deep $..* " + strings.Repeat("[", 28) + strings.Repeat("]", 28): "recursion limit",
 	} {
 		if got := db.limited(limits, line); !strings.Contains(got, want) {
 			t.Errorf("%.50s: got %.100q, want %q", line, got, want)
 		}
 	}
-	db.want(ok, "JSON.SET", "k", "$", strings.Repeat("[", 128)+strings.Repeat("]", 128))
+	db.want(ok, "JSON.SET", "k", "$", strings.Repeat("[", 127)+strings.Repeat("]", 127))
 }
 
 func TestPath_CannotMultiplyTheMatchesOfASmallDocument(t *testing.T) {
 	db := newDatabase(t)
-	text := strings.Repeat("[", 128) + strings.Repeat("]", 128)
+	text := strings.Repeat("[", 127) + strings.Repeat("]", 127)
 	db.want(ok, "JSON.SET", "k", "$", text)
 	limits := command.Limits{Scratch: 32 << 20}
 	for _, name := range []string{"JSON.GET", "JSON.TYPE", "JSON.DEL", "JSON.ARRPOP"} {
@@ -366,6 +367,7 @@ func TestEvents_AreNamedAfterTheCommands(t *testing.T) {
 		"JSON.ARRAPPEND k $.b 1":        "",
 		"JSON.FORGET k $.a":             "json.del",
 		"JSON.DEL k":                    "json.del del",
+		"JSON.DEL k $.*":                "json.del del",
 	})
 }
 
@@ -415,4 +417,95 @@ func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestDel_RemovesTheKeyWithTheLastValueOfTheRoot(t *testing.T) {
+	db := newDatabase(t)
+	for _, c := range []struct {
+		text, path string
+		exists     int
+	}{
+		{`{"a":1}`, "$.a", 0}, {`{"a":1}`, ".a", 0}, {`[[1]]`, "$[-1]", 0}, {`{"a":{"a":1},"b":2}`, "$..*", 0},
+		{shapes()[0].document(6000), "$.*", 0}, {shapes()[1].document(6000), "$.*", 0},
+		{`{"a":` + shapes()[1].document(6000) + `}`, "$.a", 0},
+		{`{"a":{"b":1}}`, "$.a.b", 1}, {`[1,2]`, "$[0]", 1}, {`{}`, "$.a", 1}, {`[]`, "$.*", 1}, {`""`, "$.a", 1},
+	} {
+		db.want(ok, "JSON.SET", "k", "$", c.text)
+		db.want(":1\r\n", "EXPIRE", "k", "100")
+		db.do("JSON.DEL", "k", c.path)
+		db.want(fmt.Sprintf(":%d\r\n", c.exists), "EXISTS", "k")
+		if c.exists == 0 {
+			db.want(ok, "JSON.SET", "k", "$", "1", "NX")
+			db.want(":-1\r\n", "TTL", "k")
+		}
+	}
+}
+
+func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
+	const text = `{"o":{"l":[7,8]},"n":1}`
+	for triples, want := range map[string]string{
+		`$.o {} $.o.l[0] 9 $.n 2`:      `{"o":{},"n":2}`,
+		`$.o {} $.o.l 9`:               `{"o":{},"n":1}`,
+		`$.o 0 $.o.new 9`:              `{"o":0,"n":1}`,
+		`$ {} $..l 9`:                  `{}`,
+		`$.new {} $.new.a 9`:           `{"o":{"l":[7,8]},"n":1,"new":{}}`,
+		`$.new 2 $.new 3`:              `{"o":{"l":[7,8]},"n":1,"new":2}`,
+		`$.n 2 $.n 3`:                  `{"o":{"l":[7,8]},"n":3}`,
+		`$.o.l [1,2,3] $.o.l[-1] 9`:    `{"o":{"l":[1,9,3]},"n":1}`,
+		`$.o.l[0] 8 $.o.l[?(@==8)] 0`:  `{"o":{"l":[8,0]},"n":1}`,
+		`$.o.l [1,2,3] $.o.l[2] 9`:     "-ERR array index out of range\r\n",
+		`$.o {"new":1} $..new 9 $.n 2`: "-ERR wrong static path\r\n",
+	} {
+		db := newDatabase(t)
+		db.want(ok, "JSON.SET", "k", "$", text)
+		args, reply := []string{"JSON.MSET"}, ok
+		for pair := range slices.Chunk(strings.Fields(triples), 2) {
+			args = append(args, "k", pair[0], pair[1])
+		}
+		if want[0] == '-' {
+			reply, want = want, text
+		}
+		db.want(reply, args...)
+		db.wantDocument("k", want)
+	}
+	newDatabase(t).want("-ERR new objects must be created at the root\r\n", "JSON.MSET", "k", "$", "{}", "k", "$.a", "1")
+}
+
+func TestArithmetic_LetsAnIntegerBecomeUnsignedAndThenAFloat(t *testing.T) {
+	db := newDatabase(t)
+	for _, c := range [][4]string{
+		{"9223372036854775807", "JSON.NUMINCRBY", "1", "9223372036854775808"},
+		{"9223372036854775808", "JSON.NUMINCRBY", "1", "9.223372036854776e18"},
+		{"18446744073709551615", "JSON.NUMINCRBY", "1", "1.8446744073709552e19"},
+		{"-9223372036854775808", "JSON.NUMINCRBY", "-1", "-9.223372036854776e18"},
+		{"9223372036854775807", "JSON.NUMMULTBY", "2", "18446744073709551614"},
+		{"9223372036854775807", "JSON.NUMMULTBY", "4", "3.6893488147419103e19"},
+		{"2", "JSON.NUMPOWBY", "63", "9223372036854775808"},
+		{"2", "JSON.NUMPOWBY", "64", "1.8446744073709552e19"},
+	} {
+		db.want(ok, "JSON.SET", "k", "$", c[0])
+		db.want(bulk(c[3]), c[1], "k", ".", c[2])
+		db.wantDocument("k", c[3])
+	}
+}
+
+func TestFilter_MayLeaveOutTheFirstDot(t *testing.T) {
+	db := newDatabase(t)
+	db.want(ok, "JSON.SET", "k", "$", `{"n":2,"l":[{"f":1},{"f":2,"g":{"h":3}}]}`)
+	for _, filter := range []string{"@f==2", "@f > 1", "@g.h", "@f==$n", "@*==2"} {
+		db.want(bulk("[2]"), "JSON.GET", "k", "$.l[?("+filter+")].f")
+	}
+}
+
+func TestFormat_IsRefusedByName(t *testing.T) {
+	db := newDatabase(t)
+	db.want(ok, "JSON.SET", "k", "$", `{"format":[1,2]}`)
+	for _, name := range []string{"JSON.GET", "JSON.ARRPOP"} {
+		for _, format := range []string{"EXPAND", "STRINGS"} {
+			if got := db.do(name, "k", "FORMAT", format, "$.format"); !strings.HasPrefix(got, "-ERR FORMAT is not") {
+				t.Errorf("%s with %s: %q", name, format, got)
+			}
+		}
+	}
+	db.want(bulk("2"), "JSON.ARRPOP", "k", "format")
 }

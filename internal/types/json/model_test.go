@@ -117,6 +117,9 @@ func (m *model) change() {
 	default:
 		m.removeMember(n, path, i)
 	}
+	if len(m.root.children) == 0 { // JSON.DEL has removed the key; JSON.ARRPOP has not
+		m.db.do("JSON.SET", "k", "$", m.root.String(), "NX")
+	}
 }
 
 func (m *model) add(n *node, path string, at int) {

@@ -13,7 +13,7 @@ import (
 )
 
 // maxDepth is the greatest number of arrays and objects around a value, as in Redis.
-const maxDepth = 128
+const maxDepth = 127
 
 // parser converts JSON text (RFC 8259) to values. These have any size, and refer to no record.
 // After an error, its methods return false, and the budget has the reason.

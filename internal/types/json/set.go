@@ -104,33 +104,6 @@ func (x *execution) setAt(steps []step, v value, only precondition) (changed boo
 	return changed
 }
 
-// doMSet executes its parts in their order, so a part sees the changes of those before it.
-func doMSet(x *execution) {
-	const partArgs = 3
-	if (len(x.args)-1)%partArgs != 0 {
-		x.fail(parse.ErrArity(x.args[0]))
-		return
-	}
-	for at := 1; at < len(x.args); at += partArgs {
-		held := x.held
-		x.parser.reset()
-		if !x.pathArg(at + 1) {
-			return
-		}
-		v := x.parser.parse(x.args[at+2])
-		if v == nil || !x.open(x.args[at]) {
-			return
-		}
-		x.transact()
-		x.set(v, always)
-		x.held = held
-	}
-	for at := 1; at < len(x.args) && x.ok() && x.call.RecordsSteps(); at += partArgs {
-		x.call.RecordCommand(x.args[at], append(x.args[:1:1], x.args[at:at+partArgs]...))
-	}
-	x.call.W.OK()
-}
-
 func doMerge(x *execution) {
 	if !x.pathArg(2) {
 		return
@@ -173,14 +146,19 @@ func (x *execution) merge(steps []step, patch value) {
 	}
 	start := len(x.parser.out)
 	x.copyWithoutNulls(patch)
-	switch v := x.parser.out[start:]; {
-	case !x.ok():
-	case len(steps) == 0:
-		d.replace(v)
-	default:
-		x.setAt(steps, v, always)
+	if x.ok() {
+		x.replaceAt(steps, x.parser.out[start:], always)
 	}
 	x.parser.out = x.parser.out[:start]
+}
+
+// replaceAt is setAt for steps that may lead to the root, which it always replaces.
+func (x *execution) replaceAt(steps []step, v value, only precondition) {
+	if len(steps) == 0 {
+		x.doc.replace(v)
+	} else {
+		x.setAt(steps, v, only)
+	}
 }
 
 // copyWithoutNulls appends to the parser's values what a patch makes of an empty object.
@@ -201,6 +179,7 @@ func (x *execution) copyWithoutNulls(patch value) {
 	p.close(tagObject, start)
 }
 
+// doDel also removes the key, and so its expiry, with the last member or element of the root.
 func doDel(x *execution) {
 	if !x.atMost(3) || !x.pathArg(2) || !x.open(x.args[1]) {
 		return
@@ -217,6 +196,10 @@ func doDel(x *execution) {
 				removed++
 			}
 		})
+		// The size is known without work, whose limit must not refuse the command after its change.
+		if removed > 0 && x.doc.size == emptyContainerSize {
+			x.doc.clear()
+		}
 	}
 	x.call.W.Int(int64(removed))
 }

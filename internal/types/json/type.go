@@ -61,8 +61,9 @@ func writes() []*command.Spec {
 		{
 			Name: "json.del", Arity: -2, Flags: command.FlagWrite, Complexity: perValue,
 			Syntax: "key [path]", Events: [2]string{"json.del"},
-			Summary: "Removes the values at a path, and returns their number. The root removes the key.",
-			Do:      execute(doDel),
+			Summary: "Removes the values at a path, and returns their number. " +
+				"If none is left, it removes the key.",
+			Do: execute(doDel),
 		},
 		{Name: "json.forget", Like: "json.del", Summary: "Is JSON.DEL."},
 		{

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // The writes in this file change values of one type, and leave the others as they are.
@@ -158,6 +159,9 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 
 // doArrPop executes JSON.ARRPOP key [path [index]]. An index beyond an end means that end.
 func doArrPop(x *execution) {
+	if len(x.args) > 3 && resp.EqualFold(x.args[2], "format") {
+		x.fail(errFormat)
+	}
 	index := x.intArg(3, -1)
 	if !x.atMost(4) || !x.pathArg(2) || !x.openPresent() {
 		return

@@ -1,0 +1,90 @@
+package json
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// tripleArgs is the number of arguments for one value of JSON.MSET: key, path and value.
+const tripleArgs = 3
+
+// targets are the places that one triple of JSON.MSET sets.
+type targets struct {
+	all  []location
+	only precondition // ifAbsent for a new member, else ifPresent
+}
+
+// doMSet resolves all paths before it writes, as Redis does. So a path does not see what earlier
+// triples add, and is skipped if they remove its place.
+func doMSet(x *execution) {
+	if (len(x.args)-1)%tripleArgs != 0 {
+		x.fail(parse.ErrArity(x.args[0]))
+		return
+	}
+	var resolved []targets
+	for at := 1; at < len(x.args) && x.pathArg(at+1) && x.open(x.args[at]); at += tripleArgs {
+		resolved = append(resolved, x.resolveTargets())
+	}
+	held := x.held
+	for i, t := range resolved {
+		triple := x.args[1+i*tripleArgs:]
+		x.parser.reset()
+		v := x.parser.parse(triple[2])
+		if v == nil || !x.open(triple[0]) {
+			return
+		}
+		x.transact()
+		x.eachLocation(t.all, func(l *location) { x.replaceAt(l.steps, v, t.only) })
+		x.held = held
+	}
+	if x.ok() && x.call.RecordsSteps() {
+		x.recordTriples()
+	}
+	x.call.W.OK()
+}
+
+// resolveTargets returns the places that x.path names in the open document.
+func (x *execution) resolveTargets() targets {
+	d, t := &x.doc, targets{only: ifPresent}
+	if d.root == nil && !x.path.isRoot() {
+		x.fail(errNotAtRoot)
+		return t
+	}
+	matches := x.eachOutermost(func(steps []step) {
+		switch last := len(steps) - 1; {
+		case last < 0, d.find(d.root, steps) != nil:
+		case steps[last].name == nil:
+			x.fail(errIndexRange)
+		case d.find(d.root, steps[:last]) == nil:
+			return
+		default:
+			t.only = ifAbsent
+		}
+		steps = slices.Clone(steps)
+		for i, v := 0, d.root; i < len(steps) && x.ok(); i++ {
+			if steps[i].index < 0 { // an earlier triple may change the length of the array
+				steps[i].index += d.length(v)
+			}
+			v = d.child(v, steps[i])
+		}
+		t.all = append(t.all, location{steps: steps})
+	})
+	if matches == 0 {
+		x.fail(errNotStatic)
+	}
+	return t
+}
+
+// recordTriples records one step for each key. The triples of a key must stay in one command,
+// because their paths refer to the document before the first of them.
+func (x *execution) recordTriples() {
+	byKey := map[string][][]byte{}
+	for triple := range slices.Chunk(x.args[1:], tripleArgs) {
+		byKey[string(triple[0])] = append(byKey[string(triple[0])], triple...)
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		x.call.RecordCommand([]byte(key), append(x.args[:1:1], byKey[key]...))
+	}
+}
