@@ -121,6 +121,8 @@ func (o *oldServer) serve(conn net.Conn) {
 			queued = nil
 		case queued != nil:
 			queued = append(queued, args)
+		case args[0] == "PSYNC" && o.replies["PSYNC"] != "":
+			reply = o.replies["PSYNC"]
 		case args[0] == "PSYNC":
 			reply = o.sync(args)
 			o.replica = conn
@@ -152,6 +154,8 @@ func (o *oldServer) execute(data *redis.Conn, args []string) string {
 		return reply
 	}
 	switch command {
+	case "COMMAND INFO":
+		return "*1\r\n*0\r\n" // no command is renamed
 	case "REPLCONF ACK":
 		return ""
 	case "REPLCONF capa", "CLIENT PAUSE", "CLIENT UNPAUSE":

@@ -157,3 +157,28 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		}
 	})
 }
+
+func TestLead_EndsIfItsUserMayNotReadTheKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		if _, err := node.Do(t.Context(), "ACL", "SETUSER", "shop", "on", ">secret", "~shop:*", "+@read"); err != nil {
+			t.Fatal(err)
+		}
+		db := inprocess.Open(t, client.Options{Addresses: []string{node.Address}, Username: "shop", Password: "secret"})
+		l, err := bubble.Listen(t, "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var replica sync.WaitGroup
+		defer replica.Wait()
+		defer cancel()
+		replica.Go(func() {
+			_, _ = (&redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String()}).Sync(ctx, "", 0)
+		})
+		err = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: t.Logf})
+		if !errors.Is(err, client.ErrPermission) {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}

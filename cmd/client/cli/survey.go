@@ -75,7 +75,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		all.Needed += r.Needed
 		all.Copying += r.Copying
 	}
-	if len(shards) > 1 && !a.json {
+	if len(shards) > 1 && !a.json && all.Keys >= 0 {
 		fmt.Fprintf(a.env.Out,
 			"The whole cluster has %s. VegaDB needs about %s for them, "+
 				"on each node that has all of them, and the first copy takes %s.\n",
@@ -89,7 +89,11 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 
 func (a *app) printSurvey(r *survey.Report) {
 	out, s := a.env.Out, a.outStyle()
-	fmt.Fprintf(out, "%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
+	if r.Keys < 0 {
+		fmt.Fprintln(out, r.Program+", which does not count its keys")
+	} else {
+		fmt.Fprintf(out, "%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
+	}
 	if r.Sampled > 0 {
 		fmt.Fprintf(out,
 			"VegaDB needs about %s for the same data on each node that has all of it. "+

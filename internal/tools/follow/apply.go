@@ -311,10 +311,7 @@ func (f *Follower) unitFailed(x *failure) error {
 }
 
 // isRefusal reports whether VegaDB has replied with an error.
-func isRefusal(err error) bool {
-	_, refused := errors.AsType[resp.ServerError](err)
-	return refused
-}
+func isRefusal(err error) bool { return errors.As(err, new(resp.ServerError)) }
 
 // isRepetition reports whether a FUNCTION command has failed only because an interrupted Run has
 // executed it already.

@@ -118,7 +118,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		args, n, err := c.parser.Next(c.block, c.slab)
 		switch {
 		case err != nil:
-			return r, false, fmt.Errorf("the old server's commands at offset %d: %w", c.offset, err)
+			return r, false, cannotFollow(fmt.Errorf("its commands at offset %d: %w", c.offset, err))
 		case n == 0:
 			if ok, err := c.receive(wait); !ok || err != nil {
 				return r, false, err

@@ -69,7 +69,7 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 
 // raise changes the settings.
 func (f *Fence) raise() error {
-	lag, err := configValue(f.conn, "min-replicas-max-lag")
+	lag, err := f.conn.Setting("min-replicas-max-lag")
 	if err == nil && lag == "0" {
 		err = f.set("min-replicas-max-lag", defaultLag)
 	}
@@ -81,7 +81,7 @@ func (f *Fence) raise() error {
 
 // set changes a setting, and reads it back: a proxy may answer OK and do nothing.
 func (f *Fence) set(name, value string) error {
-	before, err := configValue(f.conn, name)
+	before, err := f.conn.Setting(name)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (f *Fence) set(name, value string) error {
 	if err != nil {
 		return err
 	}
-	now, err := configValue(f.conn, name)
+	now, err := f.conn.Setting(name)
 	if err == nil && now != value {
 		err = fmt.Errorf("%s is still %s", name, now)
 	}
@@ -111,15 +111,4 @@ func (f *Fence) lift() error {
 		}
 	}
 	return nil
-}
-
-func configValue(c *redis.Conn, name string) (string, error) {
-	v, err := c.Do("CONFIG", "GET", name)
-	if err != nil {
-		return "", err
-	}
-	if len(v.Elements) != 2 {
-		return "", fmt.Errorf("the server has no setting %s", name)
-	}
-	return string(v.Elements[1].Bulk), nil
 }

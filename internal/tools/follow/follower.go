@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -121,6 +122,19 @@ type fatalError struct{ error }
 
 func (e fatalError) Unwrap() error { return e.error }
 
+// sourceError returns an error of the old server, as a fatalError if the server will repeat it.
+func sourceError(err error) error {
+	if redis.IsPermanent(err) {
+		return cannotFollow(err)
+	}
+	return err
+}
+
+func cannotFollow(err error) error {
+	return fatalError{fmt.Errorf("the old server cannot be followed: %w; "+
+		"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)}
+}
+
 func (f *Follower) open() (err error) {
 	f.target, err = openTarget(f.ctx, &f.o.Target, &f.status.applied)
 	return err
@@ -136,7 +150,7 @@ func (f *Follower) follow() error {
 	f.status.phase.Store(Connecting)
 	link, err := f.o.Source.Sync(f.ctx, f.id, f.offset)
 	if err != nil {
-		return err
+		return sourceError(err)
 	}
 	defer link.Close()
 	in := newSpool()
@@ -231,8 +245,8 @@ func (f *Follower) maintain() error {
 	}
 	for began := time.Now(); len(f.repairs.wanted) > 0 && began.After(f.pause) && time.Since(began) < fetchBudget; {
 		err := f.repairs.fetch(f.ctx)
-		if errors.Is(err, errMoved) {
-			return err
+		if errors.Is(err, errMoved) || redis.IsPermanent(err) {
+			return sourceError(err)
 		}
 		if err != nil {
 			f.o.Tell("reading keys of the old server: %v", err)

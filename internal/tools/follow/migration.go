@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // Migration runs a Follower for a server, or one for each primary of its cluster.
@@ -135,6 +136,8 @@ func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, erro
 			return now, nil
 		case err == nil:
 			before = now
+		case redis.IsPermanent(err):
+			return nil, cannotFollow(err)
 		case time.Since(told) > 10*time.Second && ctx.Err() == nil:
 			m.Tell("waiting for the old cluster: %v", err)
 			told = time.Now()

@@ -14,7 +14,7 @@ import (
 )
 
 // copySnapshot loads the snapshot at the start of a link into VegaDB. It returns what was read behind it.
-func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, err error) {
+func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err error) {
 	if err := f.makeRoom(); err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 			f.omitOther("%v", err)
 		}
 	}
-	if err := loader.Load(f.ctx, &noting{snapshot, f}, o, &f.Progress); err != nil {
+	if err := loader.Load(f.ctx, &noting{snapshot, f, in}, o, &f.Progress); err != nil {
 		return nil, err
 	}
 	rest = snapshot.Ahead()
@@ -160,7 +160,8 @@ func (f *Follower) scanExpiries() error {
 // noting passes records on and notes when they expire. It leaves out the keys of other nodes' slots.
 type noting struct {
 	*loader.RDBReader
-	f *Follower
+	f  *Follower
+	in *spool
 }
 
 func (n *noting) Read(r *loader.Record) error {
@@ -168,8 +169,11 @@ func (n *noting) Read(r *loader.Record) error {
 	for err == nil && n.f.o.Slots != nil && n.f.foreign(placeOf(r.Key)) {
 		err = n.RDBReader.Read(r)
 	}
-	if err != nil {
+	switch {
+	case err == io.EOF, err != nil && n.in.exhausted, errors.Is(err, rdb.ErrImporting):
 		return err
+	case err != nil: // the connection is not the cause, so each further snapshot would fail, too
+		return fatalError{err}
 	}
 	if at := n.Soonest(); at != 0 {
 		n.f.expiries.store(placeOf(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))

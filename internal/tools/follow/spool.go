@@ -21,6 +21,8 @@ type spool struct {
 	read, at int64    // offsets of the next read and write in file
 	err      error    // of the writer
 
+	exhausted bool // Read has returned an error; only the reader uses it
+
 	arrived chan struct{} // has an element if something was written or the writer has ended
 }
 
@@ -97,6 +99,7 @@ func (s *spool) take(p []byte) (n int, err error) {
 func (s *spool) Read(p []byte) (int, error) {
 	for {
 		if n, err := s.readWithin(p, time.Second); n > 0 || err != nil {
+			s.exhausted = err != nil
 			return n, err
 		}
 	}

@@ -76,7 +76,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
 	t.ahead = seconds*1000 + micros/1000 - nowMs()
 	t.maxValue = 1 << 10 // the lowest setting
-	if limit, err := configValue(conn, "proto-max-bulk-len"); err == nil {
+	if limit, err := conn.Setting("proto-max-bulk-len"); err == nil {
 		n, _ := strconv.Atoi(limit)
 		t.maxValue = max(t.maxValue, n)
 	}

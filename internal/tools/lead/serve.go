@@ -2,6 +2,7 @@ package lead
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -28,15 +29,17 @@ type Options struct {
 	Functions func(context.Context) ([]byte, error)
 }
 
-// Serve accepts replicas until ctx ends.
+// Serve accepts replicas until ctx ends, or until VegaDB refuses the user of Options.Client.
 func Serve(ctx context.Context, l net.Listener, o Options) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {
 		conn, err := l.Accept()
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 		if err != nil {
 			return err
@@ -46,6 +49,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			err := r.serve(ctx)
 			switch {
 			case ctx.Err() != nil || !r.synced:
+			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
+				cancel(err) // each replica would connect again for ever
 			case err == io.EOF: // not errors.Is: the feed can fail with an EOF from VegaDB
 				o.Tell("replica %s has disconnected", conn.RemoteAddr())
 			default:
@@ -95,10 +100,7 @@ func (r *replica) serve(ctx context.Context) error {
 			}
 			got, err := r.conn.Read(buf[len(buf):cap(buf)])
 			if err != nil {
-				if ctx.Err() == nil {
-					return err
-				}
-				return errors.Join(context.Cause(ctx), err)
+				return cmp.Or(context.Cause(ctx), err) // the end of ctx closes the connection
 			}
 			buf = buf[:len(buf)+got]
 			continue

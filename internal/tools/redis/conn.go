@@ -146,6 +146,27 @@ func (c *Conn) Answer() (v resp.Value, err error) {
 	return v, cmp.Or(c.SetDeadline(time.Time{}), v.Err())
 }
 
+// Setting returns the value of a setting.
+func (c *Conn) Setting(name string) (string, error) {
+	v, err := c.Do("CONFIG", "GET", name)
+	if len(v.Elements) != 2 {
+		return "", cmp.Or(err, fmt.Errorf("the server has no setting %s", name))
+	}
+	return string(v.Elements[1].Bulk), nil
+}
+
+// Modules returns the arguments of each module, by its name.
+func (c *Conn) Modules() (map[string][]resp.Value, error) {
+	list, err := c.Do("MODULE", "LIST")
+	modules := map[string][]resp.Value{}
+	for _, m := range list.Elements {
+		if n := len(m.Elements); n > 1 { // the name is the first field, and the arguments the last
+			modules[string(m.Elements[1].Bulk)] = m.Elements[n-1].Elements
+		}
+	}
+	return modules, err
+}
+
 // RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen
 // yet, and adds them to seen.
 func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error) {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // Link is a connection on which a server sends its data and writes, as to a replica.
@@ -39,13 +41,22 @@ func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, erro
 	return l, nil
 }
 
+// CheckFollowable returns an error if the server refuses replicas, or if a replica would create other
+// Bloom filters. It tells the server what a Link understands, and changes nothing else.
+func (c *Conn) CheckFollowable() error {
+	// eof: snapshots with a mark at their end; psync2: histories that continue on another server
+	// after a failover
+	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
+		return fmt.Errorf("REPLCONF: %w", err)
+	}
+	return c.checkBloomDefaults()
+}
+
 func (l *Link) begin() error {
 	if _, err := l.Do("PING"); err != nil {
 		return err
 	}
-	// eof: snapshots with a mark at their end; psync2: histories that continue on another server
-	// after a failover
-	if _, err := l.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
+	if err := l.CheckFollowable(); err != nil {
 		return err
 	}
 	// Valkey 9 has hashes whose fields expire. It ends the connection to a replica that cannot have
@@ -72,19 +83,16 @@ func (l *Link) begin() error {
 	case len(words) == 3 && words[0] == "+FULLRESYNC":
 		l.Full, l.ID = true, words[1]
 		l.Offset, err = strconv.ParseInt(words[2], 10, 64)
-		if err != nil {
-			return fmt.Errorf("the server answered PSYNC with %.80q", answer)
+		if err == nil {
+			return l.snapshot()
 		}
-		return l.snapshot()
 	case len(words) > 0 && words[0] == "+CONTINUE":
 		if len(words) > 1 {
 			l.ID = words[1]
 		}
 		return nil
-	case strings.HasPrefix(answer, "-"):
-		return fmt.Errorf("the server refused to send its data: %s", answer[1:])
 	}
-	return fmt.Errorf("the server answered PSYNC with %.80q", answer)
+	return fmt.Errorf("PSYNC: %w", resp.ServerError(strings.TrimPrefix(answer, "-")))
 }
 
 // snapshot reads how long the snapshot is.

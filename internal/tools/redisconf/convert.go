@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
 // Options are what Convert needs from its caller. All are required.
@@ -137,13 +138,16 @@ var logLevels = map[string]string{
 func (c *converter) convertPlainLines() {
 	for _, line := range c.Lines {
 		value := strings.Join(line.args, " ")
+		isBloomDefault, _ := rdb.IsBloomDefault(line.Name, value)
 		switch name := line.Name; {
 		case name == "unixsocketperm" && value == "0":
 			line.judge(NotNeeded, "0 sets no permissions; unix-socket-mode allows only the owner by default")
-		case strings.HasPrefix(name, "stream-idmp-") && value == "100":
+		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:
 			line.judge(NotNeeded, "it is the default")
 		case strings.HasPrefix(name, "stream-idmp-"):
 			line.judge(NotPossible, "XCFGSET sets it for each stream")
+		case strings.HasPrefix(name, "bf-"):
+			line.judge(NotPossible, fixedBloomDefaults)
 		case slices.Contains(sameMeaning, name):
 			c.take(line, name, value)
 		case name == "loglevel":
@@ -186,12 +190,12 @@ func judgeModule(line *Line) {
 		file = strings.ToLower(filepath.Base(line.args[0]))
 	}
 	switch {
-	case strings.Contains(file, "json"):
-		line.judge(NotNeeded, "JSON is built in")
-	case strings.Contains(file, "bloom"):
-		line.judge(NotNeeded, "Bloom filters (BF.*) are built in, but not the other probabilistic types")
-	default:
+	case !strings.Contains(file, "json") && !strings.Contains(file, "bloom"):
 		line.judge(NotPossible, "VegaDB loads no modules")
+	case len(line.args) > 1:
+		line.judge(NotPossible, "JSON and Bloom filters are built in, but take no arguments; "+fixedBloomDefaults)
+	default:
+		line.judge(NotNeeded, "JSON and Bloom filters (BF.*) are built in, but not the other probabilistic types")
 	}
 }
 

@@ -61,6 +61,8 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},
 		{"daemonize no;daemonize yes;logfile '';replicaof a 1;repl-timeout 3", local, "-!-!-", ""},
 		{"loadmodule /m/rejson.so;loadmodule /m/redisearch.so;loglevel warning", local + " log-level=warn", "-!t", ""},
+		{"loadmodule redisbloom.so;loadmodule redisbloom.so ERROR_RATE 0.0001;loadmodule rejson.so a 1", local, "-!!", ""},
+		{"bf-error-rate 0.010;bf-initial-size 100;bf-initial-size 5;bf-expansion-factor 0", local, "--!!", ""},
 		{"proto-max-bulk-len 512mb", local + " max-value-bytes=512MiB max-query-bytes=524352KiB output-limit=524352KiB buffer-limit=2GiB", "t", ""},
 		{"client-output-buffer-limit pubsub 32mb 8mb 60;client-output-buffer-limit normal 1gb 0 0", local + " output-limit=1GiB", "-t", ""},
 

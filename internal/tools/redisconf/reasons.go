@@ -10,6 +10,8 @@ import (
 const (
 	useCluster = "nodes replicate with Raft: start them with join (docs/cluster.md)"
 	useStderr  = "the log goes to standard error: let the service manager keep it"
+
+	fixedBloomDefaults = "BF.ADD has fixed defaults: create other filters with BF.RESERVE"
 )
 
 // withoutCounterpart has the directives that do something which VegaDB cannot, unless they are off. Read only.

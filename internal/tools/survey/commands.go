@@ -24,10 +24,13 @@ var different = map[string]string{
 
 // renamed looks for commands that rename-command has changed or removed.
 func (s *survey) renamed() error {
+	if s.info["vegadb_version"] != "" {
+		return nil // it renames nothing, and is followed without PSYNC
+	}
 	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it",
 		"follow or the switch-over needs it"
 	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config",
-		needed}, {"client", needed}, {"dump", needed}} {
+		needed}, {"client", needed}, {"dump", needed}, {"psync", "the server cannot be followed, so load its snapshot (docs/migrate.md)"}} {
 		answer, err := s.c.Do("COMMAND", "INFO", c[0])
 		if err != nil {
 			return fmt.Errorf("renamed commands (%w)", err)

@@ -25,7 +25,7 @@ type keyCheck struct {
 
 // allKeys checks the type and size of every key.
 func (s *survey) allKeys(maxValue int64) error {
-	if maxValue == 0 {
+	if maxValue == 0 || s.report.Keys < 0 {
 		s.differs("not checked: the types and sizes of all keys")
 		return nil
 	}

@@ -18,7 +18,7 @@ const sampleBatch = 200
 // sample looks at random keys, and stores them in a table.
 func (s *survey) sample(ctx context.Context, size int) error {
 	r := &s.report
-	if r.Keys == 0 {
+	if r.Keys <= 0 {
 		return nil
 	}
 	if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {

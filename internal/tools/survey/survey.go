@@ -15,7 +15,7 @@ import (
 // Report is the result of Take.
 type Report struct {
 	Program string `json:"program"` // with its version
-	Keys    int64  `json:"keys"`
+	Keys    int64  `json:"keys"`    // -1: the server does not count them
 	// Memory is what the server uses for its data, and Needed what VegaDB will need on each node
 	// that has all of it, both in bytes.
 	Memory int64 `json:"memory"`
@@ -77,11 +77,17 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	}
 	r := &s.report
 	r.Program = "Redis " + s.info["redis_version"]
-	if v := s.info["valkey_version"]; v != "" {
-		r.Program = "Valkey " + v
+	for _, name := range []string{"Valkey", "Kvrocks"} {
+		if v := s.info[strings.ToLower(name)+"_version"]; v != "" {
+			r.Program = name + " " + v
+		}
 	}
 	r.Memory = s.number("used_memory_dataset")
 	s.databases()
+	if err := c.CheckFollowable(); redis.IsPermanent(err) {
+		s.missing("the server cannot be followed: %v; "+
+			"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)
+	}
 	used := s.commands()
 	s.role()
 	keys := func() error { return s.allKeys(o.MaxValueBytes) }
@@ -91,6 +97,7 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 			r.Differs = append(r.Differs, "not checked: "+err.Error())
 		}
 	}
+	slices.Sort(r.Differs)
 	return r, s.sample(ctx, o.Sample)
 }
 
@@ -130,6 +137,11 @@ func (s *survey) databases() {
 			s.missing("database %d has %d keys, and VegaDB has the databases 0 to %d", db, keys, database.Count-1)
 		}
 	}
+	// Kvrocks counts its keys only on request, and shows 0 or an old number until then.
+	key, _ := s.c.Do("RANDOMKEY")
+	if s.info["kvrocks_version"] != "" || s.report.Keys == 0 && key.Kind == '$' && !key.Null {
+		s.report.Keys = -1
+	}
 	if used > 1 {
 		s.works("%d databases; only the first one at the Redis Cluster port", used)
 	}
@@ -145,16 +157,13 @@ func (s *survey) role() {
 
 // modules looks for the modules whose values VegaDB does not have.
 func (s *survey) modules() error {
-	answer, err := s.c.Do("MODULE", "LIST")
+	modules, err := s.c.Modules()
 	if err != nil {
-		return fmt.Errorf("modules (%w)", err)
+		return fmt.Errorf("modules and their arguments (%w)", err)
 	}
-	for _, m := range answer.Elements {
-		for i := 0; i+1 < len(m.Elements); i += 2 {
-			if string(m.Elements[i].Bulk) == "name" && string(m.Elements[i+1].Bulk) != "ReJSON" {
-				s.differs("VegaDB lacks the module %s; this matters only if you use its commands or values",
-					m.Elements[i+1].Bulk)
-			}
+	for name := range modules {
+		if name != "ReJSON" && name != "bf" {
+			s.differs("VegaDB lacks the module %s; this matters only if you use its commands or values", name)
 		}
 	}
 	return nil
@@ -205,14 +214,11 @@ func (s *survey) settings() error {
 			}
 		},
 	} {
-		answer, err := s.c.Do("CONFIG", "GET", name)
+		value, err := s.c.Setting(name)
 		if err != nil {
-			return fmt.Errorf("settings (%w)", err)
+			return fmt.Errorf("settings, also the defaults of Bloom filters (%w)", err)
 		}
-		if len(answer.Elements) == 2 {
-			look(string(answer.Elements[1].Bulk))
-		}
+		look(value)
 	}
-	slices.Sort(s.report.Differs)
 	return nil
 }

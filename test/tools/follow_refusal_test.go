@@ -1,0 +1,114 @@
+package tools
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/tools/survey"
+)
+
+// followUntilRetry returns the error that ends a Follower, or the message with which it would try again.
+func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
+	ctx, cancel := context.WithCancel(vega.Context())
+	defer cancel()
+	err := follow.New(follow.Options{
+		Source: old.Server, Target: redis.Server{Address: vega.address, Timeout: old.Timeout},
+		Client: vega.db, Replace: true, Load: loader.LoadOptions{Store: loader.StoreIn(vega.db, false)},
+		Tell: func(format string, args ...any) {
+			if strings.Contains(format, "trying again") || strings.HasPrefix(format, "reading keys") {
+				text, retries = fmt.Sprintf(format, args...), true
+				cancel()
+			}
+		},
+	}).Run(ctx)
+	if retries {
+		return text, true
+	}
+	return err.Error(), false
+}
+
+func snapshotReply(file string) string {
+	return fmt.Sprintf("+FULLRESYNC history 0\r\n$%d\r\n%s", len(file), file)
+}
+
+func bloomModule(args string) string {
+	return "*1\r\n*8\r\n" + bulk("name") + bulk("bf") + bulk("ver") + ":20612\r\n" + bulk("path") + bulk("bf.so") +
+		bulk("args") + encode([]string{args})
+}
+
+func TestFollow_EndsAtARefusalUnlessItCanPass(t *testing.T) {
+	t.Parallel()
+	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	old, vega := startOld(t), startVega(t)
+	for _, c := range []struct {
+		command, reply, want string
+		retries              bool
+	}{
+		{"PING", "-NOAUTH Authentication required.\r\n", "cannot be followed: NOAUTH", false},
+		{"REPLCONF capa", "-ERR unknown option\r\n", "cannot be followed: REPLCONF: ERR unknown option", false},
+		{"PSYNC", "-ERR unknown command 'PSYNC'\r\n", "load a snapshot", false},
+		{"PSYNC", "-NOPERM no permissions to run 'psync'\r\n", "PSYNC: NOPERM", false},
+		{"PSYNC", "+OK\r\n", "cannot be followed: PSYNC: +OK", false},
+		{"PSYNC", snapshotReply("REDIS0099" + end), "version 99", false},
+		{"PSYNC", snapshotReply("REDIS0012\x6b\x28" + end), "record type 107", false},
+		{"PSYNC", snapshotReply("REDIS0012\xfe\x10\x00\x01k\x01v" + end), "database 16", false},
+		{"PSYNC", snapshotReply("REDIS0012"+end) + "*x\r\n", "its commands at offset 0", false},
+		{"CONFIG GET", encode([]string{"bf-initial-size 100 bf-error-rate 0.0001"}), "bf-error-rate 0.0001", false},
+
+		{"PING", "-LOADING Redis is loading the dataset in memory\r\n", "LOADING", true},
+		{"PING", "-ERR max number of clients reached\r\n", "max number", true},
+		{"CONFIG GET", "-BUSY Redis is busy running a script.\r\n", "BUSY", true},
+		{"PSYNC", "-NOMASTERLINK Can't SYNC while not connected with my master\r\n", "NOMASTERLINK", true},
+		{"PSYNC", "-ERR BGSAVE failed, replication can't continue\r\n", "BGSAVE", true},
+		{"PSYNC", snapshotReply("VALKEY080\xf3"), "importing slots", true},
+	} {
+		old.answerWith(c.command, c.reply)
+		if text, retries := followUntilRetry(old, vega); retries != c.retries || !strings.Contains(text, c.want) {
+			t.Errorf("%q: %s (tries again: %v)", c.reply, text, retries)
+		}
+		old.mu.Lock()
+		clear(old.replies)
+		old.mu.Unlock()
+	}
+}
+
+func TestFollow_EndsIfItMayNotFetchAKey(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	old.answerWith("PSYNC", snapshotReply("REDIS0004\xff")+encode([]string{"SORT l STORE l"}))
+	old.answerWith("DUMP l", "-NOPERM no permissions to run 'dump'\r\n")
+	if text, retries := followUntilRetry(old, startVega(t)); retries || !strings.Contains(text, "NOPERM") {
+		t.Errorf("%s (tries again: %v)", text, retries)
+	}
+}
+
+func TestSurvey_NamesWhatEndsFollowing(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		replies []string // commands and their replies in turn
+		keys    int64
+		missing string
+	}{
+		{[]string{"INFO server", bulk("kvrocks_version:2.14.0\r\n"), "REPLCONF capa", "-ERR unknown option\r\n"},
+			-1, "cannot be followed"},
+		{[]string{"INFO server", bulk(""), "INFO keyspace", bulk(""), "COMMAND INFO", "*1\r\n*-1\r\n"}, -1, "PSYNC is renamed"},
+		{[]string{"CONFIG GET", encode([]string{"bf-expansion-factor 4"})}, 1, "bf-expansion-factor 4"},
+		{[]string{"CONFIG GET", "*0\r\n", "MODULE LIST", bloomModule("CF_MAX_EXPANSIONS 4 INITIAL_SIZE 400")},
+			1, "INITIAL_SIZE 400"},
+	} {
+		old := startOld(t)
+		old.write("SET k v")
+		for i := 0; i < len(c.replies); i += 2 {
+			old.answerWith(c.replies[i], c.replies[i+1])
+		}
+		r, err := survey.Take(t.Context(), old.Server, survey.Options{MaxValueBytes: 1024})
+		if err != nil || r.Keys != c.keys || !strings.Contains(fmt.Sprint(r.Missing), c.missing) {
+			t.Errorf("%q: %+v, %v", c.replies, r, err)
+		}
+	}
+}
