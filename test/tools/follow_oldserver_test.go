@@ -231,6 +231,10 @@ func (m *move) follow() {
 		running.Wait()
 	}
 	m.Cleanup(m.stop)
+	m.await(func() bool { // the state below may be that of an earlier Migration
+		all := migration.Followers()
+		return len(all) > 0 && all[0].Status().Phase == follow.Following
+	})
 	for _, shard := range shards {
 		m.await(func() bool {
 			_, err := m.db.Get(ctx, follow.StateKey(&shard.Server))
