@@ -42,7 +42,7 @@ func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)
-		damaged := []byte("vegadb-data 1\nnode of somebody else\n")
+		damaged := []byte("vega-directory 1\nnode of somebody else\n")
 		f, err := w.FS.Create("d/VEGA")
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -198,7 +199,7 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 	id := strings.Repeat("ab", 16)
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
-		return sealText("vegadb-data 1\n" + strings.Join(lines, "\n") + "\n")
+		return sealText("vega-directory 1\n" + strings.Join(lines, "\n") + "\n")
 	}
 	when := "joined 2026-01-02T03:04:05Z"
 	for _, good := range []string{text(full...), text(append(full, when)...)} {
@@ -219,12 +220,20 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 		"joined twice":     text(append(full, when, when)...),
 		"joined never":     text(append(full, "joined 0001-01-01T00:00:00Z")...),
 		"joined in words":  text(append(full, "joined today")...),
-		"version zero":     sealText("vegadb-data 0\n" + strings.Join(full, "\n") + "\n"),
+		"version zero":     sealText("vega-directory 0\n" + strings.Join(full, "\n") + "\n"),
 		"another file":     sealText("vegadb-floors 1\n"),
-		"a strange number": sealText("vegadb-data one\n"),
+		"a strange number": sealText("vega-directory one\n"),
 		"nothing":          sealText(""),
 	} {
 		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestManifest_OfADevelopmentBuildIsRefused(t *testing.T) {
+	for _, name := range []string{"vega-data", "vegadb-data"} {
+		if _, err := decodeManifest("VEGA", sealText(name+" 1\n")); !errors.Is(err, version.ErrDevelopmentFormat) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -400,7 +409,7 @@ func FuzzManifest(f *testing.F) {
 	recovered := m
 	recovered.Former = ID{2}
 	f.Add(recovered.encode())
-	f.Add(sealText("vegadb-data 4\n"))
+	f.Add(sealText("vega-directory 4\n"))
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, text := range []string{s, sealText(s)} {
 			m, err := decodeManifest("VEGA", text)

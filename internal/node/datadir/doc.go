@@ -41,7 +41,7 @@
 // VEGA and FLOORS are text files with "key value" lines, which people can read. The last line has the
 // CRC-32C of everything before it, which detects any flipped bit:
 //
-//	vegadb-data 1
+//	vega-directory 1
 //	node 6f1c0a5e0d9b4c7795d2a3c4e5f60718
 //	cluster 0b7d3f1e9a8c4d6fb1a2c3d4e5f60718
 //	partitions 64

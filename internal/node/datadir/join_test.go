@@ -20,7 +20,7 @@ func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	}
 	check(t, d.Close())
 	text := string(readAll(t, fs, testDir+"/VEGA"))
-	if !strings.HasPrefix(text, "vegadb-data 1\n") || !strings.Contains(text, "\njoined 2026-01-02T03:04:05Z\n") {
+	if !strings.HasPrefix(text, "vega-directory 1\n") || !strings.Contains(text, "\njoined 2026-01-02T03:04:05Z\n") {
 		t.Errorf("the manifest is\n%s", text)
 	}
 	// Joining again, and starting without --join, find what is there.
@@ -40,7 +40,7 @@ func TestJoin_DirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	defer d.Close()
-	if text := string(readAll(t, fs, testDir+"/VEGA")); !strings.HasPrefix(text, "vegadb-data 1\n") || strings.Contains(text, "joined") {
+	if text := string(readAll(t, fs, testDir+"/VEGA")); !strings.HasPrefix(text, "vega-directory 1\n") || strings.Contains(text, "joined") {
 		t.Errorf("the manifest is\n%s", text)
 	}
 	if !d.Joined.IsZero() || d.Clustered() {

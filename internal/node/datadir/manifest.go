@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	manifestName = "vegadb-data"
+	manifestName = "vega-directory"
 
 	// MaxPartitions is the number of slots, because a partition has at least one slot.
 	MaxPartitions = 16384
@@ -69,7 +69,8 @@ func (m *Manifest) encode() string {
 
 func decodeManifest(path, text string) (Manifest, error) {
 	var m Manifest
-	if strings.HasPrefix(text, "vega-data ") {
+	// Some commands in the logs of these builds had other effects, such as JSON.DEL of the last member.
+	if strings.HasPrefix(text, "vega-data ") || strings.HasPrefix(text, "vegadb-data ") {
 		return m, version.ErrDevelopmentFormat
 	}
 	lines, err := openText(path, text, manifestName)

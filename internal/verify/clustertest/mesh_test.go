@@ -34,7 +34,7 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 		}
 	}()
 	n := &Node{Number: number, Peer: l.Addr().String(), dataDir: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(n.dataDir, "VEGA"), []byte("vegadb-data 1\nnode "+identity(number)+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(n.dataDir, "VEGA"), []byte("vega-directory 1\nnode "+identity(number)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if advertised, err = m.advertise(n); err != nil {
