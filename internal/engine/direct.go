@@ -52,7 +52,7 @@ type write struct {
 	ticket *keyqueue.Ticket
 	// tracker is told of the written keys, for a client with a cache; may be nil.
 	tracker request.Tracker
-	written []writtenKey
+	written [][]byte
 
 	encoder encoder
 }
@@ -70,11 +70,6 @@ type item struct {
 	from, to int // the reply is replies.Buf[from:to]
 }
 
-type writtenKey struct {
-	key       []byte
-	partition *node.Partition
-}
-
 // writes has those that outlive Execute, or have several items.
 var writes = sync.Pool{New: func() any { return new(write) }}
 
@@ -88,7 +83,7 @@ func (c *Conn) write(r *request.Request, out *request.Reply) (pending bool) {
 	w := c.newWrite(r, out)
 	parts, err := w.encode(r)
 	if r.Tracker != nil {
-		w.noteWritten(r)
+		w.tracker, w.written = r.Tracker, r.WrittenKeys()
 	}
 	return w.run(r, parts, err)
 }

@@ -319,27 +319,14 @@ func (w *write) writeBatch() {
 	out.W.Buf = body
 }
 
-// noteWritten remembers the keys of all writes for a client with a cache.
-func (w *write) noteWritten(r *request.Request) {
-	w.tracker = r.Tracker
-	for _, c := range r.Commands {
-		if c.Spec.Kind != command.KindWrite {
-			continue
-		}
-		keys := c.Spec.KeysOf(c.Args)
-		for i := range keys.Len() {
-			key := keys.At(i)
-			w.written = append(w.written, writtenKey{bytes.Clone(key), w.conn.engine.Partition(key)})
-		}
-	}
-}
-
 // reportWritten tells the tracker in which log entries the keys were written.
 func (w *write) reportWritten() {
-	for _, k := range w.written {
+	e := w.conn.engine
+	for _, key := range w.written {
+		partition := e.Partition(key)
 		for i := range w.sinks {
-			if s := &w.sinks[i]; s.partition == k.partition {
-				w.tracker.Wrote(k.key, w.conn.engine.Node.VersionOffset().Version(s.index))
+			if s := &w.sinks[i]; s.partition == partition && s.index != 0 {
+				w.tracker.Wrote(key, e.Node.VersionOffset().Version(s.index))
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package request
 import (
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -118,12 +119,29 @@ type Caller struct {
 // Tracker is told the keys of a request before its reply is complete. It is safe for concurrent use.
 type Tracker interface {
 	Read(key []byte)
-	// ReadUnknown reports that the request may have read keys that are not known.
-	ReadUnknown()
+	// UsedUnknown reports that the request may have read or written keys that are not known.
+	UsedUnknown()
 	// Wrote reports a write in the log entry with this index; 0: the index is not known.
 	Wrote(key []byte, index uint64)
-	// NeedsIndexes reports whether the indexes for Wrote are worth a later reply (NOLOOP).
-	NeedsIndexes() bool
+}
+
+// MayChange reports whether a command may change the key with the index i. The sources of
+// SUNIONSTORE and COPY are keys of a write that it does not change.
+func (c *Command) MayChange(i int) bool {
+	return c.Spec.Kind == command.KindWrite && !strings.HasPrefix(c.Spec.FlagsOfKey(c.Args, i), "RO")
+}
+
+// WrittenKeys returns copies of the keys that the commands may change, without those of scripts.
+func (r *Request) WrittenKeys() (written [][]byte) {
+	for _, c := range r.Commands {
+		keys := c.Spec.KeysOf(c.Args)
+		for i := range keys.Len() {
+			if c.MayChange(i) {
+				written = append(written, slices.Clone(keys.At(i)))
+			}
+		}
+	}
+	return written
 }
 
 // TrackReads reports the keys of all commands that only read.

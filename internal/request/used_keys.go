@@ -11,26 +11,21 @@ import (
 // maxUsedKeysBytes limits a list of used keys, so that it fits into the frame beside any reply.
 const maxUsedKeysBytes = 256 << 10
 
-// UsedKeys is the Tracker of a script that a proxy has sent for a client with a cache (the flag
+// UsedKeys is the Tracker of a job that a proxy has sent for a client with a cache (the flag
 // wire.CommandUsedKeys). The keys return to the proxy as one more RESP value after the reply:
 //
 //	[[key that was read ...] [key that was written, index of its log entry ...]]
 type UsedKeys struct {
-	needsIndexes bool
-
 	mu      sync.Mutex
 	read    map[string]struct{}
 	written map[string]uint64
 	bytes   int // above maxUsedKeysBytes: the list is incomplete
 }
 
-// NewUsedKeys returns an empty list. For needsIndexes, see Tracker.
-func NewUsedKeys(needsIndexes bool) *UsedKeys {
-	return &UsedKeys{needsIndexes: needsIndexes, read: map[string]struct{}{}, written: map[string]uint64{}}
+// NewUsedKeys returns an empty list.
+func NewUsedKeys() *UsedKeys {
+	return &UsedKeys{read: map[string]struct{}{}, written: map[string]uint64{}}
 }
-
-// NeedsIndexes implements Tracker.
-func (u *UsedKeys) NeedsIndexes() bool { return u.needsIndexes }
 
 // grow adds the size of a key, and reports whether there is room. u.mu is held.
 func (u *UsedKeys) grow(key []byte) bool {
@@ -48,8 +43,8 @@ func (u *UsedKeys) Read(key []byte) {
 	}
 }
 
-// ReadUnknown implements Tracker.
-func (u *UsedKeys) ReadUnknown() {
+// UsedUnknown implements Tracker.
+func (u *UsedKeys) UsedUnknown() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.bytes += maxUsedKeysBytes + 1
@@ -64,11 +59,12 @@ func (u *UsedKeys) Wrote(key []byte, index uint64) {
 	}
 }
 
-// AppendTo appends the list. It appends nothing if the list is incomplete.
+// AppendTo appends the list. It appends null if the list is incomplete.
 func (u *UsedKeys) AppendTo(w *resp.Writer) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.bytes > maxUsedKeysBytes {
+		w.NullArray()
 		return
 	}
 	w.Array(2)
@@ -84,7 +80,7 @@ func (u *UsedKeys) AppendTo(w *resp.Writer) {
 }
 
 // ReportUsedKeys passes the result of UsedKeys.AppendTo to a Tracker. Without a valid list, any key
-// may have been read.
+// may have been used.
 func ReportUsedKeys(list []byte, to Tracker) {
 	valid := true
 	next := func() (r resp.Reply) {
@@ -109,6 +105,6 @@ func ReportUsedKeys(list []byte, to Tracker) {
 		}
 	}
 	if !valid {
-		to.ReadUnknown()
+		to.UsedUnknown()
 	}
 }

@@ -3,7 +3,9 @@ package embedded
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
@@ -193,4 +195,73 @@ func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 			t.Errorf("%q, although k itself has not changed", before)
 		}
 	}
+}
+
+// ownWrites change the key @k, which holds a list before. The other keys are in other partitions.
+var ownWrites = []string{
+	"RPUSH @k x", "MSET @1 1 @k 1 @2 1", "DEL @1 @k @2", "RENAME @k @renamed",
+	"SORT @source ALPHA STORE @k", "SORT @source BY @weight* STORE @k", "COPY @source @k REPLACE",
+	"BLPOP @k 0", "BLPOP @empty @k 0", "BLMOVE @source @k LEFT LEFT 0",
+	"MULTI\r\nDEL @k\r\nEXEC", "MULTI\r\nSET @1 1\r\nDEL @k\r\nSET @2 1\r\nEXEC",
+	`EVAL "redis.call('DEL', '@k')" 0`, `EVAL "redis.call('MSET', KEYS[1], 1, '@k', 1)" 1 @1`,
+}
+
+func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startUnreplicated(t)
+		node := cluster.Nodes()[0].ProxyAddr()
+		writer, round := dialRESP3(t, node), 0
+		for _, addr := range []string{node, inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
+			for mode, want := range map[string]int{"": 1, "OPTIN": 1, "BCAST PREFIX @k": 1, "NOLOOP": 0} {
+				for _, write := range ownWrites {
+					round++
+					named := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
+					writer.ask(named("RPUSH @k a"))
+					writer.ask(named("RPUSH @source b"))
+					time.Sleep(time.Second) // of the simulated clock: these changes have reached all nodes
+					c := dialRESP3(t, addr, named("CLIENT TRACKING ON "+mode))
+					if mode == "OPTIN" {
+						c.ask("CLIENT CACHING YES")
+					}
+					c.ask(named("EXISTS @k"))
+					c.conn.Send(named(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
+					got := c.until("end")
+					own := named("invalidate @k")
+					if at := slices.Index(got, own); want > 0 && (at < 1 || at != len(got)-3) {
+						t.Errorf("%s, mode %q: %q", write, mode, got)
+					}
+					c.ask(named("EXISTS @k"))
+					time.Sleep(time.Second) // the change itself has arrived, too
+					c.ask("PING")
+					got = append(got, c.pushes...)
+					if n := strings.Count(strings.Join(got, "\n"), "invalidate"); n != want {
+						t.Errorf("%s, mode %q: %d invalidations in %q", write, mode, n, got)
+					}
+					c.conn.Close()
+				}
+			}
+			for _, flush := range []string{"FLUSHALL", "FLUSHDB", `EVAL "redis.call('FLUSHALL')" 0`} {
+				c := dialRESP3(t, addr, "SET flushed 1", "CLIENT TRACKING ON")
+				c.ask("GET flushed")
+				c.conn.Send(flush + "\r\nECHO end")
+				if got := c.until("end"); !strings.Contains(strings.Join(got, " "), "invalidate") {
+					t.Errorf("%s: %q", flush, got)
+				}
+			}
+		}
+	})
+}
+
+func TestClientTracking_OwnWriteWithoutEffectInvalidatesNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := dialRESP3(t, startUnreplicated(t).Nodes()[0].ProxyAddr(), "SET taken 1", "CLIENT TRACKING ON BCAST")
+		for _, write := range []string{"SETNX taken 2", "DEL absent", "LPOP absent", "BLPOP a b c d 0.1", "PING"} {
+			c.ask(write)
+		}
+		if len(c.pushes) > 0 {
+			t.Errorf("%q", c.pushes)
+		}
+	})
 }

@@ -43,7 +43,7 @@ func (b *batch) lookUpSessions() (err error) {
 func (b *batch) prepareEntries() error {
 	parts := b.entries()
 	var indexes []uint64
-	if tracker := b.jobs[0].request.Tracker; len(b.jobs) == 1 && tracker != nil && tracker.NeedsIndexes() {
+	if len(b.jobs) == 1 && b.jobs[0].request.Tracker != nil {
 		indexes = make([]uint64, len(parts))
 	}
 	err := b.ws.view.Commit(parts, b.ws.listed, indexes)

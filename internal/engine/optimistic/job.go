@@ -174,7 +174,7 @@ func (c *Conn) newJob(r *request.Request, at Location) *job {
 // trackerOf returns the receiver of the keys that a request uses; nil: nobody wants them.
 func trackerOf(r *request.Request) request.Tracker {
 	if r.Frame != nil && r.Frame.Op == wire.OpCommand && r.Frame.OpFlags&wire.CommandUsedKeys != 0 {
-		return request.NewUsedKeys(r.Frame.OpFlags&wire.CommandIndexes != 0)
+		return request.NewUsedKeys()
 	}
 	return r.Tracker
 }
@@ -362,7 +362,7 @@ func (j *job) answerWith(r *command.Result) {
 	j.stored = true
 	j.statistics = statistics{}
 	if j.request.Tracker != nil {
-		j.request.Tracker.ReadUnknown() // the first attempt may have read other keys
+		j.request.Tracker.UsedUnknown() // the first attempt may have used other keys
 	}
 }
 

@@ -246,9 +246,11 @@ func (ws *workspace) copyKeys(cmd request.Command) error {
 	keys, write := cmd.Spec.KeysOf(cmd.Args), cmd.Spec.Kind == command.KindWrite
 	for i := range keys.Len() {
 		key := keys.At(i)
-		if write {
+		switch {
+		case ws.caller.Tracker == nil:
+		case cmd.MayChange(i):
 			ws.noteWritten(key)
-		} else if ws.inScript && ws.caller.Tracker != nil {
+		case ws.inScript && !write:
 			ws.caller.Tracker.Read(key)
 		}
 		if ws.direct != nil {
@@ -337,7 +339,7 @@ func (f *finder) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, fo
 
 // noteWritten remembers a key of a write for a client with a cache.
 func (ws *workspace) noteWritten(key []byte) {
-	if ws.caller.Tracker != nil && ws.charge(messageBytes+len(key)) == nil {
+	if ws.charge(messageBytes+len(key)) == nil {
 		ws.job.statistics.written = append(ws.job.statistics.written, bytes.Clone(key))
 	}
 }

@@ -154,7 +154,7 @@ const (
 	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
 	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
 	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
-	// COMMAND: the keys that scripts have used follow the reply. Proxies send it.
+	// COMMAND: the keys that a job has used follow the reply (request.UsedKeys). Proxies send it.
 	CommandUsedKeys uint8 = 1 << 2
 	// COMMAND: VEGA VERSION is for WATCH, and returns tickets for absent keys. Proxies send it.
 	CommandWatch uint8 = 1 << 3
@@ -162,8 +162,6 @@ const (
 	CommandRetry uint8 = 1 << 4
 	// COMMAND: the coordinator executes it, in whatever partitions its keys are. See NeedsCoordinator.
 	CommandAcross uint8 = 1 << 5
-	// COMMAND with CommandUsedKeys: the coordinator replies only when it knows the index of each write.
-	CommandIndexes uint8 = 1 << 6
 	BackupEnd      uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
 	BackupAll      uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
 	BackupKeep     uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
@@ -230,7 +228,7 @@ func (o Op) flagMask() int {
 		return int(SnapshotWait)
 	case OpCommand:
 		return int(CommandReads | CommandAwait | CommandUsedKeys | CommandWatch | CommandRetry |
-			CommandAcross | CommandIndexes)
+			CommandAcross)
 	case OpBackup:
 		return int(BackupEnd | BackupAll | BackupKeep)
 	case OpPublish:

@@ -195,8 +195,7 @@ func (p *part) isRefusedForGood() bool {
 // accept ends a part with its present result, unless the node needs the source of a script.
 func (p *part) accept() {
 	f := p.forward
-	const newFlags = wire.CommandUsedKeys | wire.CommandWatch
-	if p.req.Op == wire.OpCommand && p.req.OpFlags&newFlags != 0 && f.tracker != nil && p.failure() == nil {
+	if f.tracker != nil && p.failure() == nil {
 		if reply, rest, ok := resp.CutValue(p.reply.Body); ok {
 			p.reply.Body, p.usedKeys = reply, rest
 		}

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"bytes"
 	"hash/maphash"
 	"slices"
 	"strconv"
@@ -247,25 +246,11 @@ func (c *Conn) wrap(r *request.Request) [][]byte {
 	return request.WrapRights(r.User, c.address, args)
 }
 
-// track reports the declared reads of a client with a cache. The node reports the keys of scripts,
-// and the indexes of writes in several partitions.
+// track reports the declared reads of a client with a cache, and prepares reportKeys.
 func (f *forward) track(r *request.Request) {
 	r.TrackReads()
-	f.tracker = r.Tracker
-	isScript := func(c request.Command) bool { return request.IsScript(c.Spec) }
-	if p := &f.parts[0]; slices.ContainsFunc(r.Commands, isScript) || p.across() && r.Tracker.NeedsIndexes() {
-		p.req.OpFlags |= wire.CommandUsedKeys
-		if r.Tracker.NeedsIndexes() {
-			p.req.OpFlags |= wire.CommandIndexes
-		}
-		return
-	}
-	for _, cmd := range r.Commands {
-		keys := cmd.Spec.KeysOf(cmd.Args)
-		for i := 0; i < keys.Len() && cmd.Spec.Kind == command.KindWrite; i++ {
-			f.written = append(f.written, bytes.Clone(keys.At(i)))
-		}
-	}
+	f.tracker, f.written = r.Tracker, r.WrittenKeys()
+	f.parts[0].req.OpFlags |= wire.CommandUsedKeys
 }
 
 // levelOf returns the consistency level of forwarded reads. A client with a cache reads at the leader:

@@ -195,24 +195,23 @@ func setReply(w *resp.Writer, reply []byte) {
 	w.Buf = append(w.Buf[:0], reply...)
 }
 
-// reportKeys passes the keys that a request has used to its client, if that has a cache.
+// reportKeys passes the keys that a request has used to its client, if that has a cache. After a job, the
+// node lists them. Any other request uses only its declared keys, and its reply has a version if it has
+// changed one.
 func (f *forward) reportKeys() {
-	if f.tracker == nil {
-		return
-	}
 	p := &f.parts[0]
-	index := p.reply.Version
-	if f.spans || p.across() { // each partition has another one
-		index = 0
-	}
-	for _, key := range f.written {
-		f.tracker.Wrote(key, index)
-	}
-	if p.req.OpFlags&wire.CommandUsedKeys == 0 {
-		return
-	}
-	if refused := p.failure() != nil || request.ErrorCode(p.reply.Body) != ""; !refused || len(p.usedKeys) > 0 {
+	switch {
+	case f.tracker == nil:
+	case len(p.usedKeys) > 0:
 		request.ReportUsedKeys(p.usedKeys, f.tracker)
+	case p.reply.Version != 0:
+		index := p.reply.Version
+		if f.spans { // each partition of a single node has another one
+			index = 0
+		}
+		for _, key := range f.written {
+			f.tracker.Wrote(key, index)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@
 //
 //	r := tracker.Begin()    // before the command runs
 //	r.Read(key)             // for each key that it has really read
-//	r.Wrote(key, version)   // for each key that it has written (NOLOOP)
+//	r.Wrote(key, version)   // for each key that it has written
 //	r.Finish(w, start)      // when its reply is in w.Buf[start:]
 //
 // Keys are registered in Finish, because only then does a script know them. A key may have changed
@@ -37,12 +37,17 @@
 // changes may be missing (a new leader, a split, a lost connection, a relay that is too slow), the
 // relay invalidates everything. Decision 0053 has the alternatives.
 //
+// A change can reach the relay after the reply to its write. So Finish itself invalidates the keys
+// that the request has written, for that client only, and the Tracker drops the change when it arrives.
+// It recognizes the change by key and version. Without a version, the client gets two invalidations.
+//
 // # Invariants
 //
 //   - A message that Publish has counted is written before the confirmation of UNSUBSCRIBE.
 //   - Messages of one publisher arrive in the order of its calls.
 //   - A Message is shared by all subscribers, and never changes.
 //   - A client may get an invalidation for a key that has not changed. It never misses one.
+//   - The invalidation for a client's own write precedes the reply to its next command.
 //   - Nothing is sent before the log position of its cause is safe (Connection.Wrote).
 //   - Rights are checked when a message is written, not only when the client subscribes.
 //

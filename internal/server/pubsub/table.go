@@ -3,7 +3,6 @@ package pubsub
 import (
 	"hash/maphash"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -82,19 +81,38 @@ func (t *table) invalidate(inv invalidation) {
 	t.changes.Add(1)
 	t.after = max(t.after, inv.after)
 	t.removeReaders(inv.key, func(reader *Tracker) bool { return !reader.invalidate(inv) })
-	if len(t.prefixes) == 0 {
-		return
-	}
-	_, plain := database.Split([]byte(inv.key))
-	name := string(plain)
 	for tracker, prefixes := range t.prefixes {
-		for i := range prefixes {
-			if strings.HasPrefix(name, prefixes[i]) {
-				inv.prefix = &prefixes[i]
-				tracker.invalidate(inv)
-			}
+		inv.prefix = prefixOf(inv.key, prefixes)
+		if inv.prefix != nil {
+			tracker.invalidate(inv)
 		}
 	}
+}
+
+// prefixOf returns the prefix that a stored key has, or nil. A client's prefixes do not overlap.
+func prefixOf(key string, prefixes []string) *string {
+	_, name := database.Split([]byte(key))
+	for i, prefix := range prefixes {
+		if len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix {
+			return &prefixes[i]
+		}
+	}
+	return nil
+}
+
+// takeCached returns an invalidation for each of the keys that one client may have cached, and ends
+// their registration.
+func (t *table) takeCached(reader *Tracker, keys []string) (cached []invalidation) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range keys {
+		inv := invalidation{key: key, prefix: prefixOf(key, t.prefixes[reader])}
+		if inv.prefix != nil || slices.Contains(t.readers[key], reader) {
+			cached = append(cached, inv)
+			t.removeReaders(key, func(other *Tracker) bool { return other == reader })
+		}
+	}
+	return cached
 }
 
 // invalidateAll sends every client the message that any key may have changed.

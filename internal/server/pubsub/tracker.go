@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -8,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxOwnWrites limits the writes that a client with NOLOOP recognizes as its own, to about 64 KiB.
+// maxOwnWrites limits the writes that a client recognizes as its own, to about 64 KiB.
 const maxOwnWrites = 2048
 
 // Tracker is the state of a client with CLIENT TRACKING ON.
@@ -31,7 +32,8 @@ type Tracker struct {
 	open           []uint64 // numbers of the requests that delay invalidations, ascending
 	delayed        []delayed
 	delayedBytes   int
-	// own has the client's latest writes. Over the proxy, a change may arrive after the write's reply.
+	// own has the client's latest writes whose changes need no invalidation when they arrive: the
+	// client has NOLOOP, or has got one with the reply.
 	own map[ownWrite]struct{}
 }
 
@@ -50,8 +52,7 @@ type Request struct {
 	tracker *Tracker
 	number  uint64
 	caches  bool // the keys that it reads are registered
-	noLoop  bool
-	unknown bool   // see ReadUnknown
+	unknown bool   // see UsedUnknown
 	since   uint64 // table.changes at its beginning
 	read    map[string]struct{}
 	written map[string]uint64
@@ -60,18 +61,24 @@ type Request struct {
 // Begin opens a request, before it reads or writes. Every request must be finished.
 func (t *Tracker) Begin() *Request {
 	t.active.Store(true)
-	r := &Request{tracker: t, caches: t.caches(), noLoop: t.options.noLoop}
+	r := &Request{tracker: t, caches: t.caches()}
 	if r.caches {
 		t.counted++
 		t.table.requests.Add(1)
 		r.since = t.table.changes.Load()
 	}
+	r.Open()
+	return r
+}
+
+// Open lets the request delay invalidations. Begin calls it, and so does each attempt after Blocks.
+func (r *Request) Open() {
+	t := r.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.begun++
 	r.number = t.begun
 	t.open = append(t.open, r.number)
-	return r
 }
 
 // Read records a stored key that the request has read, whether it exists or not. It copies the key.
@@ -82,13 +89,13 @@ func (r *Request) Read(key []byte) {
 	r.read[string(key)] = struct{}{}
 }
 
-// ReadUnknown records that the request may have read other keys, too. They cannot be registered, so
-// all keys are invalidated after the reply.
-func (r *Request) ReadUnknown() { r.unknown = true }
+// UsedUnknown records that the request may have read or written other keys, too. So all keys are
+// invalidated after the reply.
+func (r *Request) UsedUnknown() { r.unknown = true }
 
-// Wrote records a stored key that the request has written, and the index of the log entry. NOLOOP
-// drops the changes of that key in that entry. So pass 0 if the index is unknown, or if the entry
-// also has another client's write of the key.
+// Wrote records a stored key that the request has written, and the index of the log entry. The changes
+// of that key in that entry count as the client's own. So pass 0 if the index is unknown, or if the
+// entry also has another client's write of the key.
 func (r *Request) Wrote(key []byte, version uint64) {
 	if r.written == nil {
 		r.written = map[string]uint64{}
@@ -96,17 +103,15 @@ func (r *Request) Wrote(key []byte, version uint64) {
 	r.written[string(key)] = version
 }
 
-// NeedsIndexes reports whether Wrote has a use for versions.
-func (r *Request) NeedsIndexes() bool { return r.noLoop }
-
-// Blocks reports that the request may wait for a long time, as BLPOP does. It no longer delays
-// invalidations.
+// Blocks reports that the request may wait for a long time, as BLPOP does. It has written nothing
+// so far, and no longer delays invalidations.
 func (r *Request) Blocks() {
+	r.written = nil
 	t := r.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.close(r)
-	for _, inv := range t.takeDue() {
+	for _, inv := range t.takeDue(nil) {
 		t.send(inv)
 	}
 }
@@ -120,18 +125,17 @@ func (r *Request) Finish(w *resp.Writer, start int) {
 	if client == nil {
 		return // the tracking has ended
 	}
-	t.noteWrites(r.written)
+	if t.options.noLoop {
+		t.noteWrites(r.written)
+	}
 	if r.caches {
 		if len(r.read) > 0 {
 			t.table.register(t, r.read, r.since)
 		}
-		if r.unknown {
-			t.invalidate(invalidation{all: true})
-		}
 		t.counted--
 		t.table.requests.Add(-1)
 	}
-	early := t.release(r, w != nil)
+	early := t.release(r, r.ownInvalidations(client), w != nil)
 	if w == nil {
 		return
 	}
@@ -143,6 +147,31 @@ func (r *Request) Finish(w *resp.Writer, start int) {
 	client.WriteInvalidations(w)
 }
 
+// ownInvalidations returns the invalidations that must follow the reply at once. They cannot wait for the
+// later requests of a pipeline, or for the relay, because the client would read its old value meanwhile.
+func (r *Request) ownInvalidations(client *Client) (own []invalidation) {
+	t, inCluster := r.tracker, client.hub.forwards()
+	if r.unknown && (r.caches || inCluster) {
+		own = append(own, invalidation{all: true})
+	}
+	if t.options.noLoop || len(r.written) == 0 {
+		return own
+	}
+	if inCluster && client.proxied {
+		own = append(own, t.table.takeCached(t, slices.Sorted(maps.Keys(r.written)))...)
+		t.noteWrites(r.written)
+	}
+	// These changes have arrived already. They stay in the list: a later request may have read an older value.
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, d := range t.delayed {
+		if _, written := r.written[d.key]; written || d.all {
+			own = append(own, d.invalidation)
+		}
+	}
+	return own
+}
+
 // concerns reports whether an invalidation may be about the request's reply or its writes.
 func (r *Request) concerns(inv invalidation) bool {
 	_, read := r.read[inv.key]
@@ -151,7 +180,7 @@ func (r *Request) concerns(inv invalidation) bool {
 }
 
 func (t *Tracker) noteWrites(written map[string]uint64) {
-	if !t.options.noLoop || len(written) == 0 {
+	if len(written) == 0 {
 		return
 	}
 	t.mu.Lock()
@@ -166,22 +195,19 @@ func (t *Tracker) noteWrites(written map[string]uint64) {
 	}
 }
 
-// isOwn reports whether NOLOOP drops an invalidation. t.mu is held.
+// isOwn reports whether an invalidation is about a write in t.own. t.mu is held.
 func (t *Tracker) isOwn(inv invalidation) bool {
-	if !t.noLoop {
-		return false
-	}
 	_, own := t.own[ownWrite{t.table.hash(inv.key), inv.version}]
 	return own
 }
 
-// release sends the invalidations that have waited for r. If takeEarly is set, it returns those
+// release sends own, and the invalidations that have waited for r. If takeEarly is set, it returns those
 // that may precede the reply. One lock covers both steps, so that no later change gets among them.
-func (t *Tracker) release(r *Request, takeEarly bool) (early inbox) {
+func (t *Tracker) release(r *Request, own []invalidation, takeEarly bool) (early inbox) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	wasOpen := t.close(r)
-	due := t.takeDue()
+	due := t.takeDue(own)
 	for _, inv := range due {
 		if !r.concerns(inv) {
 			t.send(inv)
@@ -213,38 +239,39 @@ func (t *Tracker) close(r *Request) bool {
 	return found
 }
 
-// takeDue removes the delayed invalidations that wait for no request any more. It returns each key
-// once, and leaves out the client's own writes. t.mu is held.
-func (t *Tracker) takeDue() (due []invalidation) {
+// takeDue removes the delayed invalidations that wait for no request any more, and returns them
+// together with more. It returns each key once, and leaves out those in t.own. t.mu is held.
+func (t *Tracker) takeDue(more []invalidation) (due []invalidation) {
 	n, size := 0, 0
-	seen := map[string]int{} // index in due
 	for _, d := range t.delayed {
 		if len(t.open) > 0 && d.until >= t.open[0] {
 			break
 		}
 		n++
 		size += d.bytes()
-		if t.isOwn(d.invalidation) {
+		if !t.isOwn(d.invalidation) {
+			more = append(more, d.invalidation)
+		}
+	}
+	if n > 0 {
+		t.delayed = append([]delayed(nil), t.delayed[n:]...)
+		t.delayedBytes -= size
+		t.reader.conn.Dequeue(size)
+	}
+	seen := map[string]int{} // index in due
+	for _, inv := range more {
+		if i, ok := seen[inv.key]; ok && due[i].all == inv.all {
+			due[i].after = max(due[i].after, inv.after)
 			continue
 		}
-		if i, ok := seen[d.key]; ok && due[i].all == d.all {
-			due[i].after = max(due[i].after, d.after)
-			continue
-		}
-		seen[d.key] = len(due)
-		due = append(due, d.invalidation)
+		seen[inv.key] = len(due)
+		due = append(due, inv)
 	}
-	if n == 0 {
-		return nil
-	}
-	t.delayed = append([]delayed(nil), t.delayed[n:]...)
-	t.delayedBytes -= size
-	t.reader.conn.Dequeue(size)
 	return due
 }
 
 // invalidate sends or delays an invalidation. It must not block, because a key is locked. It returns
-// true if the key must stay registered, because NOLOOP may drop the invalidation.
+// true if the key must stay registered, because the invalidation is dropped, or NOLOOP may drop it.
 func (t *Tracker) invalidate(inv invalidation) (keep bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -204,6 +204,7 @@ func (b *blocked) next() (args [][]byte, refusal []byte) {
 func (b *blocked) attempt() (again bool) {
 	s := b.s
 	if tracked := noteOf(b.pending).tracked; tracked != nil {
+		tracked.Open()
 		s.conn.Request.Tracker = tracked
 		s.conn.RequestReusable = false
 	}
@@ -226,6 +227,9 @@ func (b *blocked) attempt() (again bool) {
 
 // takeReply ends the command with the reply of an attempt. It returns true if that has found nothing.
 func (b *blocked) takeReply(reply *request.Reply) (again bool) {
+	if tracked := noteOf(b.pending).tracked; tracked != nil && (reply.Err != nil || request.IsNull(reply.W.Buf)) {
+		tracked.Blocks()
+	}
 	switch {
 	case b.over:
 	case reply.Err == request.ErrBusy:

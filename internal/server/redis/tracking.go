@@ -65,6 +65,9 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
+	if spec.Flags&command.FlagWrite != 0 && (request.AboutAllKeys(spec) || spec.Name == "swapdb") {
+		s.tracked.UsedUnknown()
+	}
 	start, alone := len(s.out.Buf), s.conn.Queue.Head == nil
 	s.serveNow(spec, args)
 	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {

@@ -80,6 +80,6 @@ type ledKeys struct {
 func (t ledKeys) Read(key []byte) {
 	t.Tracker.Read(key)
 	if !t.own.Leads(t.own.Slots().Of(key)) {
-		t.ReadUnknown()
+		t.UsedUnknown()
 	}
 }
