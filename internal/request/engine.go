@@ -49,10 +49,6 @@ type Host interface {
 	// ReadEvents waits for the keyspace events of a partition after an index, and returns the body of the
 	// reply to a native WATCH with the flag wire.WatchEvents.
 	ReadEvents(ctx context.Context, partition int, after uint64) []byte
-	// Monitored reports whether ScriptCalled has an effect.
-	Monitored() bool
-	// ScriptCalled shows a command of a script to the clients of MONITOR.
-	ScriptCalled(db int, c Command)
 	// TakeBuffers charges n bytes of buffer-limit to an account, and may end others to make room.
 	TakeBuffers(account *budget.Account, n int) error
 }

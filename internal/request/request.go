@@ -109,6 +109,9 @@ type Caller struct {
 	AtLeader bool
 	// Tracker learns which keys the request really uses, for client-side caching. It may be nil.
 	Tracker Tracker
+	// ScriptCalls takes the MonitorLines of the request's scripts, before its reply is complete. It is
+	// nil unless a client of this process has sent MONITOR.
+	ScriptCalls *string
 
 	// Now (unix ms) and Clustered are the node's state when the input arrived. They are read once for
 	// a whole pipeline. A node that joins a cluster meanwhile refuses the writes with ErrBusy.

@@ -66,12 +66,12 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 	watching.ses.Complete(<-watching.delivered)
 	watching.collect()
 	lines := strings.Split(strings.TrimSuffix(watching.take(), "\r\n"), "\r\n")
-	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"GET" "k"`, `"DISCARD"`}
+	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"DISCARD"`}
 	if len(lines) != len(want) {
 		t.Fatalf("%q", lines)
 	}
 	for i := range want {
-		if db := min(i, 1) * 2; !strings.HasSuffix(lines[i], fmt.Sprintf(" [%d 127.0.0.1:4000] %s", db, want[i])) || lines[i][0] != '+' {
+		if !strings.HasSuffix(lines[i], fmt.Sprintf(" [2 127.0.0.1:4000] %s", want[i])) || lines[i][0] != '+' {
 			t.Errorf("%q, want %s", lines[i], want[i])
 		}
 	}

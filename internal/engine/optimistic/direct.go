@@ -63,7 +63,7 @@ func newDirectRun(e *Runner) *directRun {
 func (c *Conn) TryDirect(r *request.Request, out *request.Reply) (done bool) {
 	e := c.runner
 	// Eviction locks partitions, so it comes first. A job decides about requests at the limit.
-	if e.Host.Monitored() || e.Node.MemoryFull() || r.IsReplay() || c.timeIsOld(r) {
+	if e.Node.MemoryFull() || r.IsReplay() || c.timeIsOld(r) {
 		return false
 	}
 	d := e.directRuns.Get().(*directRun)

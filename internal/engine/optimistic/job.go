@@ -96,6 +96,7 @@ type statistics struct {
 	missed       [][]byte // for the event keymiss
 	written      [][]byte // for Caller.Tracker
 	calls        []callCount
+	shown        request.MonitorLines // the commands of scripts, if the job is monitored
 }
 
 type callCount struct {
@@ -177,6 +178,12 @@ func trackerOf(r *request.Request) request.Tracker {
 		return request.NewUsedKeys()
 	}
 	return r.Tracker
+}
+
+// monitored reports whether the client's server wants the commands of scripts for MONITOR.
+func (j *job) monitored() bool {
+	f := j.request.Frame
+	return j.request.ScriptCalls != nil || f != nil && f.OpFlags&wire.CommandScriptCalls != 0
 }
 
 // firstKey returns the first declared key.
@@ -267,12 +274,17 @@ func (j *job) Resume(out *request.Reply, _ int64) (complete bool) {
 	return true
 }
 
-// report adds the used keys and the statistics of a job to its reply.
+// report adds the commands of scripts, the used keys and the statistics of a job to its reply.
 func (j *job) report(out *request.Reply) {
+	s := &j.statistics
+	if j.request.ScriptCalls != nil {
+		*j.request.ScriptCalls = string(s.shown.Text)
+	} else if len(s.shown.Text) > 0 {
+		out.W.Bulk(s.shown.Text)
+	}
 	if used, ok := j.request.Tracker.(*request.UsedKeys); ok {
 		used.AppendTo(out.W)
 	}
-	s := &j.statistics
 	out.Hits, out.Misses = s.hits, s.misses
 	for _, count := range s.calls {
 		j.conn.client.CountCalls(count.spec, count.calls, count.errors, count.inScript)
@@ -361,6 +373,9 @@ func (j *job) answerWith(r *command.Result) {
 	j.storesError = false
 	j.stored = true
 	j.statistics = statistics{}
+	if j.hasScript && j.monitored() {
+		j.statistics.shown.Text = []byte("[0 lua] \"... (not known: an earlier attempt has run the script)\"\r\n")
+	}
 	if j.request.Tracker != nil {
 		j.request.Tracker.UsedUnknown() // the first attempt may have used other keys
 	}
@@ -439,6 +454,9 @@ func (ws *workspace) runInTransaction(j *job, cmd request.Command) error {
 	}
 	reply := resp.Writer{Proto: j.w.Proto}
 	err := ws.runScript(&reply, cmd)
+	if shown := &j.statistics.shown; j.monitored() {
+		shown.Text = append(shown.Text, request.EndOfScript...)
+	}
 	switch {
 	case err == nil:
 		j.w.Buf = append(j.w.Buf, reply.Buf...)

@@ -80,7 +80,7 @@ func (ws *workspace) execute(w *resp.Writer, cmd request.Command) {
 }
 
 func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
-	e := ws.runner
+	e, called := ws.runner, cmd
 	if cmd.Spec == e.move {
 		rename, err := request.RewriteMove(e.Commands, cmd.Args)
 		if err != nil {
@@ -96,8 +96,10 @@ func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
 		j.audited = append(j.audited, cmd.Spec)
 		j.conn.client.Audit(&ws.caller, cmd.Spec, cmd.Args)
 	}
-	if ws.inScript {
-		e.Host.ScriptCalled(ws.Database, cmd)
+	if ws.inScript && ws.job.monitored() {
+		shown := &ws.job.statistics.shown
+		shown.Database = ws.Database
+		shown.Add("lua", called, request.MaxScriptCallBytes)
 	}
 	switch cmd.Spec.Kind {
 	case command.KindRead:

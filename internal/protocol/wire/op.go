@@ -162,11 +162,13 @@ const (
 	CommandRetry uint8 = 1 << 4
 	// COMMAND: the coordinator executes it, in whatever partitions its keys are. See NeedsCoordinator.
 	CommandAcross uint8 = 1 << 5
-	BackupEnd      uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
-	BackupAll      uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
-	BackupKeep     uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
-	PublishShard   uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
-	PublishCount   uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
+	// COMMAND: the commands of its scripts follow the reply (request.MonitorLines). Proxies send it.
+	CommandScriptCalls uint8 = 1 << 6
+	BackupEnd          uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
+	BackupAll          uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
+	BackupKeep         uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
+	PublishShard       uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
+	PublishCount       uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
 // Flags of HISTORY.
@@ -228,7 +230,7 @@ func (o Op) flagMask() int {
 		return int(SnapshotWait)
 	case OpCommand:
 		return int(CommandReads | CommandAwait | CommandUsedKeys | CommandWatch | CommandRetry |
-			CommandAcross)
+			CommandAcross | CommandScriptCalls)
 	case OpBackup:
 		return int(BackupEnd | BackupAll | BackupKeep)
 	case OpPublish:

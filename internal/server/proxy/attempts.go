@@ -195,11 +195,7 @@ func (p *part) isRefusedForGood() bool {
 // accept ends a part with its present result, unless the node needs the source of a script.
 func (p *part) accept() {
 	f := p.forward
-	if f.tracker != nil && p.failure() == nil {
-		if reply, rest, ok := resp.CutValue(p.reply.Body); ok {
-			p.reply.Body, p.usedKeys = reply, rest
-		}
-	}
+	p.cutReports()
 	if !p.addMissingSource() {
 		p.finish()
 		return
@@ -213,6 +209,25 @@ func (p *part) accept() {
 		return
 	}
 	p.begin()
+}
+
+// cutReports removes what the proxy has asked for from the end of a reply: the commands of scripts for
+// MONITOR, and the used keys.
+func (p *part) cutReports() {
+	f := p.forward
+	monitored := f.program != nil && f.program.ScriptCalls != nil
+	if f.tracker == nil && !monitored || p.failure() != nil {
+		return
+	}
+	reply, rest, ok := resp.CutValue(p.reply.Body)
+	if !ok {
+		return
+	}
+	if calls, after, _ := resp.CutReply(rest); monitored && calls.Kind == '$' {
+		*f.program.ScriptCalls = string(calls.Bulk)
+		rest = after
+	}
+	p.reply.Body, p.usedKeys = reply, rest
 }
 
 // giveUp ends the attempts of a part with err, which says that nothing was executed.

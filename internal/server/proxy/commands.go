@@ -112,6 +112,9 @@ func (c *Conn) newProgram(r *request.Request, slots *ring.Table) *forward {
 	f.program.Set(r)
 	f.parts[0].partition = partition
 	f.parts[0].req.Op = wire.OpCommand
+	if r.ScriptCalls != nil {
+		f.parts[0].req.OpFlags |= wire.CommandScriptCalls
+	}
 	f.ownDeadline = true // the node ends a script then
 	for key := range r.Keys() {
 		f.declared = append(f.declared, maphash.Bytes(keySeed, key))

@@ -51,7 +51,7 @@ type ownWrite struct{ hash, version uint64 }
 type Request struct {
 	tracker *Tracker
 	number  uint64
-	caches  bool // the keys that it reads are registered
+	caches  bool   // the keys that it reads are registered
 	unknown bool   // see UsedUnknown
 	since   uint64 // table.changes at its beginning
 	read    map[string]struct{}

@@ -122,20 +122,32 @@ func (s *frontEnd) dispatch(spec *command.Spec, args [][]byte, err error) {
 		s.refuseCommand(spec, args, err)
 		return
 	}
-	if s.service.Hooks.Active.Load() {
-		if s.service.Hooks.paused(spec) {
-			waitForUnpause(s, spec, args)
-			return
-		}
-		if !s.retrying {
-			s.service.Hooks.show(s, spec, args)
-		}
-		if s.conn.Meter.TimesEach() || s.service.hotKeys.Active() {
-			serveMeasured(s, spec, args)
-			return
-		}
+	if s.service.Hooks.Active.Load() || s.unshown != nil {
+		s.serveWithHooks(spec, args)
+		return
 	}
 	s.serve(spec, args)
+}
+
+// serveWithHooks is serve while commandHooks are active.
+func (s *frontEnd) serveWithHooks(spec *command.Spec, args [][]byte) {
+	if s.service.Hooks.paused(spec) {
+		waitForUnpause(s, spec, args)
+		return
+	}
+	if !s.retrying {
+		s.monitorCommand(spec, args)
+	}
+	start := len(s.out.Buf)
+	if s.conn.Meter.TimesEach() || s.service.hotKeys.Active() {
+		serveMeasured(s, spec, args)
+	} else {
+		s.serve(spec, args)
+	}
+	if s.unshown != nil && !s.conn.Postponed { // it has its reply; otherwise enqueue has taken it
+		s.service.Hooks.show(s.unshown, s.out.Buf[min(start, len(s.out.Buf)):])
+		s.unshown = nil
+	}
 }
 
 // admit returns an error if a command may not run now. For a command on data, it makes the Request.
@@ -179,6 +191,7 @@ func (s *frontEnd) refuseCommand(spec *command.Spec, args [][]byte, err error) {
 	case spec != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
 		s.replyError(spec, errWatchLost)
 	default:
+		s.unshown = nil // of an earlier attempt
 		noteDenied(s, err, spec)
 		s.replyError(spec, err)
 	}

@@ -34,6 +34,7 @@ type frontEnd struct {
 	last             uint16          // ID of the last command, and 1
 	calls            int64           // commands executed
 	monitor          *monitor        // nil: the client does not see the commands of others
+	unshown          *shownCommand   // the present command, if the monitors see it after its reply
 	download         download
 
 	scratch resp.Writer // for a reply that cannot go to the output yet

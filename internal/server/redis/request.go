@@ -18,6 +18,7 @@ type replyNote struct {
 	// finish changes the reply, which begins at start in the output. It may be nil.
 	finish  func(start int)
 	tracked *pubsub.Request // of a client with a cache; nil: none
+	shown   *shownCommand   // for MONITOR; nil: none
 	use     *hotkeys.Use    // for HOTKEYS; nil: it was not collecting
 }
 
@@ -66,6 +67,10 @@ func (s *frontEnd) submit(spec *command.Spec, args [][]byte, finish func(start i
 		r.Tracker = s.tracked
 		s.conn.RequestReusable = false
 	}
+	if s.unshown != nil {
+		r.ScriptCalls = &s.unshown.calls
+		s.conn.RequestReusable = false
+	}
 	if s.conn.Queue.Head != nil {
 		s.scratch = resp.Writer{Proto: s.out.Proto}
 		out = &s.scratch
@@ -105,10 +110,10 @@ func runsProgram(spec *command.Spec) bool {
 func (s *frontEnd) enqueue(w *session.PendingReply, spec *command.Spec) {
 	note := noteOf(w)
 	note.spec = spec
-	note.tracked = s.tracked
+	note.tracked, note.shown = s.tracked, s.unshown
 	w.SlowOnPurpose = spec.Flags&command.FlagNoAuth != 0
 	w.Counts = &s.conn.Meter.Counts.Commands[spec.ID]
-	s.tracked = nil
+	s.tracked, s.unshown = nil, nil
 	s.conn.Queue.Push(w)
 }
 
@@ -138,6 +143,9 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 	if size := len(s.out.Buf) - start; size >= config.LargeBytes || w.SlowArgs != nil || note.use != nil {
 		measureDeferred(s, w, size)
 	}
+	if note.shown != nil {
+		s.service.Hooks.show(note.shown, s.out.Buf[start:])
+	}
 	if w.Muted {
 		s.out.Buf = s.out.Buf[:start]
 	}
@@ -160,6 +168,9 @@ func (s *frontEnd) DropReply(w *session.PendingReply) {
 	note := noteOf(w)
 	if note.tracked != nil {
 		note.tracked.Finish(nil, 0)
+	}
+	if note.shown != nil {
+		s.service.Hooks.show(note.shown, w.Buf.Buf)
 	}
 	*note = replyNote{}
 }

@@ -58,15 +58,5 @@ func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Comma
 	return answer != nil
 }
 
-// Monitored reports whether ScriptCalled has an effect.
-func (s *Service) Monitored() bool { return s.Hooks.Monitored() }
-
-// ScriptCalled shows a command of a script to the clients of MONITOR.
-func (s *Service) ScriptCalled(db int, c request.Command) {
-	if s.Hooks.Active.Load() {
-		s.Hooks.showFrom(db, "lua", c.Spec, c.Args)
-	}
-}
-
 // IsBroadcast reports whether Broadcast can execute a command.
 func (s *Service) IsBroadcast(spec *command.Spec) bool { return broadcastOf(spec) != nil }

@@ -118,9 +118,6 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 			s.selectDatabase(db) // for the keys of the next commands
 		}
 	}
-	if s.service.Hooks.Active.Load() {
-		s.service.Hooks.show(s, spec, args)
-	}
 	s.writer().Simple("QUEUED")
 }
 

@@ -61,7 +61,7 @@ func (s *Session) NewRequest(form request.Form) *request.Request {
 	r.Ops, r.Frame = nil, nil
 	r.User = s.Login.Rights
 	r.OnBehalfOf = nil
-	r.Tracker = nil
+	r.Tracker, r.ScriptCalls = nil, nil
 	r.AtLeader = false
 	r.RedisCluster = s.RedisCluster
 	r.Now, r.Clustered = s.Now, s.Clustered

@@ -1,0 +1,144 @@
+package redis
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// MONITOR shows most commands when they arrive. But a script may run on another node, and more than once.
+// So the commands of its last attempt return with its reply, and are shown then, directly after the EVAL.
+// A transaction is shown in the same way, and so are the later commands of a pipeline, to keep their order.
+
+// monitor is a client that sees the commands of all others.
+type monitor struct {
+	s       *frontEnd
+	arrived session.PendingReply // passes lines to the session's goroutine
+	mu      sync.Mutex
+	lines   []byte // guarded by mu
+}
+
+func handleMonitor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if s.monitor == nil {
+		m := &monitor{s: s}
+		m.arrived = s.conn.NewSignal(m.deliver)
+		s.monitor = m
+		s.monitoring.Store(true)
+		x := &s.service.Hooks
+		x.mu.Lock()
+		x.monitors = append(slices.Clone(x.monitors), m)
+		x.update()
+		x.mu.Unlock()
+	}
+	s.out.OK()
+}
+
+// stopMonitor ends MONITOR.
+func stopMonitor(s *frontEnd) {
+	if s.monitor == nil {
+		return
+	}
+	x := &s.service.Hooks
+	x.mu.Lock()
+	x.monitors = slices.DeleteFunc(slices.Clone(x.monitors), func(m *monitor) bool { return m == s.monitor })
+	x.update()
+	x.mu.Unlock()
+	s.monitor = nil
+	s.monitoring.Store(false)
+}
+
+// shownCommand is a command for the monitors, as request.MonitorLines.
+type shownCommand struct {
+	own    string
+	queued string // the commands of EXEC, with request.EndOfScript after each script
+	calls  string // see request.Caller.ScriptCalls
+}
+
+// monitorCommand shows a command that is about to run, or leaves it in s.unshown until it has its reply.
+func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
+	if len(s.service.Hooks.present()) == 0 {
+		return
+	}
+	from := session.FormatAddr(s.conn.RemoteAddr)
+	own := request.MonitorLines{Database: s.Database}
+	own.Add(from, request.Command{Spec: spec, Args: metrics.WithoutLogin(spec, args)}, math.MaxInt)
+	shown := &shownCommand{own: string(own.Text)}
+	if spec.Name == "exec" {
+		queued := request.MonitorLines{Database: s.transaction.database}
+		for _, c := range s.transaction.queue {
+			queued.Add(from, c, math.MaxInt)
+			if request.IsScript(c.Spec) {
+				queued.Text = append(queued.Text, request.EndOfScript...)
+			}
+		}
+		shown.queued = string(queued.Text)
+	}
+	earlier := s.conn.Queue.Tail
+	if request.IsScript(spec) || spec.Name == "exec" || earlier != nil && noteOf(earlier).shown != nil {
+		s.unshown = shown
+		return
+	}
+	s.service.Hooks.show(shown, nil)
+}
+
+// show sends a command to all monitors. The reply of EXEC says whether its commands have run.
+func (x *commandHooks) show(c *shownCommand, reply []byte) {
+	text, calls := c.own, c.calls
+	if request.CountError(reply) == 0 && !request.IsNull(reply) {
+		text = c.queued + c.own
+	}
+	now := time.Now()
+	var lines []byte
+	for upToScript := range strings.SplitSeq(text, request.EndOfScript) {
+		var ofScript string
+		ofScript, calls, _ = strings.Cut(calls, request.EndOfScript)
+		for line := range strings.Lines(upToScript + ofScript) {
+			lines = fmt.Appendf(lines, "+%d.%06d %s", now.Unix(), now.Nanosecond()/1000, line)
+		}
+	}
+	for _, m := range x.present() {
+		m.receive(lines)
+	}
+}
+
+func (m *monitor) receive(lines []byte) {
+	if len(lines) == 0 || !m.s.conn.Messages.Queue(len(lines)) {
+		return
+	}
+	m.mu.Lock()
+	first := len(m.lines) == 0
+	m.lines = append(m.lines, lines...)
+	m.mu.Unlock()
+	if first {
+		m.arrived.Deliver()
+	}
+}
+
+// deliver writes the lines to the output. It ends MONITOR if the user has lost the right to it.
+func (m *monitor) deliver() {
+	m.mu.Lock()
+	lines := m.lines
+	m.lines = nil
+	m.mu.Unlock()
+	s := m.s
+	written := 0
+	switch {
+	case s.conn.Closing || s.monitor != m:
+	case !s.conn.Login.LoadUser().May(auth.Monitor):
+		stopMonitor(s)
+	default:
+		s.out.Buf = append(s.out.Buf, lines...)
+		written = len(lines)
+	}
+	s.conn.Messages.Dequeue(len(lines))
+	s.conn.Messages.Wrote(written)
+}

@@ -1,0 +1,78 @@
+package embedded
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// monitorNoise is what monitored removes from a line: the time, the address and the quotes.
+var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
+
+// monitored sends a pipeline in database 2, and returns the lines that MONITOR shows for it.
+func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
+	monitor, c := realredis.Dial(t, addr), dialRESP3(t, addr, "SELECT 2")
+	monitor.Send("MONITOR")
+	monitor.Receive()
+	defer monitor.Close()
+	c.conn.Send(strings.Join(append(pipeline, "ECHO end"), "\r\n"))
+	c.until("end")
+	for {
+		line := monitorNoise.ReplaceAllString(monitor.Receive(), "")
+		if strings.HasSuffix(line, "ECHO end") || strings.HasPrefix(line, "lost: ") {
+			return lines
+		}
+		lines = append(lines, line)
+	}
+}
+
+func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testing.T) {
+	t.Parallel()
+	const (
+		incr   = "redis.call('INCR',KEYS[1])"
+		across = "redis.call('MSET','a',1,'b',1,'c',1)redis.call('SELECT',5)redis.call('GET','d')"
+	)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startUnreplicated(t)
+		router := inprocess.StartRouter(t, cluster.Addrs())
+		for _, addr := range []string{vegadbtest.Start(t).Addr(), cluster.Nodes()[0].ProxyAddr(), router.Addr()} {
+			var sent, want []string
+			add := func(command string, calls ...string) {
+				sent = append(sent, command)
+				want = append(append(want, "[2] "+command), calls...)
+			}
+			quoted := strings.NewReplacer(incr, `"`+incr+`"`, across, `"`+across+`"`)
+			addScripts := func() {
+				for i := range 6 {
+					add(fmt.Sprint("EVAL ", incr, " 1 k", i), fmt.Sprint("[2 lua] INCR k", i))
+				}
+				add("EVAL "+across+" 0", "[2 lua] MSET a 1 b 1 c 1", "[5 lua] SELECT 5", "[5 lua] GET d")
+				add("GET k0")
+			}
+			addScripts()
+			add("MULTI")
+			addScripts()
+			add("EXEC")
+			got := monitored(t, addr, quoted.Replace(strings.Join(sent, "\r\n")))
+			if got, want := strings.Join(got, "\n"), strings.Join(want, "\n"); got != want {
+				t.Errorf("%s\n\nwant\n%s", got, want)
+			}
+
+			got = monitored(t, addr, "WATCH k0", "INCR k0", "MULTI", "INCR k1", "EXEC")
+			if got := strings.Join(got, " "); !strings.HasSuffix(got, "[2] MULTI [2] EXEC") {
+				t.Errorf("a transaction that has not run: %s", got)
+			}
+
+			got = monitored(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
+			if len(got) != 5 || !strings.HasSuffix(got[4], "the rest is left out)") {
+				t.Errorf("%d lines for a script above the limit", len(got))
+			}
+		}
+	})
+}
