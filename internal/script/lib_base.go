@@ -163,7 +163,7 @@ func ipairsStep(vm *machine, L *lua.LState) int {
 }
 
 func baseNext(vm *machine, L *lua.LState) int {
-	key, value := vm.open(vm.table(L, 1)).Next(L.Get(2))
+	key, value := nextEntry(vm.open(vm.table(L, 1)), L.Get(2))
 	L.Push(key)
 	if key == lua.LNil {
 		return 1

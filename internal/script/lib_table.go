@@ -51,6 +51,20 @@ func tableGet(t *lua.LTable, i int) lua.LValue {
 	return t.RawGet(lua.LNumber(i))
 }
 
+// nextEntry is t.Next for a table that may have lost entries since it has returned key. If table.remove
+// has moved the end of the array before that key, gopher-lua would skip the first other field
+// (findings/gopher-lua-next-skips-a-field.sh).
+func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {
+	end := len(fieldsOf(t).array)
+	if n, ok := key.(lua.LNumber); ok && n > lua.LNumber(end) && n < arrayLimit && n == lua.LNumber(int(n)) {
+		key = lua.LNumber(end)
+		if end == 0 {
+			key = lua.LNil
+		}
+	}
+	return t.Next(key)
+}
+
 // entries yields the keys and values of a table in the order of pairs. The table must not change meanwhile.
 func (vm *machine) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
@@ -187,7 +201,7 @@ func tableConcat(vm *machine, L *lua.LState) int {
 
 func tableForeach(vm *machine, L *lua.LState) int {
 	t, fn := vm.open(vm.table(L, 1)), vm.function(L, 2)
-	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = t.Next(key) {
+	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = nextEntry(t, key) {
 		if vm.visit(L, fn, key, value) {
 			return 1
 		}
