@@ -120,6 +120,26 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
+func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	c := h.connect()
+	set := &h.srv.shared.Counters.Commands[h.srv.shared.Table.Find("set").ID]
+	set.Add(98, 10*time.Microsecond)
+	set.Add(2, time.Millisecond)
+	for line, want := range map[string]string{
+		"INFO latencystats": `\nlatency_percentiles_usec_set:p50=8\.\d{3},p99=512\.000,p99\.9=9\d\d\.\d{3}\r`,
+		"INFO server":       `\nrun_id:[0-9a-f]{40}\r`,
+		"INFO stats":        `\nclient_output_buffer_limit_disconnections:0\r`,
+		"INFO modules":      `\nmodule:name=bf,ver=`,
+		"MODULE LIST":       `\nbf\r`,
+		"HELLO 2":           `\nbf\r`,
+	} {
+		if got := c.send(line + "\r\n"); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s: %q", line, got)
+		}
+	}
+}
+
 func TestInfo_HasTheFieldsThatDashboardsRead(t *testing.T) {
 	info := newHarness(t, harnessOptions{}).connect().send("INFO\r\n")
 	for program, fields := range map[string]string{

@@ -119,6 +119,7 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	for want, commands := range map[string][]string{
+		"-ERR SYNC is only for redis-cli --rdb of version 6.2 or later. Instead of --cluster backup": {},
 		"-ERR SYNC is only for":  {"REPLCONF capa eof"},
 		"-ERR Unrecognized":      {"REPLCONF listening-port 6379"},
 		"-NOPERM User reader":    {"ACL SETUSER reader on >p ~* +@read +replconf", "AUTH reader p", fileOnly},

@@ -75,7 +75,7 @@ func serverCommands() []*command.Spec {
 					Flags:      command.FlagAdmin | command.FlagNoScript,
 					Since:      "4.0.0",
 					Complexity: "O(1)",
-					Summary:    "Names the module ReJSON, whose commands are built in.",
+					Summary:    "Names the modules bf and ReJSON. Their commands BF.* and JSON.* are built in.",
 					Tips:       tipsAnyOrder,
 				},
 				command.HelpSubcommand("5.0.0"),

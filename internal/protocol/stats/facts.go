@@ -1,6 +1,9 @@
 package stats
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // State says whether the node can serve clients.
 type State struct {
@@ -164,15 +167,24 @@ func (h Histogram) Count() (n uint64) {
 	return n
 }
 
-// Quantile returns an upper estimate of the q-quantile in seconds: the bound of its bucket, or the largest
-// bound. It returns 0 for an empty histogram.
+// Quantile estimates the q-quantile in seconds. It returns 0 for an empty histogram, and never more than
+// the largest bound. The buckets are wide, so it assumes that the logarithms of the durations are spread
+// evenly within a bucket.
 func (h Histogram) Quantile(q float64) float64 {
-	rank, seen := uint64(q*float64(h.Count())), uint64(0)
-	for i, c := range h.Counts {
-		seen += c
-		if seen > rank || seen == rank && c > 0 {
-			return h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
-		}
+	rank, seen := q*float64(h.Count()), 0.0
+	if rank == 0 {
+		return 0
 	}
-	return 0
+	for i, c := range h.Counts {
+		if n := float64(c); seen+n >= rank {
+			top := h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
+			bottom := top / 4
+			if i > 0 {
+				bottom = h.BoundsSeconds[i-1]
+			}
+			return bottom * math.Pow(top/bottom, (rank-seen)/n)
+		}
+		seen += float64(c)
+	}
+	return h.BoundsSeconds[len(h.BoundsSeconds)-1]
 }

@@ -270,28 +270,8 @@ func sum(a, b stats.Histogram) stats.Histogram {
 	return a
 }
 
-func quantiles(h stats.Histogram) [2]float64 { return [2]float64{estimate(h, .5), estimate(h, .99)} }
-
-// estimate returns the q-quantile in seconds, or 0 for an empty histogram. The buckets are wide, so
-// it assumes that the logarithms of the durations are spread evenly within a bucket. Otherwise a
-// chart would only show steps.
-func estimate(h stats.Histogram, q float64) float64 {
-	rank, seen := q*float64(h.Count()), 0.0
-	if rank == 0 {
-		return 0
-	}
-	for i, c := range h.Counts {
-		if n := float64(c); seen+n >= rank {
-			top := h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
-			bottom := top / 4
-			if i > 0 {
-				bottom = h.BoundsSeconds[i-1]
-			}
-			return round(bottom * math.Pow(top/bottom, (rank-seen)/n))
-		}
-		seen += float64(c)
-	}
-	return h.BoundsSeconds[len(h.BoundsSeconds)-1]
+func quantiles(h stats.Histogram) [2]float64 {
+	return [2]float64{round(h.Quantile(.5)), round(h.Quantile(.99))}
 }
 
 // round keeps four digits, because more would only make the page's requests longer.

@@ -116,7 +116,7 @@ func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
 		{latency(0, 90, 10, 0), .99, 4e-6, 16e-6},
 		{latency(0, 0, 0, 5), .5, 16e-6, 16e-6}, // above all bounds: the highest is the best that is known
 	} {
-		if got := estimate(c.h, c.q); got < c.low || got > c.high || math.IsNaN(got) {
+		if got := c.h.Quantile(c.q); got < c.low || got > c.high || math.IsNaN(got) {
 			t.Errorf("%v at %g: %g, want %g to %g", c.h.Counts, c.q, got, c.low, c.high)
 		}
 	}

@@ -175,7 +175,7 @@ func writeHello(w *resp.Writer, id uint64, mode, role string) {
 		"id", id,
 		"mode", mode,
 		"role", role,
-		"modules", []string{},
+		"modules", func() { writeModules(w) },
 	)
 }
 

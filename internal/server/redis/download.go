@@ -33,9 +33,11 @@ const (
 	unsentPoll = 2 * time.Millisecond
 )
 
-var errReplica = resp.Err(
-	"SYNC is only for redis-cli --rdb of version 6.2 or later: " +
-		"vega-client lead serves replicas")
+// errReplica refuses a bare SYNC. redis-cli --cluster backup sends that to every primary, and each file would
+// have the whole cluster.
+var errReplica = resp.Err("SYNC is only for redis-cli --rdb of version 6.2 or later. " +
+	"Instead of --cluster backup, use --rdb at one node: its file has the whole cluster. " +
+	"vega-client lead serves replicas")
 
 // download is the state of one connection. Only the session's goroutine may use it.
 type download struct {

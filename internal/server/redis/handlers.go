@@ -115,7 +115,7 @@ func basicHandlers() map[string]handler {
 		"lolwut": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
 		},
-		"module|list": handleModuleList,
+		"module|list": func(s *frontEnd, _ *command.Spec, _ [][]byte) { writeModules(s.out) },
 		"config|resetstat": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
 			s.shared.Counters.Reset()
 			s.out.OK()

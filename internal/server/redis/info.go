@@ -42,6 +42,7 @@ func infoSections(s *Service) []infoSection {
 		{Name: "Modules", Write: infoModules},
 		{Name: "Commandstats", Write: infoCommandStats, Extra: true},
 		{Name: "Errorstats", Write: infoErrorStats},
+		{Name: "Latencystats", Write: infoLatencyStats, Extra: true},
 		{Name: "Cluster", Write: infoCluster},
 		{Name: "Keyspace", Write: infoKeyspace},
 	}
@@ -98,7 +99,7 @@ func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
 }
 
 func infoServer(s infoView, b *infoText) {
-	nodeID, clusterID := s.Identity()
+	_, clusterID := s.Identity()
 	b.Field("redis_version", Version)
 	b.Field("redis_mode", redisMode(s.asCluster))
 	b.Field("vegadb_version", s.Options.Version)
@@ -108,7 +109,7 @@ func infoServer(s infoView, b *infoText) {
 	b.Field("go_version", runtime.Version())
 	b.Field("process_id", os.Getpid())
 	b.Field("process_supervised", "no")
-	b.Field("run_id", nodeID)
+	b.Field("run_id", s.MyRedisID())
 	b.Field("cluster_id", clusterID)
 	b.Field("tcp_port", s.Addr.Load().Port())
 	b.Field("uptime_in_seconds", int64(s.uptime().Seconds()))
@@ -178,6 +179,9 @@ func infoStats(s infoView, b *infoText) {
 		st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
 	b.Field("expired_keys", n.Node.Expired)
 	b.Field("evicted_keys", n.Node.Evicted)
+	b.Field("evicted_clients", st.Closed[metrics.ClosedBufferLimit.String()])
+	b.Field("client_query_buffer_limit_disconnections", st.Closed[metrics.ClosedInputLimit.String()])
+	b.Field("client_output_buffer_limit_disconnections", st.Closed[metrics.ClosedOutputLimit.String()])
 	b.Field("keyspace_hits", st.Hits)
 	b.Field("keyspace_misses", st.Misses)
 	b.Field("pubsub_channels", len(s.Hub.Names(pubsub.Channel, nil)))
@@ -231,6 +235,15 @@ func infoCommandStats(s infoView, b *infoText) {
 	slices.SortFunc(st.Commands, func(x, y stats.Command) int { return strings.Compare(x.Name, y.Name) })
 	for _, c := range st.Commands {
 		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Latency.SumSeconds*1e9))
+	}
+}
+
+func infoLatencyStats(s infoView, b *infoText) {
+	for _, c := range s.Stats().Commands {
+		if h := c.Latency; c.Calls > 0 {
+			b.Field("latency_percentiles_usec_"+strings.ToLower(c.Name), fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
+				1e6*h.Quantile(.5), 1e6*h.Quantile(.99), 1e6*h.Quantile(.999)))
+		}
 	}
 }
 

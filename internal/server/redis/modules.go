@@ -3,21 +3,26 @@ package redis
 import (
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// VegaDB loads no modules. But libraries look for Redis's module before they use JSON.
-const (
-	jsonModule        = "ReJSON"
-	jsonModuleVersion = 80800
-)
+// VegaDB loads no modules. But libraries look for those of Redis before they use Bloom filters or JSON.
+// Read only.
+var modules = []string{"bf", "ReJSON"}
 
-func handleModuleList(s *frontEnd, _ *command.Spec, _ [][]byte) {
-	s.out.Array(1)
-	s.out.Pairs("name", jsonModule, "ver", jsonModuleVersion, "path", "", "args", []string{})
+const moduleVersion = 80800
+
+// writeModules writes the list of MODULE LIST and HELLO.
+func writeModules(w *resp.Writer) {
+	w.Array(len(modules))
+	for _, name := range modules {
+		w.Pairs("name", name, "ver", moduleVersion, "path", "", "args", []string{})
+	}
 }
 
 func infoModules(_ infoView, b *infoText) {
-	b.Field("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",
-		jsonModule, jsonModuleVersion))
+	for _, name := range modules {
+		b.Field("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",
+			name, moduleVersion))
+	}
 }
