@@ -200,6 +200,8 @@ func (c *Conn) manageFunctions(r *request.Request) {
 		Args:    request.CloneArgs(r.Commands[0].Args),
 		Session: idempotencyKeyOf(r),
 		Admin:   r.Rights().MayAdmin(),
+		// In a cluster, only the Redis Cluster port passes this command to the engine without a frame.
+		ToEachNode: r.Clustered && r.Frame == nil,
 	}
 	c.inBackground(func(later *request.Reply) error {
 		if err := e.runner.Functions.Execute(e.Ctx, later.W, call); err != nil {

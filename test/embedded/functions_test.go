@@ -97,6 +97,34 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 	})
 }
 
+func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startUnreplicated(t).Nodes()
+		plain := openRedis(t, &redis.Options{Addr: nodes[0].ProxyAddr()})
+		first := openRedis(t, &redis.Options{Addr: nodes[0].Addr()})
+		second := openRedis(t, &redis.Options{Addr: nodes[1].Addr()})
+		change := func(args ...any) {
+			t.Helper()
+			for _, c := range []*redis.Client{first, second} {
+				if err := c.Do(t.Context(), args...).Err(); err != nil {
+					t.Fatalf("%q: %v", args[1], err)
+				}
+			}
+			if plain.Do(t.Context(), args...).Err() == nil {
+				t.Errorf("%q can be repeated at the client port", args[1])
+			}
+		}
+		change("FUNCTION", "LOAD", answer(1))
+		if second.FunctionLoad(t.Context(), answer(2)).Err() == nil {
+			t.Error("other code has replaced the library")
+		}
+		dump := plain.FunctionDump(t.Context()).Val()
+		change("FUNCTION", "DELETE", "test")
+		change("FUNCTION", "RESTORE", dump)
+	})
+}
+
 func TestFunctions_SurviveARestart(t *testing.T) {
 	t.Parallel()
 	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {

@@ -36,11 +36,15 @@ type Call struct {
 	Session *command.Session // the idempotency key; nil: the client will not repeat the call
 	// Admin is set if the user may see the arguments of other clients' calls, and write to a standby.
 	Admin bool
+	// ToEachNode is set for a client of Redis Cluster, which sends a change to every primary. The first node
+	// makes it for the whole cluster, so a change that is already made counts as a success.
+	ToEachNode bool
 }
 
 // Execute executes a call, and writes its reply unless it returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	return functionCommands[c.Name](ctx, access{f, c.Session, c.Admin, false}, w, c.Args)
+	a := access{Libraries: f, session: c.Session, admin: c.Admin, toEachNode: c.ToEachNode}
+	return functionCommands[c.Name](ctx, a, w, c.Args)
 }
 
 // Restore adds libraries by their sources, and replaces those with the same name.
@@ -66,7 +70,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 		switch {
 		case at < 0:
 			return append(all, added), nil
-		case !replace:
+		case !replace && !f.repeats(all[at], added):
 			return nil, resp.Errorf("ERR", "Library '%s' already exists", loaded.Name)
 		}
 		all[at] = added
@@ -80,10 +84,15 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 
 func (l library) sameName(other library) bool { return l.Name == other.Name }
 
+// repeats reports whether the client has probably added a library at another node already.
+func (f access) repeats(present, added library) bool {
+	return f.toEachNode && bytes.Equal(present.source.Code, added.source.Code)
+}
+
 func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	err := f.change(ctx, func(all []library) ([]library, error) {
 		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
-		if len(left) == len(all) {
+		if len(left) == len(all) && !f.toEachNode {
 			return nil, resp.Err("Library not found")
 		}
 		return left, nil
@@ -172,7 +181,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 			switch at := slices.IndexFunc(all, l.sameName); {
 			case at < 0:
 				all = append(all, l)
-			case policy == "replace":
+			case policy == "replace", f.repeats(all[at], l):
 				all[at] = l
 			default:
 				return nil, resp.Errorf("ERR", "Library %s already exists", l.Name)

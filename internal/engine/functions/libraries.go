@@ -150,9 +150,10 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 // access is the access of one request to the libraries.
 type access struct {
 	*Libraries
-	session *command.Session // nil: the client will not repeat the request
-	admin   bool             // see Call
-	replays bool             // it copies the libraries of a standby's source
+	session    *command.Session // nil: the client will not repeat the request
+	admin      bool             // see Call
+	toEachNode bool             // see Call
+	replays    bool             // it copies the libraries of a standby's source
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If
