@@ -57,8 +57,12 @@ func (s *sink) take(i int, r *command.Result) {
 	case r.Status == wire.VersionMismatch:
 		w.checkFailed = true
 	case s.items[i] != noItem:
-		s.index = max(s.index, r.Version)
-		w.takeCommandResult(&w.items[s.items[i]], r)
+		it := &w.items[s.items[i]]
+		if r.Status == wire.OK && it.spec.Kind == command.KindWrite { // otherwise it has an older version
+			s.index = max(s.index, r.Version)
+			w.out.Head.Version = max(w.out.Head.Version, r.Version)
+		}
+		w.takeCommandResult(it, r)
 	}
 }
 
@@ -104,7 +108,6 @@ func (s *sink) AckedByLeader() { s.write.receipt.leaderOnly = true }
 
 func (w *write) takeCommandResult(it *item, r *command.Result) {
 	spec, out := it.spec, w.out
-	out.Head.Version = max(out.Head.Version, r.Version)
 	if r.Lookups != nil {
 		w.countLookups(r.Lookups)
 	}

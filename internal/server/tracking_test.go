@@ -53,6 +53,18 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 	})
 }
 
+func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	target, c := h.connect(), h.connect()
+	target.send("HELLO 3\r\n")
+	c.send(fmt.Sprintf("CLIENT TRACKING ON REDIRECT %d\r\nGET k\r\nSET k 1\r\n", target.ses.ID))
+	target.ses.Input([]byte("PING\r\n")) // the driver has read this before it has delivered the signal
+	target.collect()
+	if got := target.take(); got != ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n+PONG\r\n" {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c, listener, other := h.talker(t), h.talker(t), h.talker(t)

@@ -159,13 +159,13 @@ func (r *Request) ownInvalidations(client *Client) (own []invalidation) {
 	}
 	if inCluster && client.proxied {
 		own = append(own, t.table.takeCached(t, slices.Sorted(maps.Keys(r.written)))...)
-		t.noteWrites(r.written)
+		defer t.noteWrites(r.written) // after the loop, which must still find these changes
 	}
 	// These changes have arrived already. They stay in the list: a later request may have read an older value.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, d := range t.delayed {
-		if _, written := r.written[d.key]; written || d.all {
+		if _, written := r.written[d.key]; written && !t.isOwn(d.invalidation) || d.all {
 			own = append(own, d.invalidation)
 		}
 	}

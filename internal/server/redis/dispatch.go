@@ -21,6 +21,10 @@ const UnauthenticatedOutput = 1 << 10
 
 // Consume executes the complete commands in data and returns their size.
 func (s *frontEnd) Consume(data []byte) int {
+	if u := s.subscriber.Load(); u != nil && u.woken.Load() {
+		// The client may have sent this input after a write on another connection, as with REDIRECT.
+		u.client.WriteInvalidations(s.out)
+	}
 	n, sent := 0, 0
 	ahead := s.worthPrefetching()
 	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
