@@ -219,7 +219,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 					named := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
 					writer.ask(named("RPUSH @k a"))
 					writer.ask(named("RPUSH @source b"))
-					time.Sleep(time.Second) // of the simulated clock: these changes have reached all nodes
+					time.Sleep(50 * time.Millisecond) // of the simulated clock: these changes have reached all nodes
 					c := dialRESP3(t, addr, named("CLIENT TRACKING ON "+mode))
 					if mode == "OPTIN" {
 						c.ask("CLIENT CACHING YES")
@@ -232,7 +232,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 						t.Errorf("%s, mode %q: %q", write, mode, got)
 					}
 					c.ask(named("EXISTS @k"))
-					time.Sleep(time.Second) // the change itself has arrived, too
+					time.Sleep(50 * time.Millisecond) // the change itself has arrived, too
 					c.ask("PING")
 					got = append(got, c.pushes...)
 					if n := strings.Count(strings.Join(got, "\n"), "invalidate"); n != want {

@@ -178,8 +178,7 @@ func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 	}
 	var b infoText
 	b.Flag("on", true)
-	b.CommandStats("get", 4, 1, 10*time.Microsecond)
-	if got, want := b.String(), "on:1\r\ncmdstat_get:calls=4,usec=10,usec_per_call=2.50,rejected_calls=0,failed_calls=1\r\n"; got != want {
+	if got, want := b.String(), "on:1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -231,10 +231,11 @@ func infoCPU(_ infoView, b *infoText) {
 }
 
 func infoCommandStats(s infoView, b *infoText) {
-	st := s.Stats()
-	slices.SortFunc(st.Commands, func(x, y stats.Command) int { return strings.Compare(x.Name, y.Name) })
-	for _, c := range st.Commands {
-		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Latency.SumSeconds*1e9))
+	for _, c := range s.Stats().Commands {
+		usec := 1e6 * c.Latency.SumSeconds
+		b.Field("cmdstat_"+strings.ToLower(c.Name),
+			fmt.Sprintf("calls=%d,usec=%.0f,usec_per_call=%.2f,rejected_calls=0,failed_calls=%d",
+				c.Calls, usec, usec/float64(max(c.Calls, 1)), c.Errors))
 	}
 }
 

@@ -3,7 +3,6 @@ package redis
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -16,13 +15,6 @@ func (b *infoText) Field(name string, value any) { fmt.Fprintf(b, "%s:%v\r\n", n
 
 // Flag adds a line with 1 or 0.
 func (b *infoText) Flag(name string, value bool) { b.Field(name, boolToInt(value)) }
-
-// CommandStats adds the line of one command. spent is the sum of all calls.
-func (b *infoText) CommandStats(name string, calls, errors uint64, spent time.Duration) {
-	usec := float64(spent) / float64(time.Microsecond)
-	b.Field("cmdstat_"+name, fmt.Sprintf("calls=%d,usec=%.0f,usec_per_call=%.2f,rejected_calls=0,failed_calls=%d",
-		calls, usec, usec/float64(max(calls, 1)), errors))
-}
 
 // boolToInt returns 1 for true and 0 for false.
 func boolToInt(v bool) int {
