@@ -196,12 +196,11 @@ func idempotencyKeyOf(r *request.Request) *command.Session {
 func (c *Conn) manageFunctions(r *request.Request) {
 	e := c.engine
 	call := functions.Call{
-		Name:    r.Commands[0].Spec.Name,
-		Args:    request.CloneArgs(r.Commands[0].Args),
-		Session: idempotencyKeyOf(r),
-		Admin:   r.Rights().MayAdmin(),
-		// In a cluster, only the Redis Cluster port passes this command to the engine without a frame.
-		ToEachNode: r.Clustered && r.Frame == nil,
+		Name:       r.Commands[0].Spec.Name,
+		Args:       request.CloneArgs(r.Commands[0].Args),
+		Session:    idempotencyKeyOf(r),
+		Admin:      r.Rights().MayAdmin(),
+		ToEachNode: r.Clustered && r.RedisCluster,
 	}
 	c.inBackground(func(later *request.Reply) error {
 		if err := e.runner.Functions.Execute(e.Ctx, later.W, call); err != nil {

@@ -210,7 +210,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startUnreplicated(t)
-		node := cluster.Nodes()[0].ProxyAddr()
+		node := cluster.Nodes()[0].Addr()
 		writer, round := dialRESP3(t, node), 0
 		for _, addr := range []string{node, inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
 			for mode, want := range map[string]int{"": 1, "OPTIN": 1, "BCAST PREFIX @k": 1, "NOLOOP": 0} {
@@ -256,7 +256,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 func TestClientTracking_OwnWriteWithoutEffectInvalidatesNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := dialRESP3(t, startUnreplicated(t).Nodes()[0].ProxyAddr(), "SET taken 1", "CLIENT TRACKING ON BCAST")
+		c := dialRESP3(t, startUnreplicated(t).Nodes()[0].Addr(), "SET taken 1", "CLIENT TRACKING ON BCAST")
 		for _, write := range []string{"SETNX taken 2", "DEL absent", "LPOP absent", "BLPOP a b c d 0.1", "PING"} {
 			c.ask(write)
 		}

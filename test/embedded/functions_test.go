@@ -101,9 +101,9 @@ func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startUnreplicated(t).Nodes()
-		plain := openRedis(t, &redis.Options{Addr: nodes[0].ProxyAddr()})
-		first := openRedis(t, &redis.Options{Addr: nodes[0].Addr()})
-		second := openRedis(t, &redis.Options{Addr: nodes[1].Addr()})
+		plain := openRedis(t, &redis.Options{Addr: nodes[0].Addr()})
+		first := openRedis(t, &redis.Options{Addr: nodes[0].RedisClusterAddr()})
+		second := openRedis(t, &redis.Options{Addr: nodes[1].RedisClusterAddr()})
 		change := func(args ...any) {
 			t.Helper()
 			for _, c := range []*redis.Client{first, second} {

@@ -41,7 +41,7 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startUnreplicated(t)
 		router := inprocess.StartRouter(t, cluster.Addrs())
-		for _, addr := range []string{vegadbtest.Start(t).Addr(), cluster.Nodes()[0].ProxyAddr(), router.Addr()} {
+		for _, addr := range []string{vegadbtest.Start(t).Addr(), cluster.Nodes()[0].Addr(), router.Addr()} {
 			var sent, want []string
 			add := func(command string, calls ...string) {
 				sent = append(sent, command)

@@ -157,7 +157,7 @@ func (r *Request) ownInvalidations(client *Client) (own []invalidation) {
 	if t.options.noLoop || len(r.written) == 0 {
 		return own
 	}
-	if inCluster && client.proxied {
+	if inCluster {
 		own = append(own, t.table.takeCached(t, slices.Sorted(maps.Keys(r.written)))...)
 		defer t.noteWrites(r.written) // after the loop, which must still find these changes
 	}
