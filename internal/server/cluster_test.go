@@ -216,8 +216,8 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	for command, want := range map[string]string{
 		"GET " + there: moved, "SET " + there + " v": moved, "TTL " + there: moved, "DEL {" + there + "}1 {" + there + "}2": moved, "MGET " + there: moved,
 		"GET " + nowhere: down, "INCR " + nowhere: down, "GET " + unknown: again, "SET " + unknown + " v": again,
-		"MSET a 1 {a}b": "-ERR wrong number of arguments for 'mset' command\r\n",
-		"ASKING":        "+OK\r\n", "PING": "+PONG\r\n",
+		"MSET a 1 b": "-ERR wrong number of arguments for 'mset' command\r\n",
+		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
 	} {
 		if got := c.input(command + "\r\n"); got != want {
 			t.Errorf("%s: %q, want %q", command, got, want)

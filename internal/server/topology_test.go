@@ -107,15 +107,19 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	for name, tc := range map[string]struct {
 		settings func(*config.Server)
 		peer     *peer
-		cluster  bool
+		cluster  bool // at the Redis Cluster port
+		refuses  bool // the commands by which clients detect a cluster
 	}{
-		"a node that stands alone":     {nil, nil, false},
-		"a node that may get peers":    {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, true},
-		"a node with peers":            {nil, newPeer(), true},
-		"a node without a peer's port": {func(c *config.Server) { c.PeerAddr = config.PeerNone }, nil, false},
+		"a node that stands alone":     {nil, nil, false, true},
+		"its Redis Cluster port":       {nil, nil, true, false},
+		"a node that may get peers":    {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false, false},
+		"a node with peers":            {nil, newPeer(), true, false},
+		"a node without a peer's port": {func(c *config.Server) { c.PeerAddr = config.PeerNone }, nil, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newHarness(t, harnessOptions{settings: tc.settings, peer: tc.peer}).connect()
+			h := newHarness(t, harnessOptions{settings: tc.settings, peer: tc.peer})
+			h.redisCluster = tc.cluster
+			c := h.connect()
 			mode, enabled := "standalone", "cluster_enabled:0\r\n"
 			if tc.cluster {
 				mode, enabled = "cluster", "cluster_enabled:1\r\n"
@@ -127,7 +131,8 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 				t.Errorf("INFO: %q", got)
 			}
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO", "CLUSTER MYID", "READONLY", "READWRITE", "ASKING"} {
-				if got := c.input(command + "\r\n"); (got == disabled) == tc.cluster {
+				detects := command == "CLUSTER SHARDS" || command == "CLUSTER NODES"
+				if got := c.input(command + "\r\n"); (got == disabled) != (tc.refuses && detects) {
 					t.Errorf("%s: %q", command, got)
 				}
 			}

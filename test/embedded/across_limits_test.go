@@ -194,13 +194,13 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 			t.Fatal(err)
 		}
 		c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
-		data := dialPatient(t, c.Nodes()[c.coordinator].RedisClusterAddr())
+		other := dialPatient(t, c.Addrs()[(c.coordinator+1)%3])
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
 		}
 		name := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lost))))
 		var refused sync.WaitGroup
-		for _, port := range []*redis.Client{c.proxy, data} {
+		for _, port := range []*redis.Client{c.proxy, other} {
 			for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
 				refused.Go(func() {
 					// On a machine that stalls, the deadline can still pass before the refusal arrives.

@@ -56,7 +56,7 @@ func (s *spread) expect(c *pushClient, steps ...string) {
 func (s *spread) awaitWaiters(n int) {
 	s.Helper()
 	var nodes []*pushClient
-	for _, addr := range s.cluster.Addrs() {
+	for _, addr := range s.cluster.RedisClusterAddrs() {
 		nodes = append(nodes, dialRESP3(s.T, addr))
 	}
 	soon(s.T, strconv.Itoa(n), func() string {

@@ -129,8 +129,10 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 				awaitPartitions(t, db, 4)
 			}},
 			{"lost connections", func() {
-				for _, n := range cluster.Nodes() {
-					wires.cut(n.Addr())
+				for i, n := range cluster.Nodes() {
+					if i > 0 { // the caches are connected to the first node
+						wires.cut(n.Addr())
+					}
 					wires.cut(n.PeerAddr())
 				}
 			}},

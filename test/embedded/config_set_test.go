@@ -123,7 +123,7 @@ func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
 func TestEval_CausesBusyAtTheClientPortOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 2)
-	runner := dialRESP3(t, cluster.Addrs()[0], "CONFIG SET busy-reply-threshold 10")
+	runner := dialRESP3(t, cluster.RedisClusterAddrs()[0], "CONFIG SET busy-reply-threshold 10")
 	other := dialRESP3(t, cluster.Nodes()[1].Addr())
 	ping := func() string {
 		code, _, _ := strings.Cut(other.ask("PING"), " ")

@@ -253,7 +253,7 @@ func TestBLPop_AtAClientPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 	})
 }
 
-func TestBLPop_ServesTheClientsOfClientPortsInOrderOfArrival(t *testing.T) {
+func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()
@@ -283,7 +283,7 @@ func TestBLPop_ServesTheClientsOfClientPortsInOrderOfArrival(t *testing.T) {
 // someNodeAwaits returns nil if blocking commands wait for so many keys at one of the nodes.
 func someNodeAwaits(t *testing.T, nodes []*vegadb.Node, keys int) error {
 	for _, n := range nodes {
-		c := openRedis(t, &redis.Options{Addr: n.Addr()})
+		c := openRedis(t, &redis.Options{Addr: n.RedisClusterAddr()}) // INFO is about one node there
 		info := c.Info(t.Context(), "clients").Val()
 		c.Close()
 		if strings.Contains(info, fmt.Sprintf("total_blocking_keys:%d\r\n", keys)) {

@@ -19,7 +19,7 @@ import (
 
 // Other nodes execute the requests of the client port, and they trust the node that forwards. So that node must check
 // users, rights and TLS as it does on its Redis Cluster port.
-func TestClientPort_ChecksUsersRightsAndTLSAsTheRedisClusterPort(t *testing.T) {
+func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir, "server")
@@ -67,7 +67,7 @@ func TestClientPort_ChecksUsersRightsAndTLSAsTheRedisClusterPort(t *testing.T) {
 		return c
 	}
 
-	for port, addr := range map[string]string{"data": node.RedisClusterAddr(), "proxy": node.Addr()} {
+	for port, addr := range map[string]string{"Redis Cluster": node.RedisClusterAddr(), "client": node.Addr()} {
 		across := dial(addr, "shop")
 		const script = `EVAL "return redis.call('SET', ARGV[1], 1)" 3 shop:1 shop:2 shop:3 `
 		for command, want := range map[string]string{
@@ -76,6 +76,9 @@ func TestClientPort_ChecksUsersRightsAndTLSAsTheRedisClusterPort(t *testing.T) {
 			script + "shop:4":                 "+OK",
 			script + "other":                  "-",
 		} {
+			if port == "Redis Cluster" && want == "+OK" {
+				want = "-CROSSSLOT"
+			}
 			if reply, _ := across.ask(command); !strings.HasPrefix(reply, want) {
 				t.Errorf("%s port: %s: %s, want %s", port, command, reply, want)
 			}

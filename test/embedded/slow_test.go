@@ -158,7 +158,7 @@ func startPort(t *testing.T, kind, key string) string {
 		return vegadbtest.Start(t).Addr()
 	}
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
-		c.Partitions, c.ProxyTimeout = spreadPartitions, time.Minute
+		c.Partitions, c.ProxyTimeout = spreadPartitions, time.Minute // longer than a slow transaction may run
 	})
 	keepLeadersSpread(t, cluster)
 	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
@@ -179,8 +179,8 @@ func startPort(t *testing.T, kind, key string) string {
 func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	t.Parallel()
 	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
-	kinds := []string{"Redis Cluster port", "own client port", "other client port", "router", "one partition", "many partitions"}
-	const ofClusters = 4 // these share the commands in the quick form
+	kinds := []string{"own client port", "other client port", "router", "one partition", "many partitions"}
+	const ofClusters = 3 // these share the commands in the quick form
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
 			addr := startPort(t, kind, a)

@@ -23,6 +23,11 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		return s.Backend.Admit(r)
 	}
 	if spansSlots(r) {
+		for _, cmd := range r.Commands { // as in Redis, a lack of rights comes first
+			if err := r.Check(cmd.Spec, cmd.Args, s.Shared.Live.Current().MaxValueBytes); err != nil {
+				return err
+			}
+		}
 		return request.ErrCrossSlot
 	}
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys

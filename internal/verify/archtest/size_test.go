@@ -16,12 +16,12 @@ import (
 // If a folder needs more, first look for code that the change replaces. Then raise its ceiling in the same
 // commit, and say why in the message.
 var ceilings = map[string]int{
-	".":                 1800,
+	".":                 1_800,
 	"bench":             11_550,
 	"client":            53_600,
 	"cmd":               56_400,
 	"examples":          350,
-	"internal/app":      7900,
+	"internal/app":      7_900,
 	"internal/auth":     17_400,
 	"internal/base":     32_400,
 	"internal/cluster":  100_900,

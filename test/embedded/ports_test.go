@@ -1,0 +1,278 @@
+package embedded
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
+
+// leaderOf returns the index of the node that leads a key.
+func leaderOf(t *testing.T, cluster *vegadb.DevCluster, key string) int {
+	return slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
+		return !strings.HasPrefix(dialRESP3(t, addr).ask("EXISTS "+key), "MOVED")
+	})
+}
+
+// The keys b and f are in the same partition of up to four, but in different slots.
+func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		for _, node := range []*vegadb.Node{vegadbtest.Start(t), cluster.Nodes()[leaderOf(t, cluster, "b")]} {
+			c, plain := dialRESP3(t, node.RedisClusterAddr()), dialRESP3(t, node.Addr())
+			for _, line := range []string{
+				"MSET b 1 f 2", "MGET b f", "RENAME b f", "BLPOP b f 0", "WATCH b f", `EVAL "return 1" 2 b f`,
+				"SORT {b}list BY f*", "SORT {b}list BY {f}*",
+			} {
+				c.expect(line, crossSlot)
+			}
+			for step := range slices.Chunk([]string{
+				"MULTI", "OK", "SET b 1", "QUEUED", "SET f 1", "QUEUED", "EXEC", crossSlot,
+				"WATCH b", "OK", "MULTI", "OK", "SET f 1", "QUEUED", "EXEC", crossSlot,
+				"MULTI", "OK", "DEL b f", crossSlot, "DISCARD", "OK",
+				"DBSIZE", "0",
+				"MSET {b}1 1 {b}2 2", "OK", "SORT {b}list BY {b}*", "",
+				"SELECT 1", "ERR SELECT is not allowed in cluster mode",
+				`EVAL "return redis.pcall('SELECT', 1)" 1 b`, "ERR SELECT is not allowed in cluster mode",
+			}, 2) {
+				c.expect(step[0], step[1])
+			}
+			const noCluster = `EVAL "#!lua flags=no-cluster\nreturn 1" 1 b`
+			mustSay(t, "no-cluster", c.ask(noCluster), "no-cluster")
+			mustSay(t, "HELLO", c.ask("HELLO 3"), "mode cluster")
+			mustSay(t, "INFO", c.ask("INFO"), "redis_mode:cluster", "cluster_enabled:1")
+			mustSay(t, "HELLO at addr", plain.ask("HELLO 3"), "mode standalone")
+			mustSay(t, "INFO at addr", plain.ask("INFO"), "redis_mode:standalone", "cluster_enabled:0")
+			plain.expect(noCluster, "1")
+			plain.expect("SELECT 15", "OK")
+			plain.expect("MSET b 1 f 2", "OK")
+		}
+	})
+}
+
+func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 6)
+		leader := leaderOf(t, cluster, "a")
+		atLeader := dialRESP3(t, cluster.RedisClusterAddrs()[leader])
+		c := dialRESP3(t, cluster.RedisClusterAddrs()[(leader+1)%3], "CLIENT TRACKING ON")
+		moved := "MOVED 15495 " + cluster.RedisClusterAddrs()[leader]
+		for step := range slices.Chunk([]string{
+			"SET a 1", moved, `EVAL "return 1" 1 a`, moved,
+			"MULTI", "OK", "INCR a", "QUEUED", "EXEC", "1",
+			"WATCH a", "OK", "GET a", "1", "MULTI", "OK", "INCR a", "QUEUED", "EXEC", "2",
+			"GET a", moved,
+			"WATCH a", "OK",
+		}, 2) {
+			c.expect(step[0], step[1])
+		}
+		c.until("invalidate nil") // this node would not learn of the next change in time
+		atLeader.expect("INCR a", "3")
+		c.expect("MULTI", "OK")
+		c.expect("INCR a", "QUEUED")
+		c.expect("EXEC", "nil")
+
+		atLeader.expect(`EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`, crossSlot)
+		atLeader.expect("GET a", "3")
+	})
+}
+
+// lockedText collects the lines of a log.
+type lockedText struct {
+	mu   sync.Mutex
+	text strings.Builder // guarded by mu
+}
+
+func (l *lockedText) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *lockedText) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		var log lockedText
+		at := func(addr, redisCluster string) func(*vegadb.Config) {
+			return func(c *vegadb.Config) {
+				c.Addr, c.RedisClusterAddr = addr, redisCluster
+				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			}
+		}
+		for _, test := range []struct{ addr, setting, want string }{
+			{"127.0.0.2:7003", config.RedisClusterAuto, "127.0.0.2:7006"},
+			{"127.0.0.2:7010", config.RedisClusterNone, ""},
+			{"127.0.0.2:7020", "127.0.0.1:7100", "127.0.0.1:7100"},
+			{"127.0.0.2:7000", config.RedisClusterAuto, ""}, // the first node has that port
+		} {
+			if got := vegadbtest.Start(t, at(test.addr, test.setting)).RedisClusterAddr(); got != test.want {
+				t.Errorf("%+v: %q", test, got)
+			}
+		}
+		if text := log.String(); strings.Count(text, `WARN msg="the Redis Cluster port stays closed`) != 1 {
+			t.Errorf("the log: %s", text)
+		}
+		mustSay(t, "a port in use", refused(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
+		mustSay(t, "an open port", refused(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
+
+		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
+		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).ask("CLUSTER SLOTS"), "0 16383 db.example.com 1 ")
+	})
+}
+
+func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
+		c, dir := dialRESP3(t, first.RedisClusterAddr()), t.TempDir()
+		for _, test := range []struct{ setting, advertise, advertiseRedisCluster, want string }{
+			{config.RedisClusterAuto, "", "", "127.0.0.1:7003"},
+			{"127.0.0.1:7100", "", "", "127.0.0.1:7100"},
+			{config.RedisClusterAuto, "db.example.com:7000", "", "db.example.com:7003"},
+			{config.RedisClusterAuto, "", "other.example.com:1", "other.example.com:1"},
+			{config.RedisClusterNone, "", "other.example.com:1", "127.0.0.1:7000"}, // addr answers for all keys
+		} {
+			second := vegadbtest.Start(t, onDisk(dir, first.PeerAddr()), func(c *vegadb.Config) {
+				c.Addr, c.PeerAddr, c.RedisClusterAddr = "127.0.0.1:7000", "127.0.0.1:7002", test.setting
+				c.AdvertiseAddr, c.AdvertiseRedisClusterAddr = test.advertise, test.advertiseRedisCluster
+			})
+			suite.Eventually(t, "CLUSTER NODES names "+test.want, func() bool {
+				return strings.Contains(c.ask("CLUSTER NODES"), " "+test.want+"@")
+			})
+			vegadbtest.Stop(t, second)
+		}
+	})
+}
+
+func TestClientPort_ShowsClusterClientsOneShardThatOutlastsItsMaster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cluster := t.Context(), startThreeNodes(t, 6)
+		master := ""
+		for _, addr := range cluster.Addrs() {
+			slots, err := openRedis(t, &redis.Options{Addr: addr}).ClusterSlots(ctx).Result()
+			if err != nil || len(slots) != 1 || slots[0].End != 16383 || len(slots[0].Nodes) != 3 ||
+				master != "" && slots[0].Nodes[0].Addr != master {
+				t.Fatalf("CLUSTER SLOTS at %s: %+v, %v; another node has named %s", addr, slots, err, master)
+			}
+			master = slots[0].Nodes[0].Addr
+		}
+		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{master}})
+		if err := c.MSet(ctx, "a", 1, "b", 2).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := c.DBSize(ctx).Result(); n != 2 || err != nil {
+			t.Errorf("DBSIZE: %d, %v", n, err)
+		}
+		if err := cluster.Stop(ctx, slices.Index(cluster.Addrs(), master)); err != nil {
+			t.Fatal(err)
+		}
+		soon(t, "2", func() string {
+			c.ReloadState(ctx)
+			return c.Get(ctx, "b").Val()
+		})
+	})
+}
+
+func TestSentinel_NamesTheClientPortAtBothPorts(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, node := range []*vegadb.Node{vegadbtest.Start(t), vegadbtest.StartCluster(t, 1).Nodes()[0]} {
+			host, port, _ := net.SplitHostPort(node.Addr())
+			for _, addr := range []string{node.Addr(), node.RedisClusterAddr()} {
+				dialRESP3(t, addr).expect("SENTINEL get-master-addr-by-name mymaster", host+" "+port)
+			}
+		}
+	})
+}
+
+func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		g := startGrowing(t, 1, time.Hour)
+		open := func(setup ...string) *pushClient {
+			return dialRESP3(t, g.Addrs()[0], append([]string{"SELECT 3"}, setup...)...)
+		}
+		writer, popper, reader, listener := open("MSET a 1 b 1"), open(), open(), open()
+		watcher, cache := open("WATCH a"), open("CLIENT TRACKING ON")
+		script := writer.ask(`SCRIPT LOAD "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])"`)
+		cache.expect("GET a", "1")
+		popper.conn.Send("BRPOP {a}jobs {b}jobs 0")
+		reader.conn.Send("XREAD BLOCK 0 STREAMS {a}stream $")
+		listener.conn.Send("SUBSCRIBE news")
+		listener.next("subscribe news 1")
+		soon(t, "true", func() string { return fmt.Sprint(strings.Contains(writer.ask("INFO clients"), "blocked_clients:2")) })
+
+		// One connection is busy all the time.
+		busy, stop := open(), make(chan struct{})
+		var work sync.WaitGroup
+		work.Go(func() {
+			for n := 1; ; n++ {
+				busy.conn.Send("EVALSHA " + script + " 2 {a}n {b}n\r\nMULTI\r\nINCR {a}m\r\nINCR {b}m\r\nEXEC\r\nINCR c\r\nGET c")
+				var got []string
+				for range 7 {
+					got = append(got, wordsOf(busy.conn.Receive()))
+				}
+				if want := fmt.Sprintf("[%d OK QUEUED QUEUED %d %[2]d %[2]d %[2]d]", 2*n, n); fmt.Sprint(got) != want {
+					t.Errorf("%q, want %s", got, want)
+					return
+				}
+				select {
+				case <-stop:
+					return
+				case <-time.After(20 * time.Millisecond):
+				}
+			}
+		})
+		g.addNode()
+		g.admin(`{"op":"settings","key":"leaders","value":"spread"}`)
+		g.admin(`{"op":"settings","key":"replicas","value":"3"}`)
+		g.addNode()
+		g.settle()
+		g.admin(`{"op":"split","partition":0,"force":true}`)
+		awaitPartitions(t, g.db, 2)
+		g.settle()
+		for range 2 {
+			moveLeaders(t, g.DevCluster, func(leader int) int { return (leader + 1) % 3 })
+		}
+		close(stop)
+		work.Wait()
+
+		writer.expect("EVALSHA "+script+" 2 a b", "4")
+		writer.expect("LPUSH {a}jobs x", "1")
+		popper.next("{a}jobs x")
+		writer.expect("XADD {a}stream 1-1 f v", "1-1")
+		reader.next("{a}stream 1-1 f v")
+		dialRESP3(t, g.Addrs()[2]).expect("PUBLISH news hello", "1")
+		listener.next("message news hello")
+		suite.Eventually(t, "the cache drops a", func() bool {
+			cache.ask("PING")
+			return slices.Contains(cache.pushes, "invalidate a") || slices.Contains(cache.pushes, "invalidate nil")
+		})
+		watcher.expect("MULTI", "OK")
+		watcher.expect("INCR a", "QUEUED")
+		watcher.expect("EXEC", "nil")
+	})
+}
