@@ -10,7 +10,8 @@
 # Health and metrics are reachable only inside the container. To publish them, add
 # -e VEGA_ADMIN_ADDR=0.0.0.0:8343 -p 127.0.0.1:8343:8343.
 #
-# Ports: 8342 data, 8343 health and metrics, 8344 other nodes, 8345 clients without cluster support (on loopback unless VEGA_PROXY_ADDR is set); the router's: 8350 data, 8351 health and metrics.
+# Ports: 8342 applications, 8343 health and metrics, 8344 other nodes, 8345 clients for Redis Cluster; the router's: 8350 applications, 8351 health and metrics.
+# If 8345 is published under another name or number, add -e VEGA_ADVERTISE_REDIS_CLUSTER_ADDR=HOST:PORT.
 #
 # The node of a cluster listens for its peers on all addresses too, and has to say by which ones clients and peers reach
 # it; settings can be variables. Three of them on a network of their own, reachable within it:
@@ -21,7 +22,7 @@
 #     docker run -d --name vega$n --hostname vega$n --network vega -v vega-data$n:/data --stop-timeout 20 \
 #       -v "$PWD/cluster.secret:/cluster.secret:ro" -e VEGA_CLUSTER_SECRET_FILE=/cluster.secret \
 #       -e VEGA_PEER_ADDR=0.0.0.0:8344 -e VEGA_ADVERTISE_ADDR=vega$n:8342 -e VEGA_ADVERTISE_PEER_ADDR=vega$n:8344 \
-#       -e VEGA_JOIN=vega1:8344,vega2:8344,vega3:8344 vegadb
+#       -e VEGA_ADVERTISE_REDIS_CLUSTER_ADDR=vega$n:8345 -e VEGA_JOIN=vega1:8344,vega2:8344,vega3:8344 vegadb
 #   done
 #   docker exec vega1 vega-client cluster status --wait
 FROM golang:1.26 AS build
@@ -42,7 +43,7 @@ COPY --from=build /out/vega-server /out/vega-client /out/vega-router /usr/local/
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 VOLUME /data
-EXPOSE 8342 8343 8344 8350 8351
+EXPOSE 8342 8343 8344 8345 8350 8351
 # The node hands over what it leads and flushes within shutdown-timeout, 10 s: give it as long (--stop-timeout 20).
 STOPSIGNAL SIGTERM
 # It reads VEGA_ADMIN_ADDR, but not the flags of the server. A start can read a lot of data: until then the container is "starting".

@@ -117,7 +117,7 @@ $(REDIS_7)/bin/redis-server:
 	micromamba create -y -q -p $(REDIS_7) -c conda-forge redis-server=7.2
 
 .PHONY: test-redis
-test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: at a proxy port; micromamba)
+test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: in a cluster; micromamba)
 	REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./internal/verify/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)'
 	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'
 
@@ -139,13 +139,13 @@ test-s3: $(SEAWEED)/bin/weed ## backups and an archive in a real SeaweedFS, with
 	WEED=$(SEAWEED)/bin/weed $(GO) test -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
 
 .PHONY: test-valkey
-test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: at a proxy port, with 12 partitions)
+test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: a cluster with 12 partitions)
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }
 	scripts/valkey-suite.sh $(VALKEY)
 	VALKEY_SUITE=$(VALKEY) $(GO) test -count=1 -timeout 0 -tags valkey -v ./test/valkey -files '$(FILES)' -only '$(ONLY)' -nodes $(NODES)
 
 .PHONY: test-goredis
-test-goredis: ## the tests of the library go-redis, at one node and at a proxy port (AT=node or proxy; ONLY=name)
+test-goredis: ## the tests of the library go-redis, on one node and on a cluster (AT=node or cluster; ONLY=name)
 	$(GO) test -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)
 
 .PHONY: programs
@@ -154,8 +154,14 @@ programs: ## real programs that people run on Redis, on one node and on a cluste
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
 
+.PHONY: programs-growth
+programs-growth: ## go-redis, ioredis, phpredis and bullmq keep their connections to one node while it grows to five, splits and hands over its leaders
+	./test/programs/install.sh $(PROGRAMS)
+	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
+	$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS)
+
 .PHONY: programs-failover
-programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, proxy, redis, redis-calm)
+programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, nodes, redis, redis-calm)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
@@ -179,7 +185,7 @@ bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=
 
 .PHONY: bench-cluster
 bench-cluster: ## bench-peers with the rows of three nodes
-	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,proxy,pipelines,12-partitions,failover
+	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,follower,pipelines,12-partitions,failover
 
 .PHONY: endurance
 endurance: build ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N")
@@ -190,7 +196,7 @@ pgo: ## record the CPU profile anew with which releases of vega-server are optim
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
 	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
-		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,proxy && \
+		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,follower && \
 	$(GO) tool pprof -proto -output $(PGO) "$$dir"/*.pprof
 
 .PHONY: release

@@ -1,12 +1,12 @@
-# Clients: vega.vegadb.svc:8342. Clients without cluster support, such as redis-cli without -c: port 6379.
+# Applications: vega.vegadb.svc:8342. Clients for Redis Cluster: port 8345.
 apiVersion: v1
 kind: Service
 metadata: {name: vega}
 spec:
   selector: {app: vega}
   ports:
-    - {name: data, port: 8342}
-    - {name: redis, port: 6379, targetPort: 8345}
+    - {name: clients, port: 8342}
+    - {name: redis-cluster, port: 8345}
 ---
 # A name for each pod: vega-0.vega-nodes.vegadb.svc. A node needs the names of the others before it is ready.
 apiVersion: v1
@@ -16,7 +16,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app: vega}
-  ports: [{name: data, port: 8342}, {name: admin, port: 8343}, {name: peers, port: 8344}]
+  ports: [{name: clients, port: 8342}, {name: admin, port: 8343}, {name: peers, port: 8344}, {name: redis-cluster, port: 8345}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -51,9 +51,10 @@ spec:
             - --addr=0.0.0.0:8342
             - --admin-addr=0.0.0.0:8343
             - --peer-addr=0.0.0.0:8344
-            - --proxy-addr=0.0.0.0:8345
+            - --redis-cluster-addr=0.0.0.0:8345
             - --advertise-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8342
             - --advertise-peer-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8344
+            - --advertise-redis-cluster-addr=$(POD).vega-nodes.$(NAMESPACE).svc:8345
             - --join=vega-0.vega-nodes.$(NAMESPACE).svc:8344,vega-1.vega-nodes.$(NAMESPACE).svc:8344,vega-2.vega-nodes.$(NAMESPACE).svc:8344
             - --users-file=/secrets/users.acl
             - --tls-cert=/secrets/server.crt
@@ -69,7 +70,7 @@ spec:
             - {name: VEGA_USER, value: ops}
             - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
             - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
-          ports: [{name: data, containerPort: 8342}, {name: admin, containerPort: 8343}, {name: peers, containerPort: 8344}, {name: redis, containerPort: 8345}]
+          ports: [{name: clients, containerPort: 8342}, {name: admin, containerPort: 8343}, {name: peers, containerPort: 8344}, {name: redis-cluster, containerPort: 8345}]
           livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
           # The server takes 60 % of the memory limit for data, because memory-limit is not set.

@@ -1,5 +1,5 @@
 // Package goredis runs the tests of the library go-redis against VegaDB: `make test-goredis`. They come from
-// the module that go.mod names, and run at a single node and at a proxy port of three nodes.
+// the module that go.mod names, and run on a single node and on a cluster of three.
 //
 //	make test-goredis AT=node ONLY='XAdd|JSON'                    one place; tests by name
 //	make test-goredis AT=node ARGS='-server 127.0.0.1:6379'       a running server, whose data is deleted

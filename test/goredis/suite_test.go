@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	at     = flag.String("at", "", "node or proxy; empty: both")
+	at     = flag.String("at", "", "node or cluster; empty: both")
 	only   = flag.String("only", "", "regular expression for the names of tests")
 	server = flag.String("server", "", "address of a running server; empty: the test starts its own")
 )
@@ -47,7 +47,7 @@ var places = []struct {
 			c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), "never"
 		}).Addr()
 	}},
-	{"proxy", func(t *testing.T) string {
+	{"cluster", func(t *testing.T) string {
 		return inprocess.OneServer(t, 3, withLargeValues)
 	}},
 }
@@ -198,7 +198,7 @@ func readExceptions(t *testing.T, place string) (list []exception) {
 		}
 		test, reason, _ := strings.Cut(line, " ~ ")
 		where, pattern, _ := strings.Cut(test, " ")
-		if reason == "" || !slices.Contains([]string{"both", "node", "proxy"}, where) {
+		if reason == "" || !slices.Contains([]string{"both", "node", "cluster"}, where) {
 			t.Fatalf("line %d of the exceptions needs a place, a name and a reason", i+1)
 		}
 		if where == "both" || where == place {

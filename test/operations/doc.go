@@ -9,7 +9,8 @@
 // # Machines
 //
 // The page has several machines; the test has one. Each machine is a folder with its own /etc, /var
-// and so on, and an address of its own in 127.0.0.0/8, which is all loopback on Linux. Paths and
+// and so on, and an address of its own on a virtual link. The other end of the link is the machine of
+// an application, in a network namespace of its own, so the test needs root and iproute2. Paths and
 // addresses in commands are replaced (world.translate), and replaced back in their output. Small
 // stand-ins on PATH play the programs that need real machines: ssh, scp, sudo and systemctl. The
 // stand-in of systemctl reads the real unit files of packaging/, with drop-ins, environment files

@@ -5,6 +5,7 @@ package operations
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,8 +49,12 @@ var steps = map[string]step{
 		p.writeUsers()
 		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.nets.Replace) // each node has its own paths
 	}},
-	"Look at it": {before: func(p *player) {
+	"Connect applications": {on: app, before: func(p *player) {
 		p.sh(operator, p.loginToCluster())
+		p.sh(operator, "until vega-client cluster status --wait; do sleep 0.1; done")
+		p.sh(operator, "scp certs/ca.crt app: && scp ops.password app:shop.password")
+	}, after: (*player).connectAfterFailovers},
+	"Look at it": {before: func(p *player) {
 		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
 		p.w.learnIDs()
 	}},
@@ -107,7 +112,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	p := &player{t: t, blocks: readPage(t, page)}
 	p.w = newWorld(t)
 	t.Setenv("OPS_SERVER", clustertest.Server(t))
-	t.Setenv("OPS_ADDRESS", p.w.nets.Replace("10.0.0.100"))
+	t.Setenv("OPS_ADDRESS", fmt.Sprintf("127.%d.%d.100", 1+rand.IntN(250), rand.IntN(250)))
 	done := map[string]bool{}
 	heading := ""
 	finish := func() {
@@ -181,7 +186,11 @@ func (p *player) run(machine, text string) (string, error) {
 	text = p.w.translate(machine, text)
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "sh", "-c", "[ ! -e .variables ] || . ./.variables\nset -e\n"+text+"\nexport -p > .variables")
+	shell := []string{"sh", "-c", "[ ! -e .variables ] || . ./.variables\nset -e\n" + text + "\nexport -p > .variables"}
+	if machine == app {
+		shell = append([]string{"ip", "netns", "exec", p.w.space}, shell...)
+	}
+	cmd := exec.CommandContext(ctx, shell[0], shell[1:]...)
 	cmd.Dir, cmd.Env = home, environment(p.w.dir, p.w.bin, machine)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // its children too
@@ -239,12 +248,33 @@ func (p *player) writeUsers() {
 // loginToCluster returns the page's command that exports the variables of vega-client.
 func (p *player) loginToCluster() string { return p.find("Look at it", "console").commands()[0].text }
 
+// connectAfterFailovers kills one node after the other, and so the leader too. Each time, the page's
+// commands for applications must work as printed, and those of a plain client also at each other node.
+func (p *player) connectAfterFailovers() {
+	b := p.find("Connect applications", "console")
+	for dead := 1; dead <= 3; dead++ {
+		machine := fmt.Sprint("db", dead)
+		p.w.kill(machine)
+		p.sh(operator, "until vega-client set elected yes; do sleep 0.1; done")
+		for _, c := range b.commands() {
+			p.play(b, c)
+			for n := 1; n <= 3; n++ {
+				if n != dead && strings.Contains(c.text, "db.example") {
+					p.play(b, command{strings.ReplaceAll(c.text, "db.example", fmt.Sprint("10.0.0.", n)), c.output, true})
+				}
+			}
+		}
+		p.w.must(p.w.start(machine, "vega-server.service"))
+		p.sh(operator, "vega-client cluster status --wait")
+	}
+}
+
 // addNode runs the commands with which the first nodes have started once more, for another node.
 func (p *player) addNode(n string) {
 	script := strings.Join(p.find("Start a cluster", "sh").lines, "\n")
 	i := strings.Index(script, "\n")
 	loop := strings.Replace(script[i:], "for n in 1 2 3;", "for n in "+n+";", 1)
-	p.sh(operator, fmt.Sprintf("vega-server certs certs db%s=db%[1]s.example,10.0.0.%[1]s%s", n, loop))
+	p.sh(operator, fmt.Sprintf("vega-server certs certs db%s=db.example,db%[1]s.example,10.0.0.%[1]s%s", n, loop))
 	p.sh(operator, "until vega-client cluster nodes | grep -q 10.0.0."+n+"; do sleep 0.1; done; vega-client cluster status --wait")
 	p.w.learnIDs()
 }

@@ -117,15 +117,19 @@ func systemctl(args []string) error {
 	return nil
 }
 
-// redisCLI sends one command, with the options of its namesake that the page has.
+// redisCLI sends one command, with the options of its namesake that the page has. Without -c, it follows no redirection.
 func redisCLI(args []string) error {
 	flags := flag.NewFlagSet("redis-cli", flag.ContinueOnError)
 	host, port, user := flags.String("h", "127.0.0.1", ""), flags.String("p", "6379", ""), flags.String("user", "", "")
 	secure, ca := flags.Bool("tls", false, ""), flags.String("cacert", "", "")
+	cluster := flags.Bool("c", false, "")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	o := &redis.Options{Addr: net.JoinHostPort(*host, *port), Username: *user, Password: os.Getenv("REDISCLI_AUTH")}
+	o := &redis.UniversalOptions{
+		Addrs: []string{net.JoinHostPort(*host, *port)}, IsClusterMode: *cluster, MaxRetries: -1, ReadTimeout: time.Minute,
+		Username: *user, Password: os.Getenv("REDISCLI_AUTH"),
+	}
 	if *secure {
 		pem, err := os.ReadFile(*ca)
 		if err != nil {
@@ -138,11 +142,15 @@ func redisCLI(args []string) error {
 	for _, arg := range flags.Args() {
 		command = append(command, arg)
 	}
-	reply, err := redis.NewClient(o).Do(context.Background(), command...).Result()
-	if err == nil {
-		fmt.Println(reply)
+	reply, err := redis.NewUniversalClient(o).Do(context.Background(), command...).Result()
+	if err != nil {
+		return err
 	}
-	return err
+	if _, ok := reply.(int64); ok {
+		fmt.Print("(integer) ")
+	}
+	fmt.Println(reply)
+	return nil
 }
 
 // kubectl checks that files exist which the command sends to Kubernetes, and runs the command of an exec on this machine. What

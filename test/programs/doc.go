@@ -8,13 +8,13 @@
 //
 // The cluster has three nodes and 12 partitions (--nodes, --partitions). When a program has written
 // its first key, the leader of partition 0, which is the coordinator, is killed (kill -9). The program
-// uses the proxy port of another node, and has to pass all the same; --kill=false leaves the leader
-// alive. The exit code is 1 if a program fails that passes according to the docs.
+// uses another node, and has to pass all the same; --kill=false leaves the leader alive. The exit code
+// is 1 if a program fails that passes according to the docs.
 //
-// Programs whose names end in -cluster are cluster clients. They start at the follower's data port,
-// REDIS_DATA_PORT, and find the leader themselves. They repeat a command that fails while there is
-// no leader, as an application has to. Their single node has a peer address, which turns on cluster
-// mode. With --addr, they need a server in cluster mode too.
+// Programs whose names end in -cluster are cluster clients. They run twice, and must pass both times:
+// from the node's Redis Cluster port, and at its client port, where they see one shard. They repeat a
+// command that fails while there is no leader, as an application has to. Their single node has a peer
+// address, which turns on cluster mode. With --addr, they need a server in cluster mode too.
 //
 // A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script
 // has the library's name and what the program checks:
@@ -28,14 +28,13 @@
 // make programs-failover tests queues instead. Producers enqueue jobs and workers run them, while
 // one node after the other, mostly the leader, is killed and started again 3 seconds later. A job
 // is lost if the producer's library has accepted it and it never runs. The groups are VegaDB
-// through a router (router), through the proxy port of a node that is not killed (spared) and through
-// all proxy ports (proxy), and Redis with a replica and Sentinel: with the same killing (redis), and
-// when the next node is only killed after the replica has all data again (redis-calm).
+// through a router (router), at a node that is not killed (spared) and at all nodes (nodes), and Redis
+// with a replica and Sentinel: with the same killing (redis), and when the next node is only killed
+// after the replica has all data again (redis-calm).
 //
-// make programs ARGS="--growth --rate 5s" grows a cluster from one node to five, and splits it,
-// while the cluster clients of
-// ioredis and phpredis send transactions. It then compares BullMQ's rate on a default cluster, also
-// after growth, with that on one partition.
+// make programs-growth is the test in growth_test.go: clients keep their connections to one node while
+// it grows to five. make programs ARGS="--growth --rate 5s" compares BullMQ's rate on a default
+// cluster, also after growth, with that on one partition.
 //
 // make bench-peers ROWS=jobs,cluster-jobs runs the same producers and
 // workers without failures, and compare jobs per second.

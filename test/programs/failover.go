@@ -33,7 +33,7 @@ func failover(ctx context.Context, o options) error {
 		return err
 	}
 	if len(o.names) == 0 {
-		o.names = []string{"router", "spared", "proxy", "redis", "redis-calm"}
+		o.names = []string{"router", "spared", "nodes", "redis", "redis-calm"}
 	}
 	fmt.Printf("%-32s %-8s %8s %6s %14s %6s %10s\n",
 		"server", "queue", "accepted", "kills", "of the leader", "lost", "ran twice")
@@ -59,7 +59,7 @@ func failover(ctx context.Context, o options) error {
 func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err error) {
 	start := groups[name]
 	if start == nil {
-		return 0, errors.New("the groups are router, spared, proxy, redis and redis-calm")
+		return 0, errors.New("the groups are router, spared, nodes, redis and redis-calm")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return 0, err

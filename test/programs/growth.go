@@ -5,13 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
@@ -52,66 +48,7 @@ func (c *growingCluster) partitions(ctx context.Context) int {
 	return len(s.Partitions)
 }
 
-// growth runs the named checks, or all, on clusters that grow.
-func growth(ctx context.Context, o options) (err error) {
-	wanted := func(name string) bool { return len(o.names) == 0 || slices.Contains(o.names, name) }
-	for _, client := range [][3]string{{"ioredis", "node", ".mjs"}, {"phpredis", "php", ".php"}} {
-		name, language, suffix := client[0], client[1], client[2]
-		if wanted(name) {
-			script := filepath.Join(o.tools, language, name+"-growth"+suffix)
-			q := &queue{name: name, command: append(interpreters(o.tools)[language], script)}
-			err = errors.Join(err, withCluster(ctx, o, 1, 0, func(c *growingCluster) error { return c.outgrow(ctx, q) }))
-		}
-	}
-	if wanted("bullmq") {
-		err = errors.Join(err, compareQueueRates(ctx, o))
-	}
-	return err
-}
-
-// outgrow splits and grows the cluster under two processes of a cluster client.
-func (c *growingCluster) outgrow(ctx context.Context, q *queue) error {
-	q.dir = c.dir
-	clients := map[string]*exec.Cmd{}
-	for _, role := range []string{"first", "second"} {
-		cmd, err := q.start(c.o, c.Node(1).Addr, role)
-		if err != nil {
-			return err
-		}
-		defer cmd.Process.Kill()
-		clients[role] = cmd
-	}
-	if err := wait(ctx, q.name, q.works); err != nil {
-		return err
-	}
-	if err := c.Grow(ctx, grownNodes); err != nil {
-		return err
-	}
-	// The clients' requests cross every border, so the cluster would not split for balance.
-	force := wire.AdminRequest{Op: wire.AdminSettings, Key: "partitions-per-node", Value: "1"}
-	if err := c.Command(ctx, force, nil); err != nil {
-		return err
-	}
-	time.Sleep(splitsDecided)
-	partitions := c.partitions(ctx)
-	if partitions < grownNodes {
-		return fmt.Errorf("the cluster has only %d partitions", partitions)
-	}
-	if err := os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600); err != nil {
-		return err
-	}
-	for role, cmd := range clients {
-		err := cmd.Wait()
-		output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // the error above says enough
-		if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
-			return fmt.Errorf("%s: %v\n%s", q.name, err, output)
-		}
-	}
-	fmt.Printf("%-8s PASS from 1 node to %d, with %d partitions\n", q.name, grownNodes, partitions)
-	return nil
-}
-
-// compareQueueRates prints the rates of BullMQ without hash tags, at the proxy port of the first node.
+// compareQueueRates prints the rates of BullMQ without hash tags, at the first node.
 func compareQueueRates(ctx context.Context, o options) error {
 	cases := []struct {
 		name       string
@@ -151,7 +88,7 @@ func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, err
 		return 0, err
 	}
 	q := queues[slices.IndexFunc(queues, func(q *queue) bool { return q.name == "bullmq" })]
-	return q.rate(ctx, c.o, c.Node(1).Proxy, func() error {
+	return q.rate(ctx, c.o, c.Node(1).Addr, func() error {
 		if nodes == len(c.Nodes()) {
 			return nil
 		}

@@ -43,7 +43,7 @@ func main() {
 	flag.DurationVar(&o.rate, "rate", 0,
 		"with --addr: print the jobs per second that the named queue runs in this time, instead of the programs")
 	flag.BoolVar(&o.growth, "growth", false,
-		"run ioredis, phpredis and bullmq on clusters that grow, instead of the programs; bullmq needs --rate")
+		"with --rate: compare the rates of bullmq on clusters that grow, instead of the programs")
 	flag.StringVar(&o.redis, "redis", "", "with --failover: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
@@ -83,7 +83,7 @@ func run(ctx context.Context, o options) error {
 		return failover(ctx, o)
 	}
 	if o.growth {
-		return growth(ctx, o)
+		return compareQueueRates(ctx, o)
 	}
 	if o.rate > 0 {
 		return printRate(ctx, o)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,22 +127,39 @@ func readPins() ([]byte, error) {
 	return append(script, packages...), err
 }
 
-// runOn runs the program and then empties the server.
-func (p *program) runOn(ctx context.Context, s *server, o options) (r result, err error) {
-	if s.clusterMode != nil && strings.HasSuffix(p.Name, "-cluster") {
-		s = s.clusterMode
+// runOn runs the program on a server. A cluster client has to pass at both ports of the node.
+func (p *program) runOn(ctx context.Context, s *server, o options) (result, error) {
+	if !strings.HasSuffix(p.Name, "-cluster") {
+		return p.runAt(ctx, s, false, o)
 	}
+	s = cmp.Or(s.clusterMode, s)
+	r, err := p.runAt(ctx, s, true, o)
+	if err != nil || !r.Pass {
+		return r, err
+	}
+	r, err = p.runAt(ctx, s, false, o)
+	r.Output = strings.Replace(r.Output, "FAIL", "FAIL at the client port", 1)
+	return r, err
+}
+
+// runAt runs the program at the client port or at the Redis Cluster port, and then empties the server.
+func (p *program) runAt(ctx context.Context, s *server, redisCluster bool, o options) (r result, err error) {
 	restart := func() error { return nil }
 	if o.kill && s.cluster != nil {
 		if restart, err = s.killLeader(ctx); err != nil {
 			return r, err
 		}
 	}
-	r, err = p.run(ctx, s, o)
+	addr := s.addr
+	if redisCluster {
+		addr = s.redisCluster
+	}
+	r, err = p.run(ctx, addr, o)
+	r.Server = s.name
 	return r, errors.Join(err, restart(), s.client.FlushAll(ctx).Err())
 }
 
-func (p *program) run(ctx context.Context, s *server, o options) (result, error) {
+func (p *program) run(ctx context.Context, addr string, o options) (result, error) {
 	dir, err := os.MkdirTemp("", "vegadb-program-")
 	if err != nil {
 		return result{}, err
@@ -159,8 +177,7 @@ func (p *program) run(ctx context.Context, s *server, o options) (result, error)
 	cmd.Dir = dir
 	cmd.Stdout = output
 	cmd.Stderr = output
-	_, dataPort, _ := net.SplitHostPort(s.data)
-	cmd.Env = append(environment(o, s.addr), "REDIS_DATA_PORT="+dataPort)
+	cmd.Env = environment(o, addr)
 	// A group of its own: the workers end with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -174,7 +191,7 @@ func (p *program) run(ctx context.Context, s *server, o options) (result, error)
 	if readErr != nil {
 		return result{}, readErr
 	}
-	r := result{Server: s.name, Seconds: time.Since(began).Seconds(), Output: string(text)}
+	r := result{Seconds: time.Since(began).Seconds(), Output: string(text)}
 	r.Pass = err == nil && strings.HasSuffix(strings.TrimSpace(r.Output), "PASS")
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		r.Output += fmt.Sprintf("FAIL: no end within %v\n", o.limit)

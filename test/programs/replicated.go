@@ -28,7 +28,7 @@ type replicated struct {
 	cluster *clustertest.Cluster // nil: Redis
 	daemons []*clustertest.Daemon
 
-	leader func(context.Context) string // data address; "": nobody knows
+	leader func(context.Context) string // address; "": nobody knows
 	target func() string                // where clients connect
 	spared *node                        // is never killed; nil: none
 	whole  func(context.Context) error  // an error: wait before the next node is killed; nil: never wait
@@ -40,7 +40,7 @@ type replicated struct {
 // node is a server of a group.
 type node struct {
 	clustertest.Process
-	data, proxy string // addresses
+	addr string
 }
 
 // stop ends all servers. Their logs stay in dir.
@@ -56,7 +56,7 @@ func (g *replicated) stop(dir string) error {
 
 // version returns a field of the first node's INFO.
 func (g *replicated) version(ctx context.Context, field string) (string, error) {
-	c := redis.NewClient(&redis.Options{Addr: g.nodes[0].data})
+	c := redis.NewClient(&redis.Options{Addr: g.nodes[0].addr})
 	defer c.Close()
 	info, err := c.InfoMap(ctx, "server").Result()
 	return info["Server"][field], err
@@ -64,14 +64,14 @@ func (g *replicated) version(ctx context.Context, field string) (string, error) 
 
 // groups are the kinds of groups by name.
 var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){
-	"proxy":      startVegaDB,
+	"nodes":      startVegaDB,
 	"spared":     startSpared,
 	"router":     startRouter,
 	"redis":      startRedis,
 	"redis-calm": startRedisCalm,
 }
 
-// startVegaDB starts the cluster of the options. Clients use the proxy port of any running node.
+// startVegaDB starts the cluster of the options. Clients use any running node.
 func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error) {
 	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: o.partitions, Dir: dir})
 	g := &replicated{cluster: c}
@@ -79,33 +79,31 @@ func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error
 		return g, err
 	}
 	for _, n := range c.Nodes() {
-		g.nodes = append(g.nodes, &node{n, n.Addr, n.Proxy})
+		g.nodes = append(g.nodes, &node{n, n.Addr})
 	}
 	version, err := g.version(ctx, "vegadb_version")
-	g.name = "VegaDB " + version + ", proxy ports"
+	g.name = "VegaDB " + version + ", all nodes"
 	g.leader = func(ctx context.Context) string {
-		c := redis.NewClient(&redis.Options{Addr: g.running().data})
-		defer c.Close()
-		slots, err := c.ClusterSlots(ctx).Result()
-		if err != nil || len(slots) == 0 || len(slots[0].Nodes) == 0 {
+		leader, err := c.Leader(ctx, 0)
+		if err != nil {
 			return ""
 		}
-		return slots[0].Nodes[0].Addr
+		return leader.Addr
 	}
-	g.target = func() string { return g.running().proxy }
+	g.target = func() string { return g.running().addr }
 	return g, err
 }
 
-// startSpared is startVegaDB with clients that use the proxy port of one node, which is not killed. A job that
-// is lost only at the other proxy ports was therefore in a reply when its connection ended.
+// startSpared is startVegaDB with clients that use one node, which is not killed. A job that
+// is lost only at the other nodes was therefore in a reply when its connection ended.
 func startSpared(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startVegaDB(ctx, o, dir)
 	if err != nil {
 		return g, err
 	}
 	g.spared = g.nodes[len(g.nodes)-1]
-	g.name = strings.Replace(g.name, "proxy ports", "spared node", 1)
-	g.target = func() string { return g.spared.proxy }
+	g.name = strings.Replace(g.name, "all nodes", "spared node", 1)
+	g.target = func() string { return g.spared.addr }
 	return g, nil
 }
 
@@ -121,10 +119,10 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	}
 	router.Command = []string{
 		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
-		g.nodes[0].data + "," + g.nodes[1].data + "," + g.nodes[2].data,
+		g.nodes[0].addr + "," + g.nodes[1].addr + "," + g.nodes[2].addr,
 	}
 	g.daemons = append(g.daemons, router)
-	g.name = strings.Replace(g.name, "proxy ports", "router", 1)
+	g.name = strings.Replace(g.name, "all nodes", "router", 1)
 	g.target = func() string { return router.Addr }
 	return g, router.Start(ctx)
 }
@@ -152,7 +150,7 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 			sentinel = d
 			d.Command = append(d.Command, "--sentinel")
 		} else {
-			g.nodes = append(g.nodes, &node{Process: d, data: d.Addr})
+			g.nodes = append(g.nodes, &node{Process: d, addr: d.Addr})
 		}
 		config = strings.Replace(config, "MASTER", fmt.Sprint("127.0.0.1 ", g.daemons[0].Port), 1)
 		text := fmt.Appendf(nil, "bind 127.0.0.1\nport %d\ndir %s\n%s", d.Port, d.Dir, config)
@@ -216,20 +214,20 @@ func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leade
 	for ctx.Err() == nil {
 		leader := g.leader(ctx)
 		victim := g.running()
-		if i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.data == leader }); i >= 0 && kills%3 < 2 {
+		if i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.addr == leader }); i >= 0 && kills%3 < 2 {
 			victim = g.nodes[i]
 		}
 		for victim == g.spared {
 			victim = g.running()
 		}
-		if victim.data == leader {
+		if victim.addr == leader {
 			leaders++
 		}
 		kills++
 		g.mu.Lock()
 		g.down = victim
 		g.mu.Unlock()
-		fmt.Fprintf(log, "%s kill %s, leader %s\n", time.Now().UTC().Format(time.StampMilli), victim.data, leader)
+		fmt.Fprintf(log, "%s kill %s, leader %s\n", time.Now().UTC().Format(time.StampMilli), victim.addr, leader)
 		victim.Kill()
 		time.Sleep(downTime)
 		if err := startAgain(victim); err != nil {

@@ -16,11 +16,11 @@ import (
 
 // server is where programs run.
 type server struct {
-	name    string
-	addr    string               // for programs
-	data    string               // for cluster clients: the data port of the node at addr
-	client  *redis.Client        // at addr
-	cluster *clustertest.Cluster // nil: a single node, or the server of --addr
+	name         string
+	addr         string               // the client port
+	redisCluster string               // the Redis Cluster port of the same node
+	client       *redis.Client        // at addr
+	cluster      *clustertest.Cluster // nil: a single node, or the server of --addr
 
 	// clusterMode takes the place of a single node for cluster clients: a node without a peer
 	// address refuses CLUSTER.
@@ -37,7 +37,7 @@ const (
 const replicas = 3
 
 func connect(name, addr string) *server {
-	return &server{name: name, addr: addr, data: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
+	return &server{name: name, addr: addr, redisCluster: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
 }
 
 // open starts nodes with the server's default settings.
@@ -70,12 +70,13 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 	}
 	one := connect(oneNode, all[0].Node(1).Addr)
 	one.clusterMode = connect(oneNode, all[1].Node(1).Addr)
+	one.clusterMode.redisCluster = all[1].Node(1).RedisCluster
 	return use(one, connectToCluster(all[2], all[2].Node(1)))
 }
 
 func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
-	s := connect(cluster, n.Proxy)
-	s.cluster, s.data = c, n.Addr
+	s := connect(cluster, n.Addr)
+	s.cluster, s.redisCluster = c, n.RedisCluster
 	return s
 }
 

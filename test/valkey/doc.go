@@ -3,7 +3,7 @@
 //
 //	make test-valkey FILES="type/hash type/zset"     some files
 //	make test-valkey FILES=type/list ONLY=LPOS       tests by name
-//	make test-valkey NODES=5                         at a proxy port of five nodes with 12 partitions
+//	make test-valkey NODES=5                         on five nodes with 12 partitions
 //
 // Each file first runs against a real valkey-server, without DEBUG and replication. A test that
 // passes there has to pass on VegaDB, too, unless testdata/differences.txt names it with a reason.

@@ -26,7 +26,7 @@ import (
 var (
 	files  = flag.String("files", "", "files of the suite, separated by spaces; empty: those in docs/redis-compatibility.md")
 	only   = flag.String("only", "", "regular expression for the names of tests")
-	nodes  = flag.Int("nodes", 1, "more than 1: use the proxy port of a cluster with 12 partitions")
+	nodes  = flag.Int("nodes", 1, "more than 1: use a cluster with 12 partitions")
 	server = flag.String("server", "", "address of a running server; empty: a node for each file")
 )
 

@@ -76,9 +76,9 @@ func oneNodeRows() []row {
 		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}},
 			"one node: reads with the Go client, batches of 100"),
 		{name: "jobs", setup: synced, tests: []test{
-			{"asynq, every write synced", jobs("asynq", leaderData), level,
+			{"asynq, every write synced", jobs("asynq", atLeader), level,
 				"one node: jobs through asynq, every write on disk"},
-			{"bullmq, every write synced", jobs("bullmq", leaderData), level,
+			{"bullmq, every write synced", jobs("bullmq", atLeader), level,
 				"one node: jobs through BullMQ, every write on disk"},
 		}},
 		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
@@ -127,15 +127,15 @@ func clusterRows() []row {
 	writes := calls{kind: workload.Update, callers: 1000, valueBytes: 100}
 	reads := calls{kind: workload.Read, callers: 1000, valueBytes: 100}
 	queues := []test{
-		{work: "a queue: two shared connections to a follower's proxy port", load: queue{followerProxy, true}.load},
-		{work: "a queue: 20 connections to the leader's proxy port", load: queue{leaderProxy, false}.load},
+		{work: "a queue: two shared connections to a follower", load: queue{atFollower, true}.load},
+		{work: "a queue: 20 connections to the leader", load: queue{atLeader, false}.load},
 	}
 	pipelined := func(text string, at port) load {
 		return commands{text: text, fill: setKey, connections: 4, pipeline: 50, port: at}.load
 	}
 	pipelines := []test{
-		{work: "SET at the leader's proxy port, 4 connections, pipeline 50", load: pipelined(setKey, leaderProxy)},
-		{work: "GET at the leader's proxy port, 4 connections, pipeline 50", load: pipelined(getKey, leaderProxy)},
+		{work: "SET at the leader, 4 connections, pipeline 50", load: pipelined(setKey, atLeader)},
+		{work: "GET at the leader, 4 connections, pipeline 50", load: pipelined(getKey, atLeader)},
 	}
 	return []row{
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
@@ -147,7 +147,7 @@ func clusterRows() []row {
 			targets{rate: {ratio: 18}}, "three nodes: linearizable reads",
 		}}},
 		{name: "limiter", setup: oneGroup, tests: []test{{
-			"a token bucket at the leader's data port, 200 connections, no pipeline",
+			"a token bucket at the leader, 200 connections, no pipeline",
 			commands{script: limiterScript, text: "{limiter}:__rand_int__ 100", connections: 200, pipeline: 1}.load,
 			targets{rate: {ratio: 1.1}}, "three nodes: a rate limiter, 200 connections",
 		}}},
@@ -159,21 +159,18 @@ func clusterRows() []row {
 			"three nodes: a job queue on slow disks",
 		}},
 		{name: "cluster-jobs", setup: oneGroup, tests: []test{
-			{work: "asynq, at the leader's proxy port", load: jobs("asynq", leaderProxy)},
-			{work: "bullmq, at the leader's proxy port", load: jobs("bullmq", leaderProxy)},
+			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
+			{work: "bullmq, at the leader", load: jobs("bullmq", atLeader)},
 		}},
-		{name: "proxy", setup: oneGroup, tests: []test{{
-			"LPUSH to one key at a follower's proxy port, one connection, pipeline 50",
-			commands{text: "LPUSH list __data__", connections: 1, pipeline: 50, port: followerProxy}.load,
+		{name: "follower", setup: oneGroup, tests: []test{{
+			"LPUSH to one key at a follower, one connection, pipeline 50",
+			commands{text: "LPUSH list __data__", connections: 1, pipeline: 50, port: atFollower}.load,
 			targets{rate: {ratio: 0.45}}, "",
 		}, {
-			"GET at a follower's proxy port, 4 connections, pipeline 50", pipelined(getKey, followerProxy),
+			"GET at a follower, 4 connections, pipeline 50", pipelined(getKey, atFollower),
 			targets{cpu: {ratio: 4.5}}, "",
 		}}},
-		{name: "pipelines", setup: twoReplicas, tests: append([]test{
-			{work: "SET at the leader's data port, 4 connections, pipeline 50", load: pipelined(setKey, leaderData)},
-			{work: "GET at the leader's data port, 4 connections, pipeline 50", load: pipelined(getKey, leaderData)},
-		}, pipelines...)},
+		{name: "pipelines", setup: twoReplicas, tests: pipelines},
 		{name: "12-partitions", setup: manyGroups, tests: append([]test{
 			{work: "quorum writes of 100 B, 1,000 callers", load: writes.load},
 		}, pipelines...)},

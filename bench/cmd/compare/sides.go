@@ -49,15 +49,14 @@ func (u setup) prefix() []string {
 type port int
 
 const (
-	leaderData port = iota
-	leaderProxy
-	followerProxy
+	atLeader port = iota
+	atFollower
 )
 
 // side is the running servers of one product.
 type side struct {
 	name      string
-	addrs     [3]string // by port
+	addrs     [2]string // by port
 	processes []clustertest.Process
 	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
 	library   func() (workload.Target, error) // connects with the product's fastest Go client
@@ -76,7 +75,7 @@ func (s *side) close() (err error) {
 
 // do sends a command to the leader.
 func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
-	return (&redis.Server{Address: s.addrs[leaderData], Timeout: 5 * time.Minute}).Do(ctx, args...)
+	return (&redis.Server{Address: s.addrs[atLeader], Timeout: 5 * time.Minute}).Do(ctx, args...)
 }
 
 // checkSyncDelay fails for a server that syncs with another system call than the delayed one.
@@ -157,12 +156,12 @@ func (b *bench) vega(name, program string) product {
 			return workload.Native{Client: db}, err
 		}
 		if o.Standalone {
-			s.addrs[leaderData] = addrs[0]
+			s.addrs[atLeader] = addrs[0]
 			return nil
 		}
 		leader, err := c.Leader(ctx, 0)
 		if err == nil {
-			s.addrs = [...]string{leader.Addr, leader.Proxy, c.Others(leader)[0].Proxy}
+			s.addrs = [...]string{leader.Addr, c.Others(leader)[0].Addr}
 		}
 		return err
 	}

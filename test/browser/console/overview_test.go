@@ -80,8 +80,8 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 		_ = victim.Process.Kill()
 		_ = victim.Wait()
 	})
-	var proxy string
-	if _, err := fmt.Fscanln(out, &proxy); err != nil {
+	var address string
+	if _, err := fmt.Fscanln(out, &address); err != nil {
 		t.Fatal(err)
 	}
 
@@ -91,10 +91,10 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 		p.Wait(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
 	}
 	says("#state.good", "whole · 3 of 3 nodes up")
-	send(t, proxy, "FLUSHALL")
-	send(t, proxy, "SET", "k", "text")
+	send(t, address, "FLUSHALL")
+	send(t, address, "SET", "k", "text")
 	for range 3 {
-		send(t, proxy, "INCR", "k")
+		send(t, address, "INCR", "k")
 	}
 	says("#errors", "3 errors")
 	says(".events", "flushall by user default")

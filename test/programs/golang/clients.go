@@ -89,8 +89,7 @@ func redigoClient(addr string) {
 }
 
 // rueidisCache and valkeyCache read through the client's own cache, which the server invalidates
-// when another client writes. They accept a server that invalidates too much: the proxy port of a
-// cluster does.
+// when another client writes. They accept a server that invalidates too much, as a cluster does.
 func rueidisCache(addr string) {
 	open := func() rueidis.Client {
 		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))

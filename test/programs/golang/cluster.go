@@ -2,8 +2,6 @@ package golang
 
 import (
 	"context"
-	"net"
-	"os"
 	"strconv"
 	"time"
 
@@ -11,12 +9,6 @@ import (
 	"github.com/redis/rueidis"
 	"github.com/valkey-io/valkey-go"
 )
-
-// seeds returns the data port of the node at addr, from which a cluster client learns the other nodes.
-func seeds(addr string) []string {
-	host, _, _ := net.SplitHostPort(addr)
-	return []string{net.JoinHostPort(host, os.Getenv("REDIS_DATA_PORT"))}
-}
 
 // repeat repeats a command until it succeeds, as an application has to: a cluster client gives up
 // before a new leader is elected.
@@ -46,9 +38,9 @@ func fiftyKeys(set func(key string) error, get func(key string) (string, error))
 }
 
 func goRedisCluster(addr string) {
-	// As docs/router.md recommends: by default, the client may keep the address of a failed leader
+	// As docs/redis-compatibility.md recommends: by default, the client may keep the address of a failed leader
 	// for a minute.
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds(addr), ClusterStateReloadInterval: time.Second})
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, ClusterStateReloadInterval: time.Second})
 	fiftyKeys(
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
 		func(key string) (string, error) { return c.Get(ctx, key).Result() })
@@ -70,7 +62,7 @@ func goRedisCluster(addr string) {
 }
 
 func rueidisCluster(addr string) {
-	c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: seeds(addr)}))
+	c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
 	equal("mode", c.Mode(), rueidis.ClientModeCluster)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
@@ -78,7 +70,7 @@ func rueidisCluster(addr string) {
 }
 
 func valkeyCluster(addr string) {
-	c := must(valkey.NewClient(valkey.ClientOption{InitAddress: seeds(addr)}))
+	c := must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
 	equal("mode", c.Mode(), valkey.ClientModeCluster)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },

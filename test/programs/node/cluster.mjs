@@ -1,7 +1,7 @@
-// What the cluster clients share: the address of a data port, and the check.
-import { equal, done, sleep, host } from './check.mjs';
+// What the cluster clients share: the address of a first node, and the check.
+import { equal, done, sleep, host, port } from './check.mjs';
 
-export const seed = { host, port: Number(process.env.REDIS_DATA_PORT) };
+export const seed = { host, port };
 
 // A cluster client gives up before a new leader is elected, so the application repeats the command.
 async function repeat(command) {

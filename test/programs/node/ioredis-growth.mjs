@@ -1,21 +1,21 @@
-// Sends pipelines and transactions with keys of many slots through ioredis's cluster client, until there is a file stop.
-// It repeats nothing. Two processes run it, so a transaction that is not atomic gets different sums.
+// Sends pipelines and transactions with keys of many slots, until there is a file stop. It repeats nothing, and never connects again.
+// phpredis increments the keys of the transaction too, so a transaction that is not atomic gets different sums.
 import { existsSync, writeFileSync } from 'node:fs';
 import { host, port, done, sleep } from './check.mjs';
-import { Cluster } from 'ioredis';
+import { Redis } from 'ioredis';
 
-const client = new Cluster([{ host, port }], { slotsRefreshInterval: 500 });
+const client = new Redis({ host, port, connectionName: 'ioredis', retryStrategy: null, maxRetriesPerRequest: 0 });
 const keys = [...'abcdefgh'];
 
-async function same(name, commands) {
-  const replies = await commands.exec();
-  const values = new Set(replies.map(([error, value]) => error?.message ?? value));
-  if (replies.length !== keys.length || replies[0][0] || values.size !== 1) throw new Error(`${name}: ${[...values]}`);
+async function same(name, commands, want) {
+  const values = (await commands.exec()).map(([error, value]) => error?.message ?? value);
+  want ??= Number(values[0]);
+  if (values.length !== keys.length || values.some((v) => v !== want)) throw new Error(`${name}: ${values}, want ${want}`);
 }
 
-while (!existsSync('stop')) {
+for (let round = 1; !existsSync('stop'); round++) {
   await same('MULTI', keys.reduce((commands, key) => commands.incr(key), client.multi()));
-  await same('pipeline', keys.reduce((commands, key) => commands.incr(key + process.argv[2]), client.pipeline()));
+  await same('pipeline', keys.reduce((commands, key) => commands.incr('own-' + key), client.pipeline()), round);
   writeFileSync('ran', '');
   await sleep(2);
 }

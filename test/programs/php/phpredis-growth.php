@@ -1,14 +1,12 @@
 <?php
 // Sends transactions with keys of many slots through phpredis's cluster client, until there is a file stop. It repeats
-// nothing. Two processes run it, so a transaction that is not atomic gets different sums. The second one connects anew
-// for each transaction, as a web page does.
+// nothing. ioredis increments the same keys, so a transaction that is not atomic gets different sums.
 require __DIR__ . '/check.php';
 
 $keys = str_split('abcdefgh');
-for ($r = null; !file_exists('stop'); usleep(2000)) {
-    if ($r === null || $argv[1] === 'second') {
-        $r = new RedisCluster(null, [HOST . ':' . PORT], 10, 10);
-    }
+$r = new RedisCluster(null, [HOST . ':' . PORT], 60, 60);
+$r->client('a', 'setname', 'phpredis');
+for (; !file_exists('stop'); usleep(2000)) {
     $r->multi();
     foreach ($keys as $key) {
         $r->incr($key);

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs-growth")
+
+// No client repeats a command or connects again, so each error and each lost connection fails the test.
+// phpredis is a cluster client, which has to go on seeing one shard.
+func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
+	folder, err := filepath.Abs(*tools)
+	must(t, err)
+	must(t, withCluster(t.Context(), options{tools: folder}, 1, 0, func(c *growingCluster) error {
+		counting, stop := context.WithCancel(t.Context())
+		defer stop()
+		counted := make(chan error, 1)
+		go func() { counted <- countWithGoRedis(counting, c.Node(1).Addr) }()
+		_, ioredis := c.startScript(t, "ioredis", "node/ioredis-growth.mjs", "count")
+		_, phpredis := c.startScript(t, "phpredis", "php/phpredis-growth.php", "count")
+		jobs, bullmq := c.startScript(t, "bullmq", "node/bullmq-growth.mjs", "produce", "work")
+		before := c.namedConnections(t)
+		for _, name := range []string{"go-redis", "ioredis", "phpredis", "bull:"} {
+			if !strings.Contains(fmt.Sprint(before), name) {
+				t.Errorf("%s has no connection: %q", name, before)
+			}
+		}
+
+		c.growSplitAndDrain(t)
+
+		if after := c.namedConnections(t); !slices.Equal(after, before) {
+			t.Errorf("the connections were\n%q\nand are\n%q", before, after)
+		}
+		stop()
+		if err := <-counted; err != nil {
+			t.Errorf("go-redis: %v", err)
+		}
+		ioredis()
+		phpredis()
+		bullmq()
+		accepted, lost, twice, err := jobs.count()
+		if err != nil || lost > 0 || twice > 0 {
+			t.Errorf("of %d jobs, %d were lost and %d ran twice; %v", accepted, lost, twice, err)
+		}
+		t.Logf("%d connections, %d partitions, %d jobs", len(before), c.partitions(t.Context()), accepted)
+		if t.Failed() {
+			return fmt.Errorf("a client has failed")
+		}
+		return nil
+	}))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// growSplitAndDrain ends with five nodes, of which the first has neither a leader nor a replica.
+func (c *growingCluster) growSplitAndDrain(t *testing.T) {
+	ctx := t.Context()
+	await := func(what string, done func(wire.ClusterStatus) bool) {
+		t.Helper()
+		must(t, wait(ctx, what, func() error {
+			s, err := c.Status(ctx)
+			if err == nil && !done(s) {
+				err = fmt.Errorf("%d partitions on %+v", len(s.Partitions), s.Nodes)
+			}
+			return err
+		}))
+	}
+	must(t, c.Grow(ctx, grownNodes))
+	// The clients' requests cross every border, so the cluster would not split for balance.
+	must(t, c.Command(ctx, wire.AdminRequest{Op: wire.AdminSettings, Key: "partitions-per-node", Value: "1"}, nil))
+	await("the split", func(s wire.ClusterStatus) bool { return len(s.Partitions) >= grownNodes })
+	must(t, wait(ctx, "the cluster", func() error { return c.WaitSettled(ctx) }))
+
+	first, err := c.Node(1).ID()
+	must(t, err)
+	must(t, c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: first}, nil))
+	await("the drain", func(s wire.ClusterStatus) bool {
+		return slices.ContainsFunc(s.Nodes, func(n wire.NodeStatus) bool {
+			return n.ID == first && n.Leads == 0 && n.Replicas == 0
+		})
+	})
+}
+
+// startScript starts a process for each role at the first node, and waits until they work. finish
+// ends them in this order, and checks that they have passed.
+func (c *growingCluster) startScript(t *testing.T, name, script string, roles ...string) (q *queue, finish func()) {
+	command := append(interpreters(c.o.tools)[filepath.Dir(script)], filepath.Join(c.o.tools, script))
+	q = &queue{name: name, command: command, dir: filepath.Join(c.dir, name)}
+	must(t, os.Mkdir(q.dir, 0o700))
+	var waits []func() error
+	for _, role := range roles {
+		cmd, err := q.start(c.o, c.Node(1).Addr, role)
+		must(t, err)
+		t.Cleanup(func() { cmd.Process.Kill() })
+		waits = append(waits, cmd.Wait)
+	}
+	must(t, wait(t.Context(), name, q.works))
+	return q, func() {
+		must(t, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
+		for i, role := range roles {
+			err := waits[i]()
+			output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // without it, there is no PASS
+			if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
+				t.Errorf("%s %s: %v\n%s", name, role, err, output)
+			}
+		}
+	}
+}
+
+// namedConnections returns the ids and names of the first node's connections that have a name.
+func (c *growingCluster) namedConnections(t *testing.T) (named []string) {
+	client := redis.NewClient(&redis.Options{Addr: c.Node(1).Addr})
+	defer client.Close()
+	list, err := client.ClientList(t.Context()).Result()
+	must(t, err)
+	for _, fields := range regexp.MustCompile(`(?m)^id=(\d+) .* name=(\S+)`).FindAllStringSubmatch(list, -1) {
+		named = append(named, fields[1]+" "+fields[2])
+	}
+	slices.Sort(named)
+	return named
+}
+
+// countWithGoRedis increments keys of many slots over one connection, in turn in a transaction and in
+// a pipeline, until ctx ends. A lost or doubled write gives a wrong number.
+func countWithGoRedis(ctx context.Context, addr string) error {
+	client := redis.NewClient(&redis.Options{
+		Addr: addr, ClientName: "go-redis", DB: 3, PoolSize: 1, MaxRetries: -1, ReadTimeout: time.Minute,
+	})
+	defer client.Close()
+	uncancelled := context.WithoutCancel(ctx)
+	for want := int64(1); ctx.Err() == nil; want++ {
+		commands := client.Pipeline()
+		if want%2 == 0 {
+			commands = client.TxPipeline()
+		}
+		for _, key := range strings.Split("abcdefgh", "") {
+			commands.Incr(uncancelled, key)
+		}
+		replies, err := commands.Exec(uncancelled)
+		if err != nil {
+			return err
+		}
+		for _, reply := range replies {
+			if reply.(*redis.IntCmd).Val() != want {
+				return fmt.Errorf("%v, want %d", reply, want)
+			}
+		}
+	}
+	return nil
+}
