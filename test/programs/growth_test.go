@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
 var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs-growth")
@@ -24,43 +25,48 @@ var tools = flag.String("tools", "../../dist/programs", "folder with the librari
 func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	folder, err := filepath.Abs(*tools)
 	must(t, err)
-	must(t, withCluster(t.Context(), options{tools: folder}, 1, 0, func(c *growingCluster) error {
-		counting, stop := context.WithCancel(t.Context())
-		defer stop()
-		counted := make(chan error, 1)
-		go func() { counted <- countWithGoRedis(counting, c.Node(1).Addr) }()
-		_, ioredis := c.startScript(t, "ioredis", "node/ioredis-growth.mjs", "count")
-		_, phpredis := c.startScript(t, "phpredis", "php/phpredis-growth.php", "count")
-		jobs, bullmq := c.startScript(t, "bullmq", "node/bullmq-growth.mjs", "produce", "work")
-		before := c.namedConnections(t)
-		for _, name := range []string{"go-redis", "ioredis", "phpredis", "bull:"} {
-			if !strings.Contains(fmt.Sprint(before), name) {
-				t.Errorf("%s has no connection: %q", name, before)
-			}
-		}
-
-		c.growSplitAndDrain(t)
-
-		if after := c.namedConnections(t); !slices.Equal(after, before) {
-			t.Errorf("the connections were\n%q\nand are\n%q", before, after)
-		}
-		stop()
-		if err := <-counted; err != nil {
-			t.Errorf("go-redis: %v", err)
-		}
-		ioredis()
-		phpredis()
-		bullmq()
-		accepted, lost, twice, err := jobs.count()
-		if err != nil || lost > 0 || twice > 0 {
-			t.Errorf("of %d jobs, %d were lost and %d ran twice; %v", accepted, lost, twice, err)
-		}
-		t.Logf("%d connections, %d partitions, %d jobs", len(before), c.partitions(t.Context()), accepted)
+	o := options{tools: folder}
+	cluster, err := o.open(t.Context(), clustertest.Options{})
+	must(t, err)
+	t.Cleanup(func() {
 		if t.Failed() {
-			return fmt.Errorf("a client has failed")
+			t.Log(cluster.Report())
 		}
-		return nil
-	}))
+		must(t, cluster.Close())
+	})
+	c := &growingCluster{cluster, o, t.TempDir()}
+
+	counting, stop := context.WithCancel(t.Context())
+	defer stop()
+	counted := make(chan error, 1)
+	go func() { counted <- countWithGoRedis(counting, c.Node(1).Addr) }()
+	_, ioredis := c.startScript(t, "ioredis", "node/ioredis-growth.mjs", "count")
+	_, phpredis := c.startScript(t, "phpredis", "php/phpredis-growth.php", "count")
+	jobs, bullmq := c.startScript(t, "bullmq", "node/bullmq-growth.mjs", "produce", "work")
+	before := c.namedConnections(t)
+	for _, name := range []string{"go-redis", "ioredis", "phpredis", "bull:"} {
+		if !strings.Contains(fmt.Sprint(before), name) {
+			t.Errorf("%s has no connection: %q", name, before)
+		}
+	}
+
+	c.growSplitAndDrain(t)
+
+	if after := c.namedConnections(t); !slices.Equal(after, before) {
+		t.Errorf("the connections were\n%q\nand are\n%q", before, after)
+	}
+	stop()
+	if err := <-counted; err != nil {
+		t.Errorf("go-redis: %v", err)
+	}
+	ioredis()
+	phpredis()
+	bullmq()
+	accepted, lost, twice, err := jobs.count()
+	if err != nil || lost > 0 || twice > 0 {
+		t.Errorf("of %d jobs, %d were lost and %d ran twice; %v", accepted, lost, twice, err)
+	}
+	t.Logf("%d connections, %d partitions, %d jobs", len(before), c.partitions(t.Context()), accepted)
 }
 
 func must(t *testing.T, err error) {
@@ -112,7 +118,10 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 		t.Cleanup(func() { cmd.Process.Kill() })
 		waits = append(waits, cmd.Wait)
 	}
-	must(t, wait(t.Context(), name, q.works))
+	if err := wait(t.Context(), name, q.works); err != nil {
+		output, _ := os.ReadFile(filepath.Join(q.dir, roles[0]+".log")) // it may explain the error
+		t.Fatalf("%v\n%s", err, output)
+	}
 	return q, func() {
 		must(t, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
 		for i, role := range roles {
