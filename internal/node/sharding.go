@@ -14,7 +14,7 @@ import (
 
 // The node's part of automatic splits. Package meta has the policy, and sharding_usage.go the measurements.
 
-// Values of the settings auto-split and one-shard.
+// Values of the setting auto-split.
 const (
 	switchOn  = "on"
 	switchOff = "off"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
@@ -131,5 +132,34 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 				return nil
 			})
 		}
+	})
+}
+
+// test/programs does the same with the libraries that people use.
+func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		g := startGrowing(t, 1, time.Hour)
+		first := g.status().Nodes[0].ID
+		c, rounds := dialRESP3(t, g.Addrs()[0], "SELECT 3"), 0
+		countUntil := func(done func(wire.ClusterStatus) bool) {
+			suite.Eventually(t, "the cluster's change", func() bool {
+				ended := done(g.status())
+				rounds++
+				c.expect("INCR a", fmt.Sprint(rounds))
+				c.expect(`EVAL "return redis.call('GET', 'a') + redis.call('INCR', 'b')" 0`, fmt.Sprint(2*rounds))
+				return ended
+			})
+		}
+		for nodes := 2; nodes <= 3; nodes++ {
+			g.addNode()
+			countUntil(func(st wire.ClusterStatus) bool { return len(st.Nodes) == nodes && status.Settled(&st) == nil })
+		}
+		g.admin(`{"op":"split","partition":0,"force":true}`)
+		countUntil(func(st wire.ClusterStatus) bool { return len(st.Partitions) == 2 })
+		g.admin(`{"op":"drain","node":"` + first + `"}`)
+		countUntil(func(st wire.ClusterStatus) bool {
+			return slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.ID == first && n.Replicas == 0 })
+		})
 	})
 }

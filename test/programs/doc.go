@@ -13,8 +13,8 @@
 //
 // Programs whose names end in -cluster are cluster clients. They run twice, and must pass both times:
 // from the node's Redis Cluster port, and at its client port, where they see one shard. They repeat a
-// command that fails while there is no leader, as an application has to. Their single node has a peer
-// address, which turns on cluster mode. With --addr, they need a server in cluster mode too.
+// command that fails while there is no leader, as an application has to. With --addr, they need a
+// server in cluster mode.
 //
 // A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script
 // has the library's name and what the program checks:

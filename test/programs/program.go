@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,7 +131,6 @@ func (p *program) runOn(ctx context.Context, s *server, o options) (result, erro
 	if !strings.HasSuffix(p.Name, "-cluster") {
 		return p.runAt(ctx, s, false, o)
 	}
-	s = cmp.Or(s.clusterMode, s)
 	r, err := p.runAt(ctx, s, true, o)
 	if err != nil || !r.Pass {
 		return r, err

@@ -21,10 +21,6 @@ type server struct {
 	redisCluster string               // the Redis Cluster port of the same node
 	client       *redis.Client        // at addr
 	cluster      *clustertest.Cluster // nil: a single node, or the server of --addr
-
-	// clusterMode takes the place of a single node for cluster clients: a node without a peer
-	// address refuses CLUSTER.
-	clusterMode *server
 }
 
 // The servers' names in the docs.
@@ -59,7 +55,7 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 	}
 	var all []*clustertest.Cluster
 	for _, kind := range []clustertest.Options{
-		{Standalone: true}, {Partitions: o.partitions}, {Partitions: o.partitions, Nodes: o.nodes},
+		{Standalone: true}, {Partitions: o.partitions, Nodes: o.nodes},
 	} {
 		c, failed := o.open(ctx, kind)
 		if failed != nil {
@@ -69,9 +65,8 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 		all = append(all, c)
 	}
 	one := connect(oneNode, all[0].Node(1).Addr)
-	one.clusterMode = connect(oneNode, all[1].Node(1).Addr)
-	one.clusterMode.redisCluster = all[1].Node(1).RedisCluster
-	return use(one, connectToCluster(all[2], all[2].Node(1)))
+	one.redisCluster = all[0].Node(1).RedisCluster
+	return use(one, connectToCluster(all[1], all[1].Node(1)))
 }
 
 func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {

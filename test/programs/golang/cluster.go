@@ -61,9 +61,10 @@ func goRedisCluster(addr string) {
 	})
 }
 
+// rueidisCluster and valkeyCluster let the library detect the kind of server. If it took a cluster's
+// Redis Cluster port for a single server, MOVED would end the program.
 func rueidisCluster(addr string) {
 	c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
-	equal("mode", c.Mode(), rueidis.ClientModeCluster)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
@@ -71,7 +72,6 @@ func rueidisCluster(addr string) {
 
 func valkeyCluster(addr string) {
 	c := must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
-	equal("mode", c.Mode(), valkey.ClientModeCluster)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })

@@ -40,7 +40,7 @@ function draw() {
   renew(head, h('h1', {}, 'The cluster is ', h('span', { class: { whole: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] }, cluster.verdict)),
     h('div', { class: 'buttons' }, rights.admin && [button('Rebalance', { op: 'rebalance' }), cluster.paused ? button('Resume moves', { op: 'resume' }) : button('Pause moves', { op: 'pause' })], backup()));
   renew(reasons, [...cluster.reasons ?? [], ...cluster.problems ?? []].map(r => h('li', { class: 'bad' }, r)), (cluster.notes ?? []).map(n => h('li', {}, n)),
-    rights.administrator && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the data port of this node allows changes'),
+    rights.administrator && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the client port of this node allows changes'),
     !cluster.reasons && !cluster.notes && h('li', {}, `every partition works and has its ${cluster.replicas === 1 ? 'copy' : `${cluster.replicas} copies`}`));
   drawNodes();
   map.show(cluster);
