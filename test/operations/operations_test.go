@@ -3,6 +3,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -134,7 +135,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 		}
 		begin := time.Now()
 		for _, c := range b.commands() {
-			p.play(&b, c)
+			p.play(cmp.Or(steps[heading].on, operator), &b, c)
 		}
 		t.Logf("%s:%d %s: %s", filepath.Base(page), b.line, heading, time.Since(begin).Round(10*time.Millisecond))
 	}
@@ -148,12 +149,8 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 
 // play runs a command and compares its output with the page. A status is asked for until it is as on the page, because a cluster
 // needs some time to notice a change.
-func (p *player) play(b *block, c command) {
+func (p *player) play(machine string, b *block, c command) {
 	p.t.Helper()
-	machine := steps[b.heading].on
-	if machine == "" {
-		machine = operator
-	}
 	want := masked(strings.Join(c.output, "\n"))
 	fails := len(c.output) > 0 && (strings.HasPrefix(c.output[0], "vega-client: ") || strings.HasPrefix(c.output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
@@ -257,10 +254,10 @@ func (p *player) connectAfterFailovers() {
 		p.w.kill(machine)
 		p.sh(operator, "until vega-client set elected yes; do sleep 0.1; done")
 		for _, c := range b.commands() {
-			p.play(b, c)
+			p.play(app, b, c)
 			for n := 1; n <= 3; n++ {
 				if n != dead && strings.Contains(c.text, "db.example") {
-					p.play(b, command{strings.ReplaceAll(c.text, "db.example", fmt.Sprint("10.0.0.", n)), c.output, true})
+					p.play(app, b, command{strings.ReplaceAll(c.text, "db.example", fmt.Sprint("10.0.0.", n)), c.output, true})
 				}
 			}
 		}

@@ -236,7 +236,7 @@ func (b *bench) redis(r release) product {
 				return err
 			}
 		}
-		s.addrs = [...]string{primary.Addr, primary.Addr, primary.Addr}
+		s.addrs = [...]string{primary.Addr, primary.Addr}
 		s.library = func() (workload.Target, error) { return openRueidis(primary.Addr) }
 		return primary.Await(ctx, func() error {
 			info, err := s.do(ctx, "INFO", "replication")
