@@ -11,7 +11,7 @@ import (
 )
 
 // proxyRequests is the maximum number of client requests that wait for other nodes.
-const proxyRequests = 16384
+const proxyRequests = 1 << 16
 
 // newProxy returns the connection to the other nodes for the requests that this node forwards. It connects
 // when a client first needs it.

@@ -262,13 +262,45 @@ func (f *fakeCluster) command(partition int, req *wire.Request) []byte {
 	_, proto := commandArgs(f.t, req)
 	commands, inTransaction := commandsOf(f.t, req)
 	var replies [][]byte
-	for _, args := range commands {
-		replies = append(replies, f.execute(partition, req, args, proto))
+	if writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) }); writes != req.Writes() {
+		f.t.Errorf("%q was sent with the flag reads %v", commands, !req.Writes())
+	}
+	for i, args := range commands {
+		if i > 0 && f.spans(args) { // a bundle of such commands belongs to the partition of its first key
+			partition = f.slots.Of([]byte(args[1]))
+		}
+		replies = append(replies, f.execute(partition, args, proto))
 	}
 	if !inTransaction {
 		return replies[0]
 	}
 	return request.Array(replies)
+}
+
+// resolve returns a command, or nil, and its arguments.
+func resolve(args []string) (spec *command.Spec, raw [][]byte) {
+	for _, arg := range args {
+		raw = append(raw, []byte(arg))
+	}
+	spec, _ = types.Table().Resolve(raw)
+	return spec, raw
+}
+
+func isRead(args []string) bool {
+	spec, _ := resolve(args)
+	return spec != nil && spec.Kind == command.KindRead
+}
+
+// spans reports whether the keys of a valid command are in several partitions.
+func (f *fakeCluster) spans(args []string) bool {
+	spec, raw := resolve(args)
+	keys := spec.KeysOf(raw)
+	for i := range keys.Len() {
+		if f.slots.Of(keys.At(i)) != f.slots.Of(keys.At(0)) {
+			return true
+		}
+	}
+	return false
 }
 
 // commandsOf returns the command of a request, or those of its transaction.
@@ -287,7 +319,7 @@ func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransac
 }
 
 // execute executes one command of a request. f.mu is held.
-func (f *fakeCluster) execute(partition int, req *wire.Request, args []string, proto int) []byte {
+func (f *fakeCluster) execute(partition int, args []string, proto int) []byte {
 	f.executed = append(f.executed, strings.Join(args, " "))
 	w := &resp.Writer{Proto: proto}
 	raw := make([][]byte, len(args))
@@ -304,9 +336,6 @@ func (f *fakeCluster) execute(partition int, req *wire.Request, args []string, p
 			f.t.Errorf("%q came to partition %d, its first key is in %d", args, partition, p)
 		}
 	}
-	if reads := req.OpFlags&wire.CommandReads != 0; reads != (spec.Kind == command.KindRead) {
-		f.t.Errorf("%q was sent with the flag reads %v", args, reads)
-	}
 	value, found := "", false
 	if len(args) > 1 {
 		value, found = f.data[args[1]]
@@ -319,7 +348,7 @@ func (f *fakeCluster) execute(partition int, req *wire.Request, args []string, p
 		w.BulkString(value)
 	}
 	switch spec.Name {
-	case "get":
+	case "get", "getrange":
 		bulk(value, found)
 	case "set":
 		f.data[args[1]] = args[2]

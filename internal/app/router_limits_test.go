@@ -52,7 +52,7 @@ func TestLimits_ClientThatWaitsForUsIsNotIdle(t *testing.T) {
 func largeValues(f *fakeCluster, n int) []byte {
 	var sent bytes.Buffer
 	for i := range n {
-		key := fmt.Sprintf("big%d", i)
+		key := f.keyIn(i%f.slots.Len(), i) // neighbours do not wait for each other
 		f.data[key] = strings.Repeat("x", 1<<20)
 		fmt.Fprintf(&sent, "GET %s\r\n", key)
 	}
@@ -88,7 +88,7 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 40)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[1] == "big0" })
+	b.on(f, func(args []string) bool { return args[1] == f.keyIn(0, 0) })
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
 	go c.Write(sent)
@@ -135,7 +135,7 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 60)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return strings.HasPrefix(args[1], "big") })
+	b.on(f, func(args []string) bool { return args[1] != "small" })
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
 	go c.send(slices.Repeat([]string{"GET small"}, 2000)...)

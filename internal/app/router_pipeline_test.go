@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -165,7 +168,7 @@ func TestPipeline_ReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
 		})
 	}
 	if !overlapped {
-		t.Error("requests without a key in common never ran at once")
+		t.Error("requests of different partitions never ran at once")
 	}
 }
 
@@ -210,7 +213,7 @@ func (b *blocker) wait(t testing.TB) {
 	}
 }
 
-func TestPipeline_SlowKeyHoldsUpOnlyWhatNamesIt(t *testing.T) {
+func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
@@ -232,26 +235,89 @@ func TestPipeline_SlowKeyHoldsUpOnlyWhatNamesIt(t *testing.T) {
 	}
 }
 
-func TestPipeline_EqualReadsThatWaitAreSentAsOne(t *testing.T) {
+// The cluster takes the requests in any order, and loses replies. Each command names a key of its own.
+func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newShuffler(suite.Seed(t))
+		defer s.stop()
+		f := newFakeCluster(t)
+		f.before = s.hold
+		var replies atomic.Int64
+		f.losesReply = func() bool { return replies.Add(1)%5 == 0 }
+		c := startRouter(t, f).dial()
+		r := rand.New(rand.NewPCG(suite.Seed(t), 2))
+		var sent []string
+		for i := range 300 {
+			form := []string{"SET %s 1", "GET %s", "GETSET %s 1", "LRANGE %s 0 1", "MGET %s", "DEL %s"}[r.IntN(6)]
+			sent = append(sent, fmt.Sprintf(form, f.keyIn(r.IntN(2), i)))
+		}
+		c.send(sent...)
+		for range sent {
+			c.reply()
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		last := map[string]int{} // only the last execution of a read counts
+		for at, line := range f.executed {
+			last[line] = at
+		}
+		newest := map[int]int{}
+		for _, line := range sent {
+			partition := f.slots.Of([]byte(strings.Fields(line)[1]))
+			at, executed := last[line]
+			if !executed || at < newest[partition] {
+				t.Fatalf("%s was not executed after the earlier commands of its partition", line)
+			}
+			newest[partition] = at
+		}
+	})
+}
+
+// SORT is neither overtaken by a write of another partition, nor does it overtake one.
+func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T) {
+	t.Parallel()
+	for _, sort := range []string{"SORT l BY w*", "SORT_RO l GET w*", "SORT l BY w* STORE l", "EVAL return(1) 1 l"} {
+		for _, pipeline := range [][]string{{"SET w1 9", sort}, {sort, "SET w1 9"}} {
+			bubble.Test(t, func(t *testing.T) {
+				f := newFakeCluster(t)
+				b := newBlocker()
+				b.on(f, func([]string) bool { return true })
+				c := startRouter(t, f).dial()
+				c.send(pipeline...)
+				b.wait(t)
+				synctest.Wait()
+				if n := f.attempts.Load(); n != 1 {
+					t.Errorf("%q: %d requests were sent before the first reply", pipeline, n)
+				}
+				close(b.release)
+				c.reply()
+				c.reply()
+			})
+		}
+	}
+}
+
+func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
-	c.send("SET k 1", "GET k", "GET k", "STRLEN k", "GET k", "GET k", "INCR k", "GET k")
+	c.send("SET k 1")
 	b.wait(t)
-	r.eventually("everything has been taken in", func() bool { return r.Server().Stats().InFlight == 8 })
+	for i := range 5 {
+		c.send("GET k")
+		r.eventually("the read has been taken in", func() bool { return r.Server().Stats().InFlight == int64(2+i) })
+	}
 	close(b.release)
-	for _, want := range []string{"OK", "1", "1", "1", "1", "1", "2", "2"} {
+	for _, want := range []string{"OK", "1", "1", "1", "1", "1"} {
 		if got := c.reply(); got != want {
 			t.Errorf("reply %q, want %q", got, want)
 		}
 	}
-	if got := strings.Join(f.history("k"), ", "); got != "SET k 1, GET k, STRLEN k, GET k, INCR k, GET k" {
-		t.Errorf("carried out: %s", got)
-	}
-	if n := r.Proxy().Stats().Together; n != 2 {
-		t.Errorf("%d reads are counted as answered by others", n)
+	if n := f.attempts.Load(); n != 2 {
+		t.Errorf("they took %d requests", n)
 	}
 }
 

@@ -73,11 +73,25 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	writes := slices.IndexFunc(f.requests, func(r wire.Request) bool { return !r.Writes() })
-	if writes > n/10 {
-		t.Errorf("%d writes took %d requests", n, writes)
+	if requests := f.attempts.Load(); requests > n/10 {
+		t.Errorf("%d commands took %d requests", 2*n, requests)
+	}
+}
+
+func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
+	const n = 1000
+	f := newFakeCluster(t)
+	var replies atomic.Int64
+	f.losesReply = func() bool { return replies.Add(1) == 3 } // a repeated read must not see later writes
+	c := startRouter(t, f).dial()
+	c.send(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
+	for i := range 2 * n {
+		if got, want := c.reply(), fmt.Sprint(i/2+1); got != want {
+			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
+		}
+	}
+	if requests := f.attempts.Load(); requests > n/5 {
+		t.Errorf("%d commands took %d requests", 2*n, requests)
 	}
 }
 
@@ -172,7 +186,7 @@ func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
 	}
 }
 
-// Reads and writes take turns, so each waits for the one before. Together they need more than request-timeout.
+// Long reads and writes take turns, so each waits for the one before. Together they need more than request-timeout.
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -182,7 +196,7 @@ func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 			return false, nil
 		}
 		c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
-		c.send(slices.Repeat([]string{"INCR k", "STRLEN k"}, 7)...)
+		c.send(slices.Repeat([]string{"INCR k", "GETRANGE k 0 1"}, 7)...)
 		for range 14 {
 			if got := c.reply(); strings.HasPrefix(got, "-") {
 				t.Fatal(got)

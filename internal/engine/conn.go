@@ -41,9 +41,7 @@ type Conn struct {
 	// longReads counts those that run. waitingReads are the replies of those beyond maxLongReads.
 	longReads    int
 	waitingReads []*request.Reply
-	// takeRefusedRead completes the waiting reads that get no permit; nil: they fail.
-	takeRefusedRead func(*request.Request, *request.Reply)
-	forwarded       bool // see NoteForwarded
+	forwarded    bool // see NoteForwarded
 	// seen has, for each partition, the highest log index that this connection has seen or written.
 	// It is nil until the first read at the level SessionReads.
 	seen []uint64
@@ -157,10 +155,6 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 	return strategyOther
 }
 
-// maxReadsInEntry limits the keys that a transaction reads in its log entry. The sizes of their values are
-// not known before, and each may be large.
-const maxReadsInEntry = 32
-
 func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 	var longReads, writes, publishes bool
 	reads := 0
@@ -187,7 +181,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		return strategyOptimistic // it sends its messages once, however often it is repeated
 	case !writes:
 		return strategyRead
-	case longReads, reads > maxReadsInEntry:
+	case longReads, reads > request.MaxReadsInEntry:
 		return strategyOptimistic // in a log entry, they would delay all writes of the partition
 	case repeatable && !c.plan.inOnePartition(r):
 		return strategyOptimistic // it stores the whole reply in one partition
@@ -289,12 +283,6 @@ func (c *Conn) LacksMemoryFor(key []byte) bool {
 	}
 	return e.Node.PeersLackMemoryFor(partition)
 }
-
-// Pending implements request.LocalBackend.
-func (c *Conn) Pending() int { return c.pending }
-
-// OnRefusedRead implements request.LocalBackend.
-func (c *Conn) OnRefusedRead(take func(*request.Request, *request.Reply)) { c.takeRefusedRead = take }
 
 // NoteForwarded implements request.LocalBackend.
 func (c *Conn) NoteForwarded() { c.forwarded = true }

@@ -80,12 +80,42 @@ func (c *Conn) write(r *request.Request, out *request.Reply) (pending bool) {
 		out.Err = request.ErrBusy
 		return false
 	}
+	if r.Bundled && r.Frame != nil && c.readsLargeValues(r) {
+		out.Err = errLargeBundle
+		return false
+	}
 	w := c.newWrite(r, out)
 	parts, err := w.encode(r)
 	if r.Tracker != nil {
 		w.tracker, w.written = r.Tracker, r.WrittenKeys()
 	}
 	return w.run(r, parts, err)
+}
+
+// errLargeBundle lets a proxy send the commands of a bundle apart. Never change it.
+var errLargeBundle = wire.NewError(wire.TooLarge, "the commands read too much for one log entry")
+
+// readsLargeValues reports whether the GETs among the writes of a bundle would return more than a
+// megabyte now. Every replica would store these replies, and they would share the limit of one frame.
+func (c *Conn) readsLargeValues(r *request.Request) bool {
+	e, entry := c.engine, &c.reader.entry
+	bytes := 0
+	for i := range r.Commands {
+		cmd := &r.Commands[i]
+		if cmd.Spec != e.specs.get {
+			continue
+		}
+		at := e.PlaceIn(c.plan.Slots, cmd.Args[1])
+		if at.Partition.Stalled() { // a long entry has its locks
+			return false
+		}
+		at.Stripe().Lock()
+		if at.Stripe().Find(at.Hash, cmd.Args[1], entry) {
+			bytes += len(entry.Value)
+		}
+		at.Stripe().Unlock()
+	}
+	return bytes > 1<<20
 }
 
 // writeOp executes a request that is one op of the log without a key, such as SWAPDB. it describes

@@ -262,22 +262,10 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		rd.awaitBatches()
 		return false
 	}
-	taken := out.Err != nil && rd.handOver(out)
 	out.Err = dataset.ClientError(out.Err, rd.plan.Slot)
 	c.pending--
 	c.forgetRead(rd)
 	rd.recycle()
-	return !taken
-}
-
-// handOver reports whether the proxy takes a read that has failed, and completes its reply.
-func (rd *pendingRead) handOver(out *request.Reply) (taken bool) {
-	c, r := rd.conn, &rd.request.Request
-	if !r.Direct || c.takeRefusedRead == nil {
-		return false
-	}
-	out.Err = nil
-	c.takeRefusedRead(r, out)
 	return true
 }
 

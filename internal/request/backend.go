@@ -63,11 +63,6 @@ type LocalBackend interface {
 	Leads(partition int) bool
 	// LacksMemoryFor reports whether the node knows that a replica of a key refuses writes that add data.
 	LacksMemoryFor(key []byte) bool
-	// Pending returns the number of requests without a reply.
-	Pending() int
-	// OnRefusedRead lets take complete the deferred Direct reads that have got no permit, for example after
-	// a change of leader. take is called in the read's turn. It must set out.Step, and call out.Done.
-	OnRefusedRead(take func(r *Request, out *Reply))
 	// NoteForwarded reports that another node has executed a request of the connection. Its reads at the
 	// level SessionReads are linearizable from then on.
 	NoteForwarded()

@@ -36,7 +36,7 @@ var (
 const anyVersion = "*"
 
 // BundleName is how a proxy spells EXEC in the envelope of commands that need not be atomic together.
-// Real transactions have capitals. Only statistics depend on it, so nodes of all versions accept both.
+// Real transactions have capitals. A node may refuse a bundle with large replies.
 const BundleName = "exec"
 
 // IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
@@ -172,8 +172,17 @@ func (r *Request) Wrap() [][]byte {
 	if r.Form == Single {
 		return r.Commands[0].Args
 	}
-	number := func(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
-	args := [][]byte{[]byte("vega"), []byte("EXEC"), nil} // see BundleName
+	size := 3 + 2*len(r.Checks)
+	for _, c := range r.Commands {
+		size += 3 + len(c.Args) // enough for one key
+	}
+	digits := make([]byte, 0, size)
+	number := func(n uint64) []byte {
+		start := len(digits)
+		digits = strconv.AppendUint(digits, n, 10)
+		return digits[start:]
+	}
+	args := append(make([][]byte, 0, size), []byte("vega"), []byte("EXEC"), nil) // see BundleName
 	if r.Form == AllOrNothing {
 		args[1] = []byte("commit")
 	}

@@ -50,6 +50,10 @@ type Request struct {
 	Caller
 }
 
+// MaxReadsInEntry limits the keys that a transaction reads in its log entry. The sizes of their values are
+// not known before, and each may be large.
+const MaxReadsInEntry = 32
+
 // Command is a command that was looked up in the table.
 type Command struct {
 	Spec *command.Spec
@@ -103,8 +107,6 @@ type Caller struct {
 	RedisCluster bool
 	// FromReplicas is set after READONLY.
 	FromReplicas bool
-	// Direct is set for a read that a proxy has passed to the engine of its own node.
-	Direct bool
 	// AtLeader is set for the read of WATCH, which goes to the leader whatever its level is.
 	AtLeader bool
 	// Tracker learns which keys the request really uses, for client-side caching. It may be nil.

@@ -9,10 +9,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // Each node leads for a while, so the pipelines at its client port change between local and remote.
@@ -88,5 +90,125 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 		})
 		awaitPartitions(t, admin, 3)
 		work()
+	})
+}
+
+// A writer sends SET first n; GET third; SET second n with rising n. A reader of second and then of first must
+// not find first behind. Keys with one tag stay in one partition.
+func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		ctx := t.Context()
+		var stop atomic.Bool
+		var rounds atomic.Int64
+		var all sync.WaitGroup
+		defer all.Wait()
+		defer stop.Store(true)
+		for n, node := range cluster.Nodes() {
+			first, second := fmt.Sprintf("{%d}first", n), fmt.Sprintf("{%d}second", n)
+			writer, reader := patientClient(t, node.Addr()), patientClient(t, cluster.Addrs()[(n+1)%3])
+			all.Go(func() {
+				for count := 0; !stop.Load(); rounds.Add(1) {
+					pipe := writer.Pipeline()
+					for range 10 {
+						count++
+						pipe.GetSet(ctx, first, count) // it joins no bundle
+						pipe.Exists(ctx, first)
+						pipe.Set(ctx, second, count, 0)
+					}
+					if _, err := pipe.Exec(ctx); err != nil && err != redis.Nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+			all.Go(func() {
+				for !stop.Load() {
+					pipe := reader.Pipeline()
+					later, earlier := pipe.Get(ctx, second), pipe.Get(ctx, first)
+					_, err := pipe.Exec(ctx)
+					a, _ := earlier.Int() // 0 before the first write
+					b, _ := later.Int()
+					if a < b || err != nil && err != redis.Nil {
+						t.Errorf("%v, then %v", later, earlier)
+						return
+					}
+				}
+			})
+		}
+		work := func() {
+			from := rounds.Load()
+			suite.Eventually(t, "pipelines are answered", func() bool { return rounds.Load() >= from+6 || t.Failed() })
+		}
+		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
+			work()
+			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
+				t.Logf("transfer: %v", err) // it may lead already
+			}
+		}
+		suite.EventuallySucceeds(t, func() error {
+			_, err := admin.Admin(ctx, []byte(`{"op":"split","partition":0,"force":true}`))
+			return err
+		})
+		awaitPartitions(t, admin, 2)
+		work()
+	})
+}
+
+// Together, the two values exceed a frame. Each GET must still get its value, and come before its DEL.
+func TestPipeline_ReadsLargeValuesBetweenWrites(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const size = 3 << 20
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.MaxValueBytes = 1, size })
+		ctx := t.Context()
+		c := patientClient(t, cluster.Addrs()[0])
+		for _, key := range []string{"a", "b"} {
+			if err := c.SetRange(ctx, key, size-1, "x").Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pipe := c.Pipeline()
+		a := pipe.Get(ctx, "a")
+		pipe.Del(ctx, "a")
+		b := pipe.Get(ctx, "b")
+		pipe.Del(ctx, "b")
+		if _, err := pipe.Exec(ctx); err != nil || len(a.Val()) != size || len(b.Val()) != size {
+			t.Errorf("%d and %d bytes: %v", len(a.Val()), len(b.Val()), err)
+		}
+	})
+}
+
+// At a leader, a blocked client waits in the queue of the engine. It must find its way to the next leader.
+func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		ctx := t.Context()
+		pusher := patientClient(t, cluster.Addrs()[0])
+		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
+			var all sync.WaitGroup
+			for _, addr := range cluster.Addrs() {
+				c := patientClient(t, addr)
+				all.Go(func() {
+					if err := c.BLPop(ctx, 20*time.Second, "jobs").Err(); err != nil {
+						t.Errorf("%s: %v", addr, err)
+					}
+				})
+				suite.Eventually(t, "the client is blocked", func() bool {
+					return c.InfoMap(ctx, "clients").Item("Clients", "blocked_clients") == "1"
+				})
+			}
+			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
+				t.Logf("transfer: %v", err) // it may lead already
+			}
+			if err := pusher.RPush(ctx, "jobs", 1, 2, 3).Err(); err != nil {
+				t.Error(err)
+			}
+			all.Wait()
+		}
 	})
 }

@@ -111,7 +111,7 @@ func (p *part) arrive() {
 	if !p.executed() {
 		p.noteFailure()
 	}
-	if f.predecessors == 0 {
+	if f.prev == nil {
 		p.decide()
 	} else if f.follow() {
 		f.sendFollowers()

@@ -20,6 +20,9 @@ import (
 // nothing. So nothing is lost if the client disconnects meanwhile, and the request can be repeated
 // after a failure of the leader.
 //
+// If this node leads the partition, the command waits in the queues of its engine instead, and makes an
+// attempt only when there is something. It asks another leader when that is no longer so.
+//
 // With keys in several partitions, the proxy asks each of their leaders, and the coordinator executes the
 // attempts. But BLPOP a b first tries BLPOP a: if a has an element, b does not matter.
 
@@ -46,6 +49,9 @@ type waiter struct {
 	// resolved is false while the command has IDs whose meaning depends on the present data.
 	resolved bool
 	refusal  []byte
+
+	// local is the place in the queues of this node; nil: it has none.
+	local request.Waiter
 
 	// sources has the command's keys by partition, the first key's first. It is valid for among partitions.
 	sources     []*source
@@ -89,7 +95,7 @@ func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
 }
 
 // Next implements request.Waiter.
-func (w *waiter) Next(int64) (args [][]byte, refusal []byte) {
+func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 	switch {
 	case w.resolving.Load():
 		return nil, nil
@@ -100,6 +106,17 @@ func (w *waiter) Next(int64) (args [][]byte, refusal []byte) {
 		w.resolving.Store(true)
 		w.conn.cluster.Start(w)
 		return nil, nil
+	}
+	if w.local == nil && w.among == 0 && w.isForThisNode() {
+		w.local = w.conn.own.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
+	}
+	if w.local != nil {
+		// The check comes last, because the engine reports a change of leader only to those in its queues.
+		if args, refusal = w.local.Next(now); w.isForThisNode() {
+			return args, refusal
+		}
+		w.local.Leave(false)
+		w.local = nil
 	}
 	if slots := w.conn.Slots(); slots.Len() != w.among {
 		w.findSources(slots)
@@ -117,6 +134,16 @@ func (w *waiter) Next(int64) (args [][]byte, refusal []byte) {
 		return w.cmd.Args, nil
 	}
 	return nil, nil
+}
+
+// isForThisNode reports whether all keys are in one partition, which this node leads.
+func (w *waiter) isForThisNode() bool {
+	own := w.conn.own
+	if own == nil {
+		return false
+	}
+	partition, spans := locate(&request.Request{Commands: []request.Command{w.cmd}}, own.Slots())
+	return partition != AnyPartition && !spans && own.Leads(partition)
 }
 
 // findSources groups the keys by partition, at the beginning and after a split.
@@ -187,10 +214,15 @@ func (w *waiter) pollSources() {
 }
 
 // Waits implements request.Waiter.
-func (w *waiter) Waits() bool { return w.tried }
+func (w *waiter) Waits() bool { return w.tried || w.local != nil && w.local.Waits() }
 
 // Leave implements request.Waiter.
-func (w *waiter) Leave(bool) { w.cancel() }
+func (w *waiter) Leave(served bool) {
+	if w.local != nil {
+		w.local.Leave(served)
+	}
+	w.cancel()
+}
 
 // Run implements Job.
 func (w *waiter) Run() {

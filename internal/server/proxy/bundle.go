@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"bytes"
-	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,19 +14,24 @@ import (
 )
 
 // Most of the cost of a short command is that of its request: the frame, the permit or log entry, the
-// stored reply. So short reads, or short writes, that arrive together for one partition form a bundle. That
-// is one forward, with one transaction as its request:
+// stored reply. So consecutive commands of one scope form a bundle. That is one forward, with one
+// transaction as its request, which also keeps their order:
 //
-//	LPUSH q a; LPUSH q b   ─▶   VEGA EXEC 0 3 LPUSH q a 3 LPUSH q b
+//	LPUSH q a; GET b   ─▶   VEGA EXEC 0 3 LPUSH q a 2 GET b
 //
-// A bundle waits for nothing but the end of the present input (Flush). If the leader refuses it as a whole,
-// its commands are sent apart, so that each gets the reply that it would have got alone.
+// A bundle of reads needs one permit. Reads among writes are executed in the log entry, and the partition
+// stores their replies. So a repeated bundle cannot show them the effect of a later write.
+//
+// A bundle takes commands until it is sent: at the end of the present input (Flush), or when its
+// predecessor allows it. If the leader refuses it as a whole, its commands are sent apart, so that each
+// gets the reply that it would have got alone.
 
 // bundle is the part of a forward that concerns the commands after its first one.
 type bundle struct {
+	open    bool // its first command may have others with it
 	members []*request.Reply
-	args    int      // of the transaction
-	before  *forward // the request that it waits for while it is open; nil: none
+	args    int // of the transaction
+	reads   int // the sum of readsOf for its commands
 	// apart has the replies of all commands if they were sent apart, and stopped is set if one of them was
 	// interrupted.
 	apart   [][]byte
@@ -36,30 +40,43 @@ type bundle struct {
 
 const (
 	// The stored results of maxBundled writes are a small reply: see command.SmallReplyBytes.
-	maxBundled      = 100
+	maxBundled = 100
+	// maxBundledBytes limits the request of a bundle, and the expected replies of its reads among writes.
 	maxBundledBytes = 64 << 10
-	// maxOpen limits the bundles of a connection that accept commands.
-	maxOpen = 32
+	// maxBundledReplies limits the expected replies of a bundle of reads, in bytes.
+	maxBundledReplies = 1 << 20
 	// envelopeArgs is the number of arguments before the first command: VEGA EXEC 0.
 	envelopeArgs = 3
 )
 
-// mayBundle reports whether a request is a short command that needs nothing but its reply.
-func (c *Conn) mayBundle(r *request.Request) bool {
-	if r.Form != request.Single || r.Tracker != nil || r.AtLeader || r.Level == wire.SessionReads {
+// mayBundle reports whether a request is a command that needs nothing but its reply.
+func mayBundle(r *request.Request, to route) bool {
+	if to.scope == exclusive || to.scope == allPartitions && !to.spans || r.AtLeader {
 		return false
 	}
-	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	switch spec, args := r.Commands[0].Spec, r.Commands[0].Args; {
+	case spec.Wait != nil, spec.Flags&command.FlagNoMulti != 0:
+		return false
+	case spec.Kind == command.KindWrite:
+		return r.Tracker == nil && !spec.NeedsLimits(args) && !returnsData(spec, args)
+	default:
+		return spec.Kind == command.KindRead
+	}
+}
+
+// readsOf returns the number of keys that a command would read in a log entry. It is above
+// request.MaxReadsInEntry if the command does not belong there.
+func readsOf(cmd *request.Command, to route) int {
 	switch {
-	case !spec.OneKey(), spec.Wait != nil, spec.NeedsLimits(args):
-		return false
-	case c.failed.all, len(c.failed.some) > 0:
-		return false
-	case spec.Kind == command.KindRead:
-		smallReplies := c.window.Largest > 0 && c.window.Largest <= request.SmallReplyBytes
-		return spec.Flags&command.FlagFast != 0 && smallReplies
+	case cmd.Spec.Kind == command.KindWrite:
+		return 0
+	case to.spans, cmd.Spec.IsLongRead():
+		return request.MaxReadsInEntry + 1
+	case cmd.Spec.OneKey():
+		return 1
 	}
-	return spec.Kind == command.KindWrite && !returnsData(spec, args)
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	return keys.Len()
 }
 
 // returnsData reports whether the reply of a write can contain stored values. Their total size has a limit.
@@ -70,27 +87,35 @@ func returnsData(spec *command.Spec, args [][]byte) bool {
 	return spec.ReturnsData || strings.HasPrefix(spec.Name, "get")
 }
 
-// addToBundle adds a command to an open bundle, and defers its reply. It returns false if there is none
-// that can take it.
-func (c *Conn) addToBundle(cmd *request.Command, partition int) bool {
-	writes := cmd.Spec.Kind == command.KindWrite
-	var f *forward
-	for _, open := range slices.Backward(c.open) {
-		if p := &open.parts[0]; p.partition == partition && p.req.Writes() == writes {
-			f = open
-			break
-		}
-	}
-	if f == nil || 1+len(f.members) == maxBundled {
+// addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns
+// false if there is none that can take it.
+func (c *Conn) addToBundle(r *request.Request, to route) bool {
+	f := c.order.last[to.scope]
+	if f == nil || !f.open || f.parts[0].phase != unsent || f.level != levelOf(r) {
 		return false
 	}
-	req, size := &f.parts[0].req, 0
+	cmd, req := &r.Commands[0], &f.parts[0].req
+	size := len(req.Body)
 	for _, arg := range cmd.Args {
 		size += len(arg)
 	}
-	key := maphash.Bytes(keySeed, cmd.Args[1])
-	if len(req.Body)+size > maxBundledBytes || !c.order.addKey(f, key, f.before) {
+	count, reads := len(f.members)+2, f.reads+readsOf(cmd, to)
+	writes := f.streams || cmd.Spec.Kind == command.KindWrite
+	switch {
+	case size > maxBundledBytes:
 		return false
+	case !writes && count*c.window.Largest > maxBundledReplies:
+		return false
+	case writes && (count > maxBundled || reads > request.MaxReadsInEntry || reads*c.window.Largest > maxBundledBytes):
+		return false
+	case writes:
+		f.streams = true
+		req.OpFlags &^= wire.CommandReads
+		req.Flags &^= wire.FlagConsistency
+	}
+	f.reads = reads
+	if r.Tracker != nil {
+		r.TrackReads()
 	}
 
 	size = len(req.Body)
@@ -130,24 +155,13 @@ func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	return body
 }
 
-// Flush implements request.Backend. It sends the open bundles.
+// Flush implements request.Backend. It sends the new bundles.
 func (c *Conn) Flush() {
-	for _, f := range c.open {
+	for _, f := range c.unsent {
 		f.launch()
 	}
-	clear(c.open)
-	c.open = c.open[:0]
-}
-
-// launch sends a new request as soon as its place in the order allows it.
-func (f *forward) launch() {
-	before := f.before
-	f.before = nil
-	if before != nil {
-		f.joinStream(before)
-	} else {
-		f.start(f.arrived)
-	}
+	clear(c.unsent)
+	c.unsent = c.unsent[:0]
 }
 
 // sharedLimits are the errors of reads that have exceeded a limit together. Read only.
@@ -180,8 +194,12 @@ func (p *part) sendApart() {
 	}
 	p.err = err
 	for _, cmd := range r.Commands {
-		piece := part{forward: f, partition: c.Slots().Of(cmd.Args[1]), req: p.req, err: errSkipped}
-		piece.req.Body = CommandBody(f.proto, cmd.Args)
+		one := &request.Request{Commands: []request.Command{cmd}}
+		one.Level = wire.Linearizable // enough for any connection
+		partition, _ := locate(one, c.Slots())
+		piece := part{forward: f, err: errSkipped}
+		piece.setCommand(one, partition, cmd.Args)
+		askForLevel(one, &piece.req)
 		if !f.stopped && err == nil {
 			f.deadline = time.Now().Add(c.cluster.RequestTimeout())
 			piece.send()

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,22 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// keySeed is the seed of the hashes in order. It is random, so that no client can choose keys with
-// equal hashes.
-var keySeed = maphash.MakeSeed()
-
 // forwardCommands sends the request of a RESP client to the partitions of its keys.
-func (c *Conn) forwardCommands(r *request.Request, slots *ring.Table) {
-	c.forgetOldFailures()
-	bundles := c.mayBundle(r)
-	if bundles && c.addToBundle(&r.Commands[0], slots.Of(r.Commands[0].Args[1])) {
+func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) {
+	failed := c.order.failed.includes(to.scope)
+	bundles := !failed && mayBundle(r, to)
+	if bundles && c.addToBundle(r, to) {
 		return
 	}
 	var f *forward
 	if r.Form == request.Single && !request.IsScript(r.Commands[0].Spec) {
-		f = c.newCommand(r, slots)
+		f = c.newCommand(r, to, slots)
 	} else {
-		f = c.newProgram(r, slots)
+		f = c.newProgram(r, to)
 	}
 	if r.Tracker != nil {
 		f.track(r)
@@ -36,56 +31,38 @@ func (c *Conn) forwardCommands(r *request.Request, slots *ring.Table) {
 	for i := range f.parts {
 		askForLevel(r, &f.parts[i].req)
 	}
-	f.sessionReads = levelOf(r) == wire.SessionReads
-	if !f.sessionReads {
+	f.route, f.level = to, levelOf(r)
+	if f.level != wire.SessionReads {
 		c.seen = nil // it would lack the index of this request
 	}
-	f.skipped = f.parts[0].req.Writes() && (c.failed.hasAny(f.keys) || c.failed.hasAny(f.declared))
+	f.skipped = failed && f.parts[0].req.Writes()
 	f.countBytes()
 	f.ordered = true
-	c.direct.noteForwarded(f, slots)
-	if c.joinTwin(f) {
-		return
-	}
-	f.before = c.order.add(f)
-	if !bundles || f.before != nil && !f.streams { // a read that waits takes twins instead
+	c.order.add(f)
+	if !bundles {
 		f.launch()
 		return
 	}
-	if len(c.open) == maxOpen {
-		c.Flush()
-	}
-	c.open = append(c.open, f)
+	f.open = true
+	f.reads = readsOf(&r.Commands[0], to)
+	c.unsent = append(c.unsent, f)
 }
 
 // newCommand makes the forward of one command.
-func (c *Conn) newCommand(r *request.Request, slots *ring.Table) *forward {
-	spec, args := r.Commands[0].Spec, r.Commands[0].Args
-	var partition int
-	var spans bool
-	if spec.OneKey() {
-		partition = slots.Of(args[1])
-	} else {
-		partition, spans = locate(r, slots)
+func (c *Conn) newCommand(r *request.Request, to route, slots *ring.Table) *forward {
+	if to.spans && r.AtLeader { // WATCH needs a ticket from the leader of each absent key
+		return c.newDivided(r, slots)
 	}
-	var f *forward
-	if spans && r.AtLeader { // WATCH needs a ticket from the leader of each absent key
-		f = c.newDivided(r, slots)
-	} else {
-		f = c.newForward(1)
-		f.parts[0].setCommand(r, max(partition, 0), args)
-		f.complete = hidingArguments(r, completeWhole)
-		f.streams = spec.Kind == command.KindWrite
-		if spans {
-			f.span(r)
-		}
-	}
-	keys := spec.KeysOf(args)
-	for i := range keys.Len() {
-		f.keys = append(f.keys, maphash.Bytes(keySeed, keys.At(i)))
+	spec := r.Commands[0].Spec
+	f := c.newForward(1)
+	f.parts[0].setCommand(r, max(to.partition, 0), r.Commands[0].Args)
+	f.complete = hidingArguments(r, completeWhole)
+	f.streams = spec.Kind == command.KindWrite
+	if to.spans {
+		f.span(r)
 	}
 	f.ownDeadline = spec.Kind == command.KindEngine
-	f.onWorker = len(f.keys) == 0
+	f.onWorker = to.partition == AnyPartition
 	return f
 }
 
@@ -105,20 +82,19 @@ func (p *part) setCommand(r *request.Request, partition int, args [][]byte) {
 func completeWhole(f *forward) { setReply(f.later.W, f.parts[0].replyInRESP()) }
 
 // newProgram makes the forward of a script or transaction.
-func (c *Conn) newProgram(r *request.Request, slots *ring.Table) *forward {
-	partition, spans := locate(r, slots)
+func (c *Conn) newProgram(r *request.Request, to route) *forward {
 	f := c.newForward(1)
-	f.program = new(request.Copy)
+	f.program = f.spare
+	if f.program == nil {
+		f.program = new(request.Copy)
+	}
 	f.program.Set(r)
-	f.parts[0].partition = partition
+	f.parts[0].partition = to.partition
 	f.parts[0].req.Op = wire.OpCommand
 	if r.ScriptCalls != nil {
 		f.parts[0].req.OpFlags |= wire.CommandScriptCalls
 	}
 	f.ownDeadline = true // the node ends a script then
-	for key := range r.Keys() {
-		f.declared = append(f.declared, maphash.Bytes(keySeed, key))
-	}
 	for _, cmd := range r.Commands {
 		if c.takesLongToCompile(cmd) {
 			f.onWorker = true
@@ -128,18 +104,16 @@ func (c *Conn) newProgram(r *request.Request, slots *ring.Table) *forward {
 	}
 	f.encodeProgram()
 	f.streams = r.Form == request.Single
-	if spans {
+	if to.spans {
 		f.span(r)
 	}
 	if r.Form != request.Single {
 		for _, cmd := range r.Commands {
 			c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
 		}
-		f.keys = f.declared
 		f.complete = completeTransaction
 		return f
 	}
-	f.keys = append(f.keys, scriptKey)
 	f.complete = completeWhole
 	return f
 }
@@ -296,7 +270,7 @@ func (c *Conn) askForSeen(p *part) {
 
 // noteSeen records the index in a reply for later calls of askForSeen.
 func (c *Conn) noteSeen(p *part) {
-	if p.partition == AnyPartition || p.forward.spans || p.across() { // the reply lacks the indexes
+	if f := p.forward; p.partition == AnyPartition || f.spans || p.across() || f.apart != nil { // the reply lacks the indexes
 		c.seen = nil
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -45,8 +44,7 @@ type Conn struct {
 	engine request.Engine       // nil in a router
 	own    request.LocalBackend // the client's backend there, which knows what the node leads
 	local  *localEngine         // nil until the first attempt on this node
-	direct directReads
-	nowMs  int64 // when the present input or the present replies arrived
+	nowMs  int64                // when the present input or the present replies arrived
 
 	mu      sync.Mutex
 	arrived []*part // parts whose attempts have ended; guarded by mu
@@ -59,44 +57,19 @@ type Conn struct {
 	ctx    context.Context // ends with the connection, because then no client waits for the replies
 	cancel context.CancelFunc
 
-	// pending counts the requests without a reply. If they are ordered, all are of this class.
-	pending      int
-	pendingClass class
+	pending      int // requests without a reply
 	pendingBytes int
 	native       bool
 	window       request.Window
 
-	open     []*forward // bundles that accept commands, in the order of their arrival
+	unsent   []*forward // the bundles that the present input has begun, in their order
 	order    order
-	failed   failedKeys
 	maxDepth int // of a stream: see firstMaxDepth
 	// streamsScripts is set if the last script was part of a stream.
 	streamsScripts bool
 	// seen has the highest log index of each partition that a reply has shown, at the level SessionReads.
 	seen      []uint64
 	seenAmong int // the number of partitions for which seen is valid
-}
-
-// class says which ordered requests may be pending together.
-type class uint8
-
-const (
-	classAlone    class = iota // transactions, and commands about all keys
-	classCommands              // reads and writes; order keeps those with a common key apart
-	classScripts               // they run one after the other, because they may use undeclared keys
-)
-
-func classOf(r *request.Request) class {
-	if r.Form != request.Single {
-		return classAlone
-	}
-	switch spec := r.Commands[0].Spec; {
-	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
-		return classCommands
-	case request.IsScript(spec):
-		return classScripts
-	}
-	return classAlone
 }
 
 const (
@@ -120,21 +93,11 @@ func (p *Proxy) Connect(client request.Client, address string, engine request.En
 	settings := p.Live.Current()
 	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
 	c.window.Allowed = int(max(leastWindow, min(firstWindow, fitting)))
-	if engine != nil {
-		c.direct.backend = own
-		own.OnRefusedRead(c.reroute)
-	}
 	return c
 }
 
 // Admit implements request.Backend. The leader checks the memory limit.
 func (c *Conn) Admit(r *request.Request) error {
-	c.direct.admitted = false
-	if c.direct.backend != nil {
-		if err := c.admitDirect(r); err != nil || c.direct.admitted {
-			return err
-		}
-	}
 	maxValue := c.proxy.Live.Current().MaxValueBytes
 	for _, cmd := range r.Commands {
 		if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
@@ -147,9 +110,6 @@ func (c *Conn) Admit(r *request.Request) error {
 			return request.ErrOutOfMemory
 		}
 	}
-	if c.pending > 0 && r.Ordered() && (c.pendingClass == classAlone || classOf(r) != c.pendingClass) {
-		return request.ErrNotYet
-	}
 	return nil
 }
 
@@ -159,11 +119,6 @@ var errTooManyRequests = wire.NewError(wire.Busy,
 
 // Execute implements request.Backend.
 func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
-	if c.direct.admitted {
-		if pending, ok := c.executeDirect(r, out); ok {
-			return pending
-		}
-	}
 	c.nowMs = r.Now
 	view := c.cluster.View()
 	var err error
@@ -188,7 +143,6 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	}
 	if pending {
 		c.pending++
-		c.pendingClass = classOf(r)
 		c.native = !r.Ordered()
 		c.client.State().Waiting.Add(1)
 	}
@@ -197,13 +151,17 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 
 // forward starts a request that has its slot among max-requests.
 func (c *Conn) forward(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
-	switch {
-	case !r.Ordered():
+	if !r.Ordered() {
 		return c.forwardFrame(r, slots, out)
-	case r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindServer:
-		return c.forwardKeyspace(r, slots)
 	}
-	c.forwardCommands(r, slots)
+	to := routeOf(r, slots)
+	switch {
+	case !c.mayEnter(to.scope, slots):
+		return false, request.ErrBusy // the front end repeats it after the earlier replies
+	case r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindServer:
+		return c.forwardKeyspace(r, to, slots)
+	}
+	c.forwardCommands(r, to, slots)
 	return true, nil
 }
 
@@ -222,12 +180,11 @@ func (c *Conn) post(p *part) {
 // receive handles the parts that have come back, and completes their requests.
 func (c *Conn) receive() {
 	for arrived := c.takeArrived(nil); len(arrived) > 0; arrived = c.takeArrived(arrived) {
-		now := time.Now()
 		c.nowMs = c.proxy.NowMs()
 		for _, p := range arrived {
 			p.arrive()
 			for i := 0; i < len(c.ended); i++ { // the end of one request may end the next
-				c.ended[i].end(now)
+				c.ended[i].end()
 			}
 			clear(c.ended)
 			c.ended = c.ended[:0]
@@ -264,9 +221,6 @@ func (c *Conn) finish(n int) {
 
 // Full implements request.Backend.
 func (c *Conn) Full() bool {
-	if c.pending == 0 && c.direct.pending() {
-		return c.direct.backend.Full()
-	}
 	most := maxForwards
 	if c.native {
 		most = MaxNativeForwards
@@ -285,21 +239,16 @@ var unknownSlots = ring.Even(1)
 // Slots implements request.Backend.
 func (c *Conn) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unknownSlots) }
 
-// WantsPrefetch implements request.Backend. Only direct reads gain from it.
-func (c *Conn) WantsPrefetch() bool {
-	d := &c.direct
-	return d.here != partitionSet{} && d.pause == 0 && d.backend.WantsPrefetch()
-}
+// WantsPrefetch implements request.Backend. The engine prefetches the keys of a bundle itself.
+func (c *Conn) WantsPrefetch() bool { return false }
 
 // Prefetch implements request.Backend.
-func (c *Conn) Prefetch(commands []request.Command, _ []request.Op) {
-	c.direct.backend.Prefetch(commands, nil)
-}
+func (c *Conn) Prefetch([]request.Command, []request.Op) {}
 
 // Trim implements request.Backend.
 func (c *Conn) Trim() {
 	c.spare, c.ended = nil, nil
-	c.open = nil
+	c.unsent, c.order.last = nil, nil
 	c.local = nil
 }
 

@@ -35,7 +35,6 @@ func locate(r *request.Request, slots *ring.Table) (partition int, spans bool) {
 
 // span prepares a request whose declared keys are in several partitions.
 func (f *forward) span(r *request.Request) {
-	f.spans = true
 	if r.OnlyReads() {
 		f.streams = false // a stream would store its reply
 	} else {

@@ -15,19 +15,17 @@
 //	Conn.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ Conn.post ─▶ Conn.receive
 //	                       └─▶ worker, Client.Forward: retries ─────────────┘
 //
-// Workers take the requests whose first attempt has failed, native requests, and requests without keys. The
-// reads of a connection that does nothing else skip all this if the node leads (direct.go).
+// Workers take the requests whose first attempt has failed, native requests, and requests without keys.
 //
 // # Order
 //
-// The requests of a RESP connection run in parallel, but those with a common key take effect one after
-// the other, and so do all its scripts (order.go). Consecutive writes, and consecutive scripts, form a
-// stream: each is sent at once and names its predecessor, and the partition keeps their order (stream.go).
-// Any other request waits for the replies to the earlier ones. Equal reads that wait for the same key are
-// sent only once. After a failure, the later requests get no further attempt (failures.go). Native
-// requests have no order.
+// Within a partition, the requests of a RESP connection take effect in the order of their arrival. So do
+// all requests that may use several partitions, such as scripts (order.go). Consecutive writes, and
+// consecutive scripts, form a stream: each is sent at once and names its predecessor, and the partition
+// keeps their order (stream.go). Any other request waits for the reply to its predecessor. After a
+// failure, the later requests get no further attempt (failures.go). Native requests have no order.
 //
-// Short commands that arrive together for one partition take one place in the order, and travel as one
+// Consecutive reads and short writes of a partition take one place in the order, and travel as one
 // request (bundle.go).
 //
 // # Goroutines
@@ -44,12 +42,11 @@
 //   - A request of a stream gets its reply after its predecessor. Its attempts without a predecessor begin
 //     only then, and only if the outcome of that one is known.
 //   - At most MaxRequests client requests are in progress. The parts of a request count as one.
-//     Direct reads have the limits of the engine instead.
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
 //   - The rights of the user are checked here, because the nodes trust this process. A script carries
 //     them to the node.
 //   - A View never changes.
 //
-// See docs/decisions/0057 and 0064 for the alternatives.
+// See docs/decisions/0057, 0064 and 0090 for the alternatives.
 package proxy

@@ -1,52 +1,42 @@
 package proxy
 
 import (
-	"slices"
-
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A pipeline on one key has no holes. Example: RPUSH q 1 … RPUSH q 9, and the cluster does not answer
+// A pipeline has no holes in a partition. Example: RPUSH q 1 ... RPUSH q 9, and the cluster does not answer
 // the fourth. Then the other five get no further attempt. They would leave a gap in the list, and
 // the fourth could still be executed after them. Each would also wait for the whole request-timeout again.
 
-// errSkipped is the reply to a command that follows a failed one with the same key. Never change it.
+// errSkipped is the reply to a command that follows a failed one in its scope. Never change it.
 var errSkipped = wire.NewError(wire.Unavailable,
 	"an earlier command of this pipeline has failed, so this one was not executed")
 
-// failedKeys has the hashes of the keys whose writes have failed while more input was unread. That
-// input was sent before the client could know of the failure.
-type failedKeys struct {
-	some map[uint64]bool
-	all  bool // there were more than mostFailedKeys
-	// pipeline is the value of ClientState.Pipelines at the failure. The keys count until it changes.
+// failedScopes has the scopes in which a write has failed while more input was unread. That input was
+// sent before the client could know of the failure.
+type failedScopes struct {
+	scopes map[scope]bool
+	// pipeline is the value of ClientState.Pipelines at the failure. The scopes count until it changes.
 	pipeline uint64
 }
 
-const mostFailedKeys = 4096
-
-func (k *failedKeys) add(keys []uint64) {
-	if k.all || len(k.some)+len(keys) > mostFailedKeys {
-		k.some, k.all = nil, true
-		return
+func (k *failedScopes) add(s scope) {
+	if k.scopes == nil {
+		k.scopes = map[scope]bool{}
 	}
-	if k.some == nil {
-		k.some = map[uint64]bool{}
-	}
-	for _, key := range keys {
-		k.some[key] = true
-	}
+	k.scopes[max(s, allPartitions)] = true
 }
 
-func (k *failedKeys) hasAny(keys []uint64) bool {
-	return slices.ContainsFunc(keys, func(key uint64) bool { return k.all || k.some[key] })
+// includes reports whether s may have a key in common with a failed write.
+func (k *failedScopes) includes(s scope) bool {
+	return len(k.scopes) > 0 && (s < 0 || k.scopes[s] || k.scopes[allPartitions])
 }
 
-// forgetOldFailures forgets the failed keys when the client's pipeline has ended.
+// forgetOldFailures forgets the failed scopes when the client's pipeline has ended.
 func (c *Conn) forgetOldFailures() {
-	if now := c.client.State().Pipelines.Load(); c.failed.pipeline != now {
-		c.failed = failedKeys{pipeline: now}
+	if now := c.client.State().Pipelines.Load(); c.order.failed.pipeline != now {
+		c.order.failed = failedScopes{pipeline: now}
 	}
 }
 
@@ -70,16 +60,15 @@ func (c *Conn) skipFollowers(f *forward) {
 	for i := range f.parts {
 		interrupted = interrupted || f.parts[i].interrupted()
 	}
-	if !interrupted || len(f.keys) == 0 {
+	if !interrupted || !f.ordered {
 		return
 	}
-	for _, next := range f.followers {
-		next.skipped = !mutant.On(mutant.SentAfterFailure)
+	if f.next != nil {
+		f.next.skipped = !mutant.On(mutant.SentAfterFailure)
 	}
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return
 	}
 	c.forgetOldFailures()
-	c.failed.add(f.keys)
-	c.failed.add(f.declared)
+	c.order.failed.add(f.scope)
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 // forward is a request that the leaders of its partitions execute. It belongs to the connection's
 // goroutine. During an attempt, the part belongs to the engine, the Go client or a worker.
 type forward struct {
-	place
+	route // of a RESP client's request
 	link
 	bundle
 	conn    *Conn
@@ -34,14 +35,11 @@ type forward struct {
 	ownDeadline bool
 	// onWorker is set if the connection's goroutine must not make the attempts.
 	onWorker bool
-	// sessionReads is set for a RESP client at the level SessionReads.
-	sessionReads bool
-
-	// spans is set if its declared keys are in several partitions, and it has only one part.
-	spans bool
+	level    wire.Consistency // of a RESP client's reads
 
 	// program is a script or a transaction; nil: a command.
 	program *request.Copy
+	spare   *request.Copy // the memory of an earlier program; may be nil
 	// written are the keys that a client with a cache writes.
 	written [][]byte
 	tracker request.Tracker
@@ -88,18 +86,16 @@ func (c *Conn) newForward(n int) *forward {
 
 // recycle keeps a forward that has its reply for another request, with its small buffers.
 func (f *forward) recycle() {
-	const keepBytes, keepFollowers = 8 << 10, 4
-	body, followers := f.first[0].req.Body, f.followers
-	members, keys := f.members, f.keys
+	const keepBytes = 8 << 10
+	body, members := f.first[0].req.Body, f.members
+	spare := cmp.Or(f.program, f.spare)
 	*f = forward{}
+	if spare != nil && spare.Size() <= keepBytes && len(spare.Commands)+len(spare.Checks) <= maxBundled {
+		spare.Caller = request.Caller{}
+		f.spare = spare
+	}
 	if cap(body) <= keepBytes {
 		f.first[0].req.Body = body[:0]
-	}
-	if cap(followers) <= keepFollowers {
-		f.followers = followers[:0]
-	}
-	if cap(keys) <= 2*maxBundled {
-		f.keys = keys[:0]
 	}
 	clear(members)
 	f.members = members[:0]
@@ -133,7 +129,7 @@ func (f *forward) start(now time.Time) {
 			p.phase, p.err = retrying, errSkipped
 			c.post(p) // Execute may not have returned yet
 		default:
-			if f.sessionReads {
+			if f.level == wire.SessionReads {
 				c.askForSeen(p)
 			}
 			p.begin()
@@ -141,35 +137,26 @@ func (f *forward) start(now time.Time) {
 	}
 }
 
-// end makes the reply of a request whose parts have their results, and starts those that have waited.
-func (f *forward) end(now time.Time) {
+// end makes the reply of a request whose parts have their results, and starts the next one.
+func (f *forward) end() {
 	c := f.conn
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.charged > 0 {
 			c.client.ChargeOutput(&p.charged, 0)
 		}
-		if f.sessionReads {
+		if f.level == wire.SessionReads {
 			c.noteSeen(p)
 		}
 	}
 	c.skipFollowers(f)
 	f.complete(f)
 	f.reportKeys()
-	for _, twin := range f.twins {
-		setReply(twin.later.W, f.later.W.Buf)
-	}
-
 	f.leaveStream()
-	var room [4]*forward
-	for _, next := range c.order.remove(f, room[:0]) {
-		next.start(now)
+	if next := c.order.remove(f); next != nil {
+		next.start(time.Now())
 	}
-	twins := f.twins
 	f.deliver()
-	for _, twin := range twins {
-		twin.deliver()
-	}
 }
 
 // deliver passes the reply to the client.

@@ -17,7 +17,7 @@ import (
 // earlier requests.
 
 // forwardKeyspace executes a command without keys for a RESP client.
-func (c *Conn) forwardKeyspace(r *request.Request, slots *ring.Table) (pending bool, err error) {
+func (c *Conn) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
 	spec, args := r.Commands[0].Spec, request.CloneArgs(r.Commands[0].Args)
 	caller := r.Caller
 	switch spec.Name {
@@ -25,7 +25,7 @@ func (c *Conn) forwardKeyspace(r *request.Request, slots *ring.Table) (pending b
 		if _, _, invalid := request.ParseSwap(args); invalid != nil {
 			return false, invalid
 		}
-		c.forwardCommands(r, slots)
+		c.forwardCommands(r, to, slots)
 	case "dbsize":
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
 			n, err := c.cluster.Count(ctx, caller.Database)

@@ -57,7 +57,7 @@ func (p *part) isForThisNode() bool {
 		return false
 	case p.across():
 		return own.Leads(0)
-	case p.forward.spans:
+	case p.forward.spans && len(p.forward.parts) == 1:
 		return own.InCluster()
 	default:
 		return own.Leads(p.partition)

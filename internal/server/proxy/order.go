@@ -1,119 +1,118 @@
 package proxy
 
 import (
-	"bytes"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// order keeps forwarded requests of one RESP connection in order if they have a common key. Each request is
-// sent after the earlier ones with the same key were answered. Example: SET a, SET b, GET a. The GET waits
-// for the first SET. The second SET waits for nothing.
+// Each request of a RESP connection has a scope, which is the data that it may use. The pending requests
+// of a scope form a queue, and take effect one after the other. With a and b in partition 1, and c in 2:
 //
-// Invariant: for each key, last holds the latest unanswered request. So a request waits for at most one
-// other request per key. If that is its predecessor in a stream, it is sent earlier: see stream.go.
+//	SET a 1; GET c; SET b 1     partition 1: SET a, SET b     partition 2: GET c
+//
+// A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
+// (stream.go). Only the queues of different partitions are in progress together.
+
+// scope is the number of a partition, or one of the constants below.
+type scope int
+
+const (
+	// allPartitions is for scripts, for commands with keys in several partitions, and for commands that use
+	// keys which they do not name, such as SORT BY.
+	allPartitions scope = -1
+	// exclusive is for transactions and for commands without keys. No other request is pending with them.
+	exclusive scope = -2
+)
+
+// route says where a request goes.
+type route struct {
+	partition int  // of its first key; AnyPartition: it has none
+	spans     bool // it names keys of other partitions, too
+	scope     scope
+}
+
+// routeOf returns the route of a RESP client's request. It knows no command by its name.
+func routeOf(r *request.Request, slots *ring.Table) (to route) {
+	to.scope = exclusive
+	if r.Form != request.Single {
+		to.partition, to.spans = locate(r, slots)
+		return to
+	}
+	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	onData := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
+	if onData && spec.OneKey() {
+		to.partition = slots.Of(args[1])
+		to.scope = scope(to.partition)
+		if mutant.On(mutant.OrderByKey) {
+			to.scope += scope(len(args[1]) * ring.Slots) // bug: some keys of a partition get another queue
+		}
+		return to
+	}
+	to.partition, to.spans = locate(r, slots)
+	switch {
+	case onData && !to.spans && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
+		to.scope = scope(to.partition)
+	case onData, request.IsScript(spec):
+		to.scope = allPartitions
+	}
+	return to
+}
+
+// order has the queues of one connection.
 type order struct {
-	last map[uint64]*forward
-	most int // maximum size that last has had
+	last   map[scope]*forward // the end of each queue
+	newest scope              // of the latest request
+	// partitions is the number of partitions among which the scopes were chosen.
+	partitions int
+	failed     failedScopes
 }
 
-// scriptKey is a pseudo-key that all scripts of a connection share, so that they run in order.
-const scriptKey = 0
-
-// place is a request's state in the order.
-type place struct {
-	keys         []uint64   // hashes of its keys; if two keys have the same hash, a request only waits longer
-	followers    []*forward // requests that wait for this one
-	predecessors int        // number of requests that this one waits for
-	twins        []*forward // equal reads that get the same reply
-	declared     []uint64   // hashes of a script's keys; its place does not depend on them
+// mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
+// ones. That is also so after a split, which has moved some of their keys into another scope.
+func (c *Conn) mayEnter(s scope, slots *ring.Table) bool {
+	o := &c.order
+	sameKind := s != exclusive && min(s, 0) == min(o.newest, 0)
+	split := slots.Len() != o.partitions
+	if c.pending > 0 && (split || !sameKind) {
+		return false
+	}
+	c.forgetOldFailures()
+	if split && o.failed.includes(allPartitions) {
+		o.failed.add(allPartitions)
+	}
+	o.newest, o.partitions = s, slots.Len()
+	return true
 }
 
-// keepOrder is the maximum size of the map that an idle connection keeps.
-const keepOrder = 1024
-
-// add adds a request. It returns one of the requests that it waits for; then a later call of remove
-// returns it. nil means that it may be sent at once.
-func (o *order) add(f *forward) (before *forward) {
+// add puts a request at the end of its queue.
+func (o *order) add(f *forward) {
 	if o.last == nil {
-		o.last = make(map[uint64]*forward)
+		o.last = map[scope]*forward{}
 	}
-	for _, key := range f.keys {
-		// The request may have the same key twice, or two keys in common with another one.
-		if last := o.last[key]; last != nil && last != f && last != before {
-			before = last
-			before.followers = append(before.followers, f)
-			f.predecessors++
-		}
-		o.last[key] = f
+	if prev := o.last[f.scope]; prev != nil {
+		prev.launch() // a bundle takes no further commands
+		f.prev, prev.next = prev, f
 	}
-	o.most = max(o.most, len(o.last))
-	return before
+	o.last[f.scope] = f
 }
 
-// addKey gives a request that was not sent yet one more key. It refuses a key for which the request would
-// have to wait, except behind before, for which it waits already.
-func (o *order) addKey(f *forward, key uint64, before *forward) bool {
-	switch o.last[key] {
-	case f:
-	case nil, before:
-		o.last[key] = f
-		o.most = max(o.most, len(o.last))
-		f.keys = append(f.keys, key)
-	default:
-		return false
+// remove removes the first request of a queue, and returns the next one or nil.
+func (o *order) remove(f *forward) (next *forward) {
+	if f.next != nil {
+		f.next.prev = nil
+	} else if o.last[f.scope] == f {
+		delete(o.last, f.scope)
 	}
-	return true
+	return f.next
 }
 
-// remove removes an answered request. It appends the requests that may be sent now to ready.
-func (o *order) remove(f *forward, ready []*forward) []*forward {
-	for _, key := range f.keys {
-		if o.last[key] == f {
-			delete(o.last, key)
-		}
+// launch sends a new request if its place in the queue allows it. A second call has no effect.
+func (f *forward) launch() {
+	if f.prev != nil {
+		f.follow()
+	} else if f.parts[0].phase == unsent {
+		f.start(f.arrived)
 	}
-	for _, next := range f.followers {
-		next.predecessors--
-		if next.predecessors == 0 {
-			ready = append(ready, next)
-		}
-	}
-	clear(f.followers)
-	if len(o.last) == 0 && o.most > keepOrder {
-		o.last, o.most = nil, 0
-	}
-	return ready
-}
-
-// waiting returns the latest request for key if it was not sent yet and has no other key; otherwise nil. An
-// equal read can use its reply.
-func (o *order) waiting(key uint64) *forward {
-	if f := o.last[key]; f != nil && f.predecessors > 0 && len(f.keys) == 1 {
-		return f
-	}
-	return nil
-}
-
-// joinTwin lets an equal read that waits for the same key answer f, too. Both have arrived before it is
-// sent, so its reply is right for both. A key that everybody reads through one pipelined connection
-// then costs two round trips, and not one for each read.
-func (c *Conn) joinTwin(f *forward) bool {
-	req := &f.parts[0].req
-	if req.Writes() || len(f.keys) != 1 {
-		return false
-	}
-	other := c.order.waiting(f.keys[0])
-	if other == nil || len(other.parts) != 1 || !equalReads(&other.parts[0].req, req) {
-		return false
-	}
-	other.twins = append(other.twins, f)
-	c.cluster.NoteMerged()
-	return true
-}
-
-// equalReads reports whether one reply is right for both requests.
-func equalReads(a, b *wire.Request) bool {
-	return a.Op == b.Op && a.OpFlags == b.OpFlags && a.Flags == b.Flags && a.Consistency == b.Consistency &&
-		a.ConsistencyArg == b.ConsistencyArg && bytes.Equal(a.Body, b.Body)
 }

@@ -8,9 +8,8 @@ import (
 
 // Stats count what was sent to the cluster.
 type Stats struct {
-	Total    uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
-	Cut      uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
-	Together uint64 `json:"together_total" metric:"reads_together_total" help:"Reads answered by an equal one."`
+	Total uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
+	Cut   uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
 
 	Failed map[string]uint64 `json:"failed_total" metric:"forward_failures_total status" help:"Failed requests."`
 }
@@ -19,8 +18,8 @@ type Stats struct {
 const statusCount = 128
 
 type counters struct {
-	forwarded, divided, merged atomic.Uint64
-	failures                   [statusCount]atomic.Uint64 // by status, from InvalidArgument on
+	forwarded, divided atomic.Uint64
+	failures           [statusCount]atomic.Uint64 // by status, from InvalidArgument on
 }
 
 func (c *counters) noteStatus(s wire.Status) {
@@ -33,20 +32,15 @@ func (c *counters) noteStatus(s wire.Status) {
 	c.failures[s].Add(1)
 }
 
-// NoteDivided and NoteMerged count requests that a session has divided, or answered together with an
-// equal one.
+// NoteDivided counts a request that was divided by partition.
 func (c *Cluster) NoteDivided() { c.stats.divided.Add(1) }
-
-// NoteMerged: see NoteDivided.
-func (c *Cluster) NoteMerged() { c.stats.merged.Add(1) }
 
 // Stats returns the counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
-		Total:    c.stats.forwarded.Load(),
-		Cut:      c.stats.divided.Load(),
-		Together: c.stats.merged.Load(),
-		Failed:   map[string]uint64{},
+		Total:  c.stats.forwarded.Load(),
+		Cut:    c.stats.divided.Load(),
+		Failed: map[string]uint64{},
 	}
 	for status := range c.stats.failures {
 		if n := c.stats.failures[status].Load(); n > 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A write does not wait for the reply to the previous write of its key, and a script does not wait for
+// A write does not wait for the reply to the previous write of its scope, and a script does not wait for
 // the previous script. It is sent at once, and names the sequence number of that predecessor. The
 // partition executes it only if it has executed the predecessor, and otherwise refuses it with BUSY.
 //
@@ -18,7 +18,7 @@ import (
 // So only the first request of a stream is ever retried by a worker. The others are sent again behind a
 // new attempt of their predecessor, or when they have become the first (go-back-N).
 
-// link is the place of a request in its stream. Only requests with one part have one.
+// link is the place of a request in its queue (order.go), and in its stream.
 type link struct {
 	streams    bool     // it is a write or script that may be part of a stream
 	prev, next *forward // nil: none, or prev has its result
@@ -35,19 +35,16 @@ const firstMaxDepth = maxForwards
 
 // mayStream reports whether the request can be part of a stream.
 func (f *forward) mayStream() bool {
-	p := &f.parts[0]
-	return f.streams && !f.onWorker && p.partition != AnyPartition && len(p.req.Body) <= client.MaxOrderedBytes
+	return f.streams && !f.onWorker && f.partition != AnyPartition && f.bytes <= client.MaxOrderedBytes
 }
 
-// joinStream sends a request at once if it waits only for one that it may follow.
-func (f *forward) joinStream(before *forward) {
-	if f.predecessors != 1 || before.next != nil || !f.mayStream() || !before.mayStream() ||
-		before.parts[0].partition != f.parts[0].partition {
-		return
-	}
-	f.prev, before.next = before, f
-	f.follow()
+// continuesStream reports whether the request may be sent before its predecessor has its reply.
+func (f *forward) continuesStream() bool {
+	return f.prev != nil && f.mayStream() && f.prev.mayStream() && f.prev.partition == f.partition
 }
+
+// isFollowed reports whether the next request continues the stream of this one.
+func (f *forward) isFollowed() bool { return f.next != nil && f.next.continuesStream() }
 
 // sendFollowers sends the rest of the stream behind a new attempt.
 func (f *forward) sendFollowers() {
@@ -61,7 +58,7 @@ func (f *forward) sendFollowers() {
 func (f *forward) follow() bool {
 	c := f.conn
 	prev, p := f.prev, &f.parts[0]
-	if prev == nil || f.skipped || prev.depth >= c.maxDepth || c.closed() {
+	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
 	before := &prev.parts[0]
@@ -87,7 +84,7 @@ func (f *forward) follow() bool {
 // it cannot write, as with EVAL_RO. Otherwise the next script would be refused.
 func (f *forward) markFirst() {
 	c, p := f.conn, &f.parts[0]
-	if f.program != nil && f.streams && (f.next != nil || c.streamsScripts) {
+	if f.program != nil && f.streams && (f.isFollowed() || c.streamsScripts) {
 		p.req.Flags |= wire.FlagAfter
 		p.req.After = 0
 	}
@@ -100,7 +97,7 @@ func (f *forward) holdKey() {
 	}
 }
 
-// leaveStream removes a request that has its reply.
+// leaveStream records that a request has its reply.
 func (f *forward) leaveStream() {
 	if !f.streams {
 		return
@@ -108,9 +105,6 @@ func (f *forward) leaveStream() {
 	c := f.conn
 	c.maxDepth++
 	if f.program != nil {
-		c.streamsScripts = f.next != nil || f.behind != 0
-	}
-	if f.next != nil {
-		f.next.prev = nil
+		c.streamsScripts = f.isFollowed() || f.behind != 0
 	}
 }

@@ -3,6 +3,7 @@
 package differential
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -12,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 var (
@@ -47,6 +50,36 @@ func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
 	t.Logf("%d commands", commands)
 }
 
+// Each pipeline has several sequences, so that it fills several bundles. In a cluster, it goes to each node in
+// turn: to leaders and to followers.
+func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
+	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
+	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
+		t.Run(fmt.Sprintf("%d nodes, %d partitions", size.nodes, size.partitions), func(t *testing.T) {
+			divide := func(c *vegadb.Config) { c.Partitions = size.partitions }
+			var addresses []string
+			if size.nodes == 1 {
+				addresses = []string{vegadbtest.Start(t, divide).Addr()}
+			} else {
+				addresses = vegadbtest.StartCluster(t, size.nodes, divide).Addrs()
+			}
+			var comparisons []*comparison
+			g := readGrammar(t)
+			for _, address := range addresses {
+				comparisons = append(comparisons, compareWith(t, address))
+			}
+			comparisons[0].skipUnknown(g)
+			for i := range uint64(*sequences+9) / 10 {
+				var steps []step
+				for part := range uint64(4) {
+					steps = append(steps, g.sequence((seed+i)*4+part, *only)...)
+				}
+				comparisons[(seed+i)%uint64(size.nodes)].examine(seed+i, steps)
+			}
+		})
+	}
+}
+
 // A comparison has connections to both servers, and knows the differences found so far.
 type comparison struct {
 	t           *testing.T
@@ -61,10 +94,15 @@ type comparison struct {
 type allowance struct{ command, redis, vega *regexp.Regexp }
 
 func newComparison(t *testing.T) *comparison {
-	c := &comparison{t: t, seen: map[string]bool{}, missing: map[string][]string{}, addresses: [2]string{realredis.Start(t), *server}}
-	if *server == "" {
-		c.addresses[1] = inprocess.OneServer(t, *nodes)
+	if *server != "" {
+		return compareWith(t, *server)
 	}
+	return compareWith(t, inprocess.OneServer(t, *nodes))
+}
+
+// compareWith starts a Redis server to compare the server at an address with.
+func compareWith(t *testing.T, address string) *comparison {
+	c := &comparison{t: t, seen: map[string]bool{}, missing: map[string][]string{}, addresses: [2]string{realredis.Start(t), address}}
 	c.connect(2)
 	c.connect(3)
 	data, err := os.ReadFile("testdata/differences.txt")

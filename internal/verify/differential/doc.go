@@ -4,6 +4,7 @@
 //	make test-redis CHECKS=20000          more sequences
 //	make test-redis SEED=1234 CHECKS=1    one of them again; each has a seed of its own
 //	make test-redis NODES=5               at a client port of five nodes with 12 partitions
+//	make test-redis RUN=Pipelines_        long pipelines, on one and three nodes with 1 and 12 partitions
 //
 // A difference is reported once, with the shortest sequence of commands that shows it.
 //

@@ -17,6 +17,9 @@ import (
 // pipelines is a workload in which connections to client ports push numbers to lists of their own, with
 // commands or with scripts, and do not wait for the replies. At the end, each list must have the numbers
 // once and in their order, without a hole behind an unknown outcome. Another connection only reads.
+//
+// Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The versions of these
+// keys must ascend, and each LLEN must have seen the earlier pushes and no later one.
 type pipelines struct {
 	w     *World
 	lists []*pushedList
@@ -32,6 +35,9 @@ type pushedList struct {
 type push struct {
 	group int // the pushes of a group are sent with one write
 	reply history.Reply
+	// marker is the key of the SET behind it; "": it is followed by no SET and no LLEN.
+	marker string
+	marked bool // the SET was acknowledged
 }
 
 const (
@@ -108,17 +114,26 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
 			commands = resp.AppendCommand(commands, append(pick(u.rng, ways), list.key, fmt.Sprint(len(list.pushes))))
-			list.pushes = append(list.pushes, push{group: group})
+			p := push{group: group}
+			if !scripts && u.rng.IntN(2) == 0 {
+				p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
+				commands = resp.AppendCommand(commands, []string{"set", p.marker, "1"})
+				commands = resp.AppendCommand(commands, []string{"llen", list.key})
+			}
+			list.pushes = append(list.pushes, p)
 		}
 		_ = c.conn.SetWriteDeadline(deadline)
 		_, _ = c.conn.Write(commands) // after an error there is no reply
 		time.Sleep(u.upTo(pushGap))
 	}
-	for i := range list.pushes {
-		reply := history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
-		if c.conn != nil {
-			reply = c.receive(deadline)
+	receive := func() history.Reply {
+		if c.conn == nil {
+			return history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
 		}
+		return c.receive(deadline)
+	}
+	for i := range list.pushes {
+		reply := receive()
 		if strings.HasPrefix(reply.Error, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
 		}
@@ -127,6 +142,13 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 		}
 		list.pushes[i].reply = reply
 		l.w.happened(featurePipelines + ": " + string(reply.Outcome))
+		if list.pushes[i].marker == "" {
+			continue
+		}
+		list.pushes[i].marked = receive().Outcome == history.OK
+		if seen := receive(); seen.Outcome == history.OK && (integer(seen.Got) < list.length || integer(seen.Got) > i+1) {
+			l.w.fail("%s has the length %s behind the push of %d, after %d", list.key, seen.Got, i, list.length)
+		}
 	}
 }
 
@@ -147,11 +169,24 @@ func (l *pipelines) check(ctx context.Context) {
 	u := l.w.newUser(featurePipelines, 0)
 	for _, list := range l.lists {
 		var got history.Reply
-		read := func() error {
-			got = u.send(ctx, list.key, true, "lrange", list.key, "0", "-1")
-			return errorOf(got)
+		read := func(args ...string) bool {
+			return l.w.eventually(ctx, "reading "+list.key, func() error {
+				got = u.send(ctx, list.key, true, args...)
+				return errorOf(got)
+			})
 		}
-		if !l.w.eventually(ctx, "reading "+list.key, read) {
+		newest := 0
+		for _, p := range list.pushes {
+			if !p.marked || !read("vega", "version", p.marker) {
+				continue
+			}
+			version := integer(strings.Trim(got.Got, "[]"))
+			if version < max(newest, 1) {
+				l.w.fail("%s has the version %d, but an earlier write has %d", p.marker, version, newest)
+			}
+			newest = version
+		}
+		if !read("lrange", list.key, "0", "-1") {
 			return
 		}
 		l.w.result.note(list.key + got.Got)
