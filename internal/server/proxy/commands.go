@@ -270,8 +270,8 @@ func (c *Conn) askForSeen(p *part) {
 
 // noteSeen records the index in a reply for later calls of askForSeen.
 func (c *Conn) noteSeen(p *part) {
-	if f := p.forward; p.partition == AnyPartition || f.spans || p.across() || f.apart != nil { // the reply lacks the indexes
-		c.seen = nil
+	if f := p.forward; p.partition == AnyPartition || f.spans || p.across() || f.apart != nil {
+		c.seen = nil // the reply lacks the indexes
 		return
 	}
 	if p.err != nil || p.reply.Flags&wire.ReplyIndex == 0 {

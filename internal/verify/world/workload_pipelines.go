@@ -132,13 +132,15 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 		}
 		return c.receive(deadline)
 	}
+	pushed := 0 // the length that the latest acknowledged push has returned
 	for i := range list.pushes {
 		reply := receive()
 		if strings.HasPrefix(reply.Error, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
 		}
 		if reply.Outcome == history.OK {
-			list.length = max(list.length, integer(reply.Got))
+			pushed = integer(reply.Got)
+			list.length = max(list.length, pushed)
 		}
 		list.pushes[i].reply = reply
 		l.w.happened(featurePipelines + ": " + string(reply.Outcome))
@@ -146,8 +148,8 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 			continue
 		}
 		list.pushes[i].marked = receive().Outcome == history.OK
-		if seen := receive(); seen.Outcome == history.OK && (integer(seen.Got) < list.length || integer(seen.Got) > i+1) {
-			l.w.fail("%s has the length %s behind the push of %d, after %d", list.key, seen.Got, i, list.length)
+		if seen := receive(); seen.Outcome == history.OK && (integer(seen.Got) < pushed || integer(seen.Got) > i+1) {
+			l.w.fail("%s has the length %s behind the push of %d, after %d", list.key, seen.Got, i, pushed)
 		}
 	}
 }
