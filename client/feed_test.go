@@ -15,6 +15,7 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -188,7 +189,7 @@ func TestFeed_GoesOnThroughASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 		direct := newFeedUser(t, "", cluster.Addrs()...)
-		proxied := newFeedUser(t, "", cluster.Nodes()[2].Addr())
+		proxied := newFeedUser(t, "", inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		n := 0
 		write := func() {
 			n++

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -80,7 +81,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	}
 }
 
-// The same at the Redis Cluster port and through a node that forwards to the others, while a node stops.
+// The same at the nodes and through a router, while a node stops.
 func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -91,8 +92,8 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 			addresses []string
 			stops     int
 		}{
-			"Redis Cluster port":  {cluster, cluster.Addrs(), 0},
-			"client port": {proxied, []string{proxied.Nodes()[0].Addr()}, 1},
+			"nodes":  {cluster, cluster.Addrs(), 0},
+			"router": {proxied, []string{inprocess.StartRouter(t, proxied.Addrs()).Addr()}, 1},
 		} {
 			bubble.Step(t, name, func(t *testing.T) {
 				c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: test.addresses})

@@ -64,7 +64,7 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	for what, later := range map[string]struct {
 		file, text, says string
 	}{
-		"the manifest":        {"VEGA", reworded(whole["VEGA"], "vega-directory 1", "vegadb-data 99"), "newer format"},
+		"the manifest":        {"VEGA", reworded(whole["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
 		"the floors":          {"FLOORS", reworded(whole["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
 		"a file of the log":   {firstSegment, versioned(whole[firstSegment], 8, 4092, 99), "version 99"},
 		"a snapshot":          {snap, versioned(whole[snap], 8, 124, 99), "version 99"},

@@ -35,6 +35,7 @@ var smallMemory = []string{
 
 // measured is a server with smallMemory.
 type measured struct {
+	single    bool // the node has no peers
 	t         *testing.T
 	node      *clustertest.Node
 	addr      string // that requests are sent to
@@ -50,12 +51,9 @@ func startMeasured(t *testing.T, nodes int) *measured {
 		t.Fatal(err)
 	}
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Fsync: "never", Args: smallMemory})
-	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory()}
+	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory(), single: nodes == 1}
 	m.addr = m.node.Addr
 	m.lastError.Store(new(error))
-	if nodes > 1 {
-		m.addr = regexp.MustCompile(`proxy +(\S+)`).FindStringSubmatch(m.node.Log(100))[1]
-	}
 	t.Cleanup(func() { t.Logf("at most %d MiB were resident, of %d", m.highest>>20, m.most>>20) })
 	return m
 }
@@ -195,7 +193,7 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Parallel()
 	t.Run("single node", func(t *testing.T) { manyClients(t, startMeasured(t, 1)) })
 	if *lasting > 0 { // few writes are executed, so the cluster's part of the formula stays unused
-		t.Run("client port", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
+		t.Run("cluster", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
 	}
 }
 
@@ -227,7 +225,7 @@ func manyClients(t *testing.T, m *measured) {
 		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	small := [][]string{{"SET", "small", "1"}}
-	if m.addr == m.node.Addr { // at a client port, waiting behind all scripts can exceed request-timeout
+	if m.single { // in a cluster, waiting behind all scripts can exceed request-timeout
 		small = append(small, []string{"EVAL", "return 1", "0"})
 	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {

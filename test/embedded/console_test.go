@@ -185,7 +185,7 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 	}
 }
 
-func TestConsole_OnlyTheRedisClusterPortCanAllowWrites(t *testing.T) {
+func TestConsole_OnlyTheClientPortCanAllowWrites(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "only reads") {
 		t.Fatalf("the console allows itself to write: %s", got)

@@ -75,7 +75,7 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
 		first := cluster.Nodes()[0]
 		plain := openRedis(t, &redis.Options{Addr: first.Addr(), MaxRetries: -1, ReadTimeout: time.Minute})
-		ports := map[string]*retrier{"data": newRetrier(t, first.RedisClusterAddr()), "proxy": newRetrier(t, first.Addr())}
+		ports := map[string]*retrier{"node": newRetrier(t, first.Addr()), "router": newRetrier(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())}
 
 		bubble.Step(t, "EVALSHA at a client port finds its key", func(t *testing.T) {
 			sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
@@ -100,9 +100,9 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 			const publish = "return redis.call('PUBLISH', 'news', ARGV[1])"
-			ports["data"].send(1000, "EVAL", publish, "0", "first")
-			ports["data"].send(1000, "EVAL", publish, "0", "first")
-			ports["data"].send(1001, "EVAL", publish, "0", "second")
+			ports["node"].send(1000, "EVAL", publish, "0", "first")
+			ports["node"].send(1000, "EVAL", publish, "0", "first")
+			ports["node"].send(1001, "EVAL", publish, "0", "second")
 			for _, want := range []string{"first", "second"} {
 				if m, err := news.ReceiveMessage(t.Context()); err != nil || m.Payload != want {
 					t.Fatalf("%v, %v; want %s", m, err, want)
@@ -142,7 +142,7 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
 		plain := openRedis(t, &redis.Options{Addr: cluster.Nodes()[0].Addr(), ReadTimeout: time.Minute})
-		r := newRetrier(t, cluster.Nodes()[0].Addr())
+		r := newRetrier(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		sequence := 0
 		send := func(flags uint8, script string) string {
 			r.flags = flags

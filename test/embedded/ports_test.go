@@ -276,3 +276,18 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		watcher.expect("EXEC", "nil")
 	})
 }
+
+// The node stays the leader, so the new entry is the first event since the client has begun to wait.
+func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		g := startGrowing(t, 1, time.Hour)
+		reader, writer := dialRESP3(t, g.Addrs()[0]), dialRESP3(t, g.Addrs()[0])
+		reader.conn.Send("XREAD BLOCK 0 STREAMS stream $")
+		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, g.Nodes(), 1) })
+		g.admin(`{"op":"pause"}`)
+		g.addNode()
+		writer.expect("XADD stream 1-1 f v", "1-1")
+		reader.next("stream 1-1 f v")
+	})
+}

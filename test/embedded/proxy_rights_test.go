@@ -18,7 +18,7 @@ import (
 )
 
 // Other nodes execute the requests of the client port, and they trust the node that forwards. So that node must check
-// users, rights and TLS as it does on its Redis Cluster port.
+// users, rights and TLS at both of its ports.
 func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

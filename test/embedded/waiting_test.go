@@ -16,10 +16,10 @@ import (
 func everyPort(t *testing.T) map[string]string {
 	cluster := vegadbtest.StartCluster(t, 2, func(cfg *vegadb.Config) { cfg.Partitions = 1 })
 	return map[string]string{
-		"single node":       vegadbtest.Start(t).Addr(),
+		"single node":        vegadbtest.Start(t).Addr(),
 		"first client port":  cluster.Nodes()[0].Addr(),
 		"second client port": cluster.Nodes()[1].Addr(),
-		"router":            inprocess.StartRouter(t, cluster.Addrs()).Addr(),
+		"router":             inprocess.StartRouter(t, cluster.Addrs()).Addr(),
 	}
 }
 

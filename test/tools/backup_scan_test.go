@@ -101,7 +101,7 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2)
 		db := connect(t, cluster.Addrs()...)
 		fillTypes(t, db)
-		for _, addr := range []string{cluster.Addrs()[0], cluster.Nodes()[1].Addr()} {
+		for _, addr := range []string{cluster.RedisClusterAddrs()[0], cluster.Addrs()[1]} {
 			file, refusal := synchronize(t, addr, fileOnly)
 			path := filepath.Join(t.TempDir(), "dump.rdb")
 			if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -50,6 +51,6 @@ func TestRestore_TearsNoTransferInAClusterThatSplits(t *testing.T) {
 		must(0, cluster.Nodes()[1].Snapshot(t.Context()))
 		work.Await(20)
 		work.Stop()
-		work.CheckUndo(connect(t, cluster.Nodes()[1].Addr()), 6)
+		work.CheckUndo(connect(t, inprocess.StartRouter(t, cluster.Addrs()).Addr()), 6)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -100,7 +101,7 @@ func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			cluster, direct := start(t, nodes, 4)
-			proxy := cluster.Nodes()[0].Addr()
+			proxy := inprocess.StartRouter(t, cluster.Addrs()).Addr()
 			old := must(direct.Put(t.Context(), "k", nil))
 			offset := must(loader.Announce(t.Context(), connect(t, proxy), "test", 1<<40))
 			if _, err := direct.CompareAndPut(t.Context(), "k", old, nil); !errors.Is(err, client.ErrVersionMismatch) {

@@ -14,9 +14,9 @@
 // # Redis commands
 //
 // Words that are no command of the program go to the server as they are (redisflags.go), on one
-// connection in Redis's protocol (remote.go). A node of a cluster forwards
-// the commands, and this package routes nothing. Help, hints and completion come from the table of
-// commands. The program's own commands use the Go client.
+// connection in Redis's protocol (remote.go). A node of a cluster forwards the commands, and this package
+// routes nothing. Help, hints and completion come from the table of commands. The program's
+// own commands use the Go client.
 //
 // # Output
 //

@@ -9,6 +9,12 @@
 //	driver                             │ at once                    │ later, on another goroutine
 //	        bytes ◀── gate ◀── Out ◀───┴── Complete ◀── PendingReply.Deliver
 //
+// # Backends
+//
+// A RESP client of the client port sees one server. Its backend is the engine on a single node, and the
+// proxy from the moment that the node has peers (backend.go). A native client finds the leaders itself, so
+// it uses the engine. So does a client of the Redis Cluster port, except for transactions (redis_cluster.go).
+//
 // # Order
 //
 // A request that is not answered at once gets a PendingReply (queue.go). RESP replies are sent in the order
