@@ -132,6 +132,9 @@ func (w *waiter) stopTimer() {
 	}
 }
 
+// Args implements request.Waiter.
+func (w *waiter) Args() [][]byte { return w.cmd.Args }
+
 // Waits implements request.Waiter.
 func (w *waiter) Waits() bool { return w.observes }
 

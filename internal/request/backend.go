@@ -81,6 +81,8 @@ type Waiter interface {
 	// Next returns the command to execute now, or nil. A refusal, such as WRONGTYPE, is the reply. now
 	// is in unix ms.
 	Next(now int64) (args [][]byte, refusal []byte)
+	// Args returns the command as another Waiter must go on with it: the $ of XREAD has become an ID.
+	Args() [][]byte
 	// Waits reports whether the command has found nothing, so that its timeout counts.
 	Waits() bool
 	// Leave ends the waiting. served says that the client has got an element; otherwise the next

@@ -213,6 +213,9 @@ func (w *waiter) pollSources() {
 	}
 }
 
+// Args implements request.Waiter.
+func (w *waiter) Args() [][]byte { return w.cmd.Args }
+
 // Waits implements request.Waiter.
 func (w *waiter) Waits() bool { return w.tried || w.local != nil && w.local.Waits() }
 

@@ -149,6 +149,7 @@ func (b *blocked) handleEvents() {
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
 		if b.backend != b.s.conn.Backend { // the node has joined a cluster
+			b.s.conn.Request.Commands[0].Args = b.waiter.Args()
 			b.waiter.Leave(false)
 			b.join()
 		}
