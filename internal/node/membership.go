@@ -214,6 +214,8 @@ func (s *membership) handleJoin(ctx context.Context, body []byte) ([]byte, error
 				"remove that node from the cluster, and start it with a new, empty data directory",
 			op.Node.ID, group)}})
 	}
+	resume := s.worker.n.soloJobs.drain(ctx)
+	defer resume()
 	// From now on, other nodes rely on this node's votes, so its log must not be lost.
 	if err := s.markClustered(ctx); err != nil {
 		return nil, err

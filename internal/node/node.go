@@ -131,6 +131,7 @@ type Node struct {
 	libraries localLibraries
 	imported  [][]byte    // see ImportedLibraries
 	clustered atomic.Bool // the node has, or once had, peers
+	soloJobs  soloJobs
 	topology  topology
 
 	files     *snapshotFiles

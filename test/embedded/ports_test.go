@@ -291,3 +291,19 @@ func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing
 		reader.next("stream 1-1 f v")
 	})
 }
+
+func TestEval_ThatWaitsInItsLaneWhenTheFirstPeerJoinsIsExecuted(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 1, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+		c, key := dialRESP3(t, cluster.Addrs()[0]), newSlowKey("")
+		const script = `EVAL "redis.call('LLEN', ARGV[1]) redis.call('INCR', 'a') return redis.call('INCR', 'b')" 0 `
+		c.conn.Send(script + key.name + "\r\n" + script + "other")
+		<-key.reached
+		time.AfterFunc(time.Second, func() { close(key.release) }) // simulated: the peer has asked to join
+		if _, err := cluster.Add(); err != nil {
+			t.Fatal(err)
+		}
+		c.next("1", "2")
+	})
+}

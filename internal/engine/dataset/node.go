@@ -78,6 +78,8 @@ type writer interface {
 type leadership interface {
 	Ready() bool
 	Clustered() bool
+	BeginSoloJob() bool
+	EndSoloJob()
 	Leads(p *node.Partition) bool
 	Holds(p *node.Partition) bool
 	Leader(p *node.Partition) error

@@ -209,6 +209,10 @@ func (c *Conn) Start(r *request.Request, at Location, out *request.Reply) (pendi
 			return false
 		}
 	}
+	if !r.Clustered && !c.runner.Node.BeginSoloJob() {
+		out.Err = request.ErrBusy
+		return false
+	}
 	later := c.client.Defer()
 	later.Step = j
 	j.later, j.w = later, later.W
@@ -231,6 +235,9 @@ func (j *job) done() {
 	if j.later == nil {
 		close(j.answered)
 		return
+	}
+	if !j.request.Clustered {
+		j.conn.runner.Node.EndSoloJob()
 	}
 	if j.amongOthers {
 		j.later.Charge(j.conn.client)
