@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -85,7 +86,11 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 			servers := realCluster(t, policy)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 			defer cancel()
-			c := redis.NewClusterClient(&redis.ClusterOptions{Dialer: bubble.Dialer(t), Addrs: []string{servers[1].Addr().String()}, MaxRedirects: 16})
+			c := redis.NewClusterClient(&redis.ClusterOptions{
+				Dialer: bubble.Dialer(t), Addrs: []string{servers[1].Addr().String()}, MaxRedirects: 16,
+				// Otherwise new connections can wait for a mutex of go-redis, which stops the simulated clock.
+				MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+			})
 			defer c.Close()
 			stop := make(chan struct{})
 			var wg sync.WaitGroup
