@@ -178,6 +178,13 @@ func TestClientPort_ShowsClusterClientsOneShardThatOutlastsItsMaster(t *testing.
 				t.Fatalf("CLUSTER SLOTS at %s: %+v, %v; another node has named %s", addr, slots, err, master)
 			}
 			master = slots[0].Nodes[0].Addr
+
+			// rueidis sends this by itself, and has to stay at the node that its user has named.
+			shards, err := openRedis(t, &redis.Options{Addr: addr}).ClusterShards(ctx).Result()
+			if err != nil || len(shards) != 1 || len(shards[0].Nodes) != 3 || shards[0].Slots[0].End != 16383 ||
+				net.JoinHostPort(shards[0].Nodes[0].Endpoint, fmt.Sprint(shards[0].Nodes[0].Port)) != addr {
+				t.Errorf("CLUSTER SHARDS at %s: %+v, %v", addr, shards, err)
+			}
 		}
 		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{master}})
 		if err := c.MSet(ctx, "a", 1, "b", 2).Err(); err != nil {

@@ -1,8 +1,11 @@
 package redis
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // clusterHandlers answer as a Redis Cluster does. The client port and a router show one shard.
@@ -19,7 +22,7 @@ func clusterHandlers() map[string]handler {
 		"cluster|info":            fromView(clusterView.WriteInfo),
 		"cluster|nodes":           unlessStandalone(fromView(clusterView.WriteNodes)),
 		"cluster|slots":           fromView(clusterView.WriteSlots),
-		"cluster|shards":          unlessStandalone(fromView(clusterView.WriteShards)),
+		"cluster|shards":          unlessStandalone(handleClusterShards),
 		"cluster|links":           fromView(clusterView.WriteLinks),
 		"cluster|replicas":        handleClusterReplicas,
 		"cluster|slaves":          handleClusterReplicas,
@@ -62,6 +65,17 @@ func viewOf(s *frontEnd) clusterView {
 // fromView returns the handler for a subcommand without arguments.
 func fromView(write func(clusterView, *resp.Writer)) handler {
 	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), s.out) }
+}
+
+// handleClusterShards names this node as the master at the client port. Clients that detect a cluster by
+// themselves send this command. Their users have named one server, so they should stay at it.
+func handleClusterShards(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	view := viewOf(s)
+	self := slices.IndexFunc(view.Topology.Nodes, func(n wire.TopologyNode) bool { return n.ID == view.Self })
+	if !s.conn.RedisCluster && self >= 0 {
+		view.Topology.Partitions[0].Leader = uint16(self)
+	}
+	view.WriteShards(s.out)
 }
 
 func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {

@@ -48,7 +48,7 @@ func (s *Session) proxyTopology() *wire.Topology {
 
 // RedisTopology returns what the commands of Redis Cluster show.
 //
-// The client port shows one shard. All nodes name the same master, the leader of the first partition. The
+// The client port shows one shard. Its master is the leader of the first partition, so all nodes agree. The
 // other nodes are listed as replicas, so that a client knows whom to ask when the master is lost.
 func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()

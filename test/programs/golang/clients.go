@@ -90,10 +90,9 @@ func redigoClient(addr string) {
 
 // rueidisCache and valkeyCache read through the client's own cache, which the server invalidates
 // when another client writes. They accept a server that invalidates too much, as a cluster does.
-// Without ForceSingleClient, both libraries are cluster clients at a node that can have peers.
 func rueidisCache(addr string) {
 	open := func() rueidis.Client {
-		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, ForceSingleClient: true}))
+		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
 	}
 	c, other := open(), open()
 	set := func(value string) {
@@ -112,7 +111,7 @@ func rueidisCache(addr string) {
 
 func valkeyCache(addr string) {
 	open := func() valkey.Client {
-		return must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}, ForceSingleClient: true}))
+		return must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
 	}
 	c, other := open(), open()
 	set := func(value string) {
