@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 )
@@ -27,6 +28,8 @@ func openRedis(t testing.TB, o *redis.Options) *redis.Client {
 func openRedisCluster(t testing.TB, o *redis.ClusterOptions) *redis.ClusterClient {
 	o.Dialer = bubble.Dialer(t)
 	o.PoolSize = poolSize
+	// Otherwise Close can wait for a mutex of go-redis, which stops the simulated clock.
+	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	c := redis.NewClusterClient(o)
 	t.Cleanup(func() { c.Close() })
 	return c
