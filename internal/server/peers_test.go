@@ -67,7 +67,11 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if err := s.Start("127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
-		n.Advertise(s.Addr().String(), "", "")
+		redisCluster, err := s.StartRedisCluster("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Advertise(s.Addr().String(), redisCluster.String(), "")
 		if err := n.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -86,8 +90,9 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 			servers := realCluster(t, policy)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 			defer cancel()
+			topology, _ := servers[1].shared.Local.Topology()
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Dialer: bubble.Dialer(t), Addrs: []string{servers[1].Addr().String()}, MaxRedirects: 16,
+				Dialer: bubble.Dialer(t), Addrs: []string{topology.Nodes[1].RedisClusterAddress}, MaxRedirects: 16, PoolSize: 256,
 				// Otherwise new connections can wait for a mutex of go-redis, which stops the simulated clock.
 				MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 			})
