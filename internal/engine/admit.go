@@ -220,7 +220,7 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 // single read may also be for a follower: its permit decides that.
 func (c *Conn) locate(r *request.Request) error {
 	for i := range r.Checks {
-		if !c.addSlot(ring.Slot(r.Checks[i].Key)) {
+		if !c.addKey(r.Checks[i].Key) {
 			return request.ErrOnePartition
 		}
 	}
@@ -258,19 +258,19 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 		return err
 	}
 	for i := range keys.Len() {
-		if !c.addSlot(ring.Slot(keys.At(i))) {
+		if !c.addKey(keys.At(i)) {
 			return request.ErrOnePartition
 		}
 	}
 	return dataset.CheckPatterns(slots, cmd)
 }
 
-// addSlot makes the partition of a slot the request's home. It returns false if it has another one.
-func (c *Conn) addSlot(slot uint16) bool {
-	p := c.engine.Partitions[c.plan.Slots.OfSlot(slot)]
+// addKey makes the partition of a key the request's home. It returns false if it has another one.
+func (c *Conn) addKey(key []byte) bool {
+	p := c.engine.Partitions[c.plan.Slots.Of(key)]
 	if c.plan.Home == nil {
 		c.plan.Home = p
-		c.plan.Slot = slot
+		c.plan.Slot = ring.Slot(key)
 	}
 	return p == c.plan.Home
 }

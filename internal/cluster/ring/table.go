@@ -114,7 +114,12 @@ func tableOf(firsts []uint16) (*Table, error) {
 func (t *Table) Len() int { return len(t.ranges) }
 
 // Of returns the partition of a stored key (package database).
-func (t *Table) Of(key []byte) int { return t.OfSlot(Slot(key)) }
+func (t *Table) Of(key []byte) int {
+	if len(t.ranges) == 1 { // saves the checksum
+		return 0
+	}
+	return t.OfSlot(Slot(key))
+}
 
 // OfSlot returns the partition of a slot, slot < Slots.
 func (t *Table) OfSlot(slot uint16) int {

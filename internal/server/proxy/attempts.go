@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -77,6 +78,10 @@ func (p *part) attempt() {
 	p.dropReply()
 	if len(f.parts) == 1 {
 		p.reply.Body = f.later.W.Buf[:0]
+	}
+	if len(f.members) > 0 { // the reply of a bundle would otherwise grow in many small steps
+		expected := (1 + len(f.members)) * c.window.Largest
+		p.reply.Body = slices.Grow(p.reply.Body, min(expected, workerBytes))
 	}
 	if f.ownDeadline {
 		p.req.Flags |= wire.FlagDeadline
