@@ -13,6 +13,8 @@ type difference struct {
 	aspect     aspect
 	args       []string
 	plain, got outcome
+	// early has the keys that this way has invalidated, and the plain way not yet.
+	early map[string]bool
 }
 
 // rule describes differences that the test accepts.
@@ -37,11 +39,43 @@ var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference)
 	return d.way == native && d.aspect == trackedKeys
 }}
 
+// inCluster is the price of getting the invalidation for an own write with its reply. A key is invalidated
+// only once for each read, so its next real change then causes no invalidation.
+var inCluster = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
+	if d.way != proxy || d.aspect != trackedKeys {
+		return false
+	}
+	want, got := keysIn(d.plain[trackedKeys]), keysIn(d.got[trackedKeys])
+	for _, key := range want {
+		if !slices.Contains(got, key) && !d.early[key] {
+			return false
+		}
+		delete(d.early, key)
+	}
+	for _, key := range got {
+		if slices.Contains(want, key) {
+			continue
+		}
+		if !slices.Contains(d.args[1:], key) {
+			return false
+		}
+		d.early[key] = true
+	}
+	return true
+}}
+
+func keysIn(list string) []string {
+	if list == "" {
+		return nil
+	}
+	return strings.Split(list, ", ")
+}
+
 func rules() []rule {
 	if *redisServer != "" {
 		return inRedis
 	}
-	return append(slices.Clone(inRedis), inNative)
+	return append(slices.Clone(inRedis), inNative, inCluster)
 }
 
 // explain returns the name of the first rule that accepts a difference, or "".

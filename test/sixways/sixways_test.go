@@ -101,7 +101,7 @@ func withoutChance(args []string, answer string) string {
 // compare reports the differences that no rule explains, and adds the other rules to used.
 func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, used map[string]bool) {
 	const mostShown = 10
-	n := 0
+	n, early := 0, map[string]bool{}
 	for i, st := range steps {
 		if want[i][a] == got[i][a] || st.late && a != reply && a != statistics {
 			continue
@@ -109,7 +109,8 @@ func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, u
 		if st.lateFields && a == statistics && joinLookups(want[i][a]) == joinLookups(got[i][a]) {
 			continue
 		}
-		if name := explain(difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i]}); name != "" {
+		d := difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i], early: early}
+		if name := explain(d); name != "" {
 			used[name] = true
 			continue
 		}

@@ -33,7 +33,7 @@ var ceilings = map[string]int{
 	"internal/request":  12_150,
 	"internal/retry":    2_450,
 	"internal/script":   44_800,
-	"internal/server":   140_000,
+	"internal/server":   140_100,
 	"internal/storage":  86_050,
 	"internal/tools":    122_300,
 	"internal/types":    106_050,
