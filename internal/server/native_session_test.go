@@ -546,3 +546,14 @@ func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testin
 		expect(t, "value", c.do(wire.OpGet, 0, []byte("n")), wire.OK, "1")
 	})
 }
+
+func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
+	c := newHarness(t, harnessOptions{}).connectNative()
+	endless := commandOf(0, 2, "EVAL", "redis.call('SET', 'k', 1) while true do end", "0")
+	endless.Flags, endless.DeadlineMs = wire.FlagDeadline, 1
+	reply := string(c.roundTrip(endless).Body)
+	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
+		t.Errorf("%q", reply)
+	}
+	expect(t, "its write", c.do(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
+}

@@ -137,7 +137,9 @@ func (c *Conn) newJob(r *request.Request, at Location) *job {
 	}
 	j.request.Tracker = trackerOf(r)
 	if r.Frame != nil && r.Frame.Flags&wire.FlagDeadline != 0 {
-		if limit := time.Duration(r.Frame.DeadlineMs) * time.Millisecond; r.InStream() && r.Frame.After != 0 {
+		limit := time.Duration(r.Frame.DeadlineMs) * time.Millisecond
+		limit -= min(limit/10, timeForReply)
+		if r.InStream() && r.Frame.After != 0 {
 			j.timeLimit = limit
 		} else {
 			j.deadline = time.Now().Add(limit)

@@ -23,11 +23,16 @@ const (
 	// After a script was ended for that, others get shortPatience for twice scriptPatience. Otherwise
 	// each endless script in a queue would cost the whole time again.
 	shortPatience = 100 * time.Millisecond
+	// timeForReply is how long before its sender's deadline a script is ended. So the sender learns that
+	// nothing was written. At the deadline itself, it would report an unknown outcome.
+	timeForReply = 200 * time.Millisecond
 )
 
 var (
 	errAbandoned = errors.New("the client has left")
-	errTooSlow   = errors.New("the script or transaction was ended without a write, " +
+	errTooLate   = errors.New("the script or transaction was ended without a write, " +
+		"because its time was up (proxy-timeout of a node, request-timeout of a router, or the client's deadline)")
+	errTooSlow = errors.New("the script or transaction was ended without a write, " +
 		"because it ran for too long while other requests waited for it")
 )
 
@@ -44,9 +49,11 @@ func (e *Runner) SetPatience(script, reservation time.Duration) {
 func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 	j, now := ws.job, time.Now()
 	client := j.conn.client.State()
-	late := !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit
-	if client.Closed.Load() || j.conn.gone.Load() || late {
+	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
+	}
+	if !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit {
+		return errTooLate
 	}
 	took, patience := now.Sub(since), time.Duration(s.patience.Load())
 	if ws.runsLong() || took > patience {
