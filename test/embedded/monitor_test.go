@@ -69,6 +69,11 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 				t.Errorf("a transaction that has not run: %s", got)
 			}
 
+			got = monitored(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
+			if len(got) != 1 {
+				t.Errorf("a command that scripts may not call: %s", got)
+			}
+
 			got = monitored(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
 			if len(got) != 5 || !strings.HasSuffix(got[4], "the rest is left out)") {
 				t.Errorf("%d lines for a script above the limit", len(got))

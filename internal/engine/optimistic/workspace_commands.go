@@ -96,7 +96,8 @@ func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
 		j.audited = append(j.audited, cmd.Spec)
 		j.conn.client.Audit(&ws.caller, cmd.Spec, cmd.Args)
 	}
-	if ws.inScript && ws.job.monitored() {
+	// A command of the engine is refused below, and MIGRATE may have a password.
+	if ws.inScript && ws.job.monitored() && cmd.Spec.Kind != command.KindEngine {
 		shown := &ws.job.statistics.shown
 		shown.Database = ws.Database
 		shown.Add("lua", called, request.MaxScriptCallBytes)
