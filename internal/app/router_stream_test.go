@@ -271,3 +271,19 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 		}
 	}
 }
+
+// A client may disconnect without reading. The first reply then ends its connection.
+func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
+	const n = 300
+	f := newFakeCluster(t)
+	b := newBlocker()
+	b.on(f, func([]string) bool { return true })
+	r := startRouter(t, f)
+	c := r.dial()
+	c.send(slices.Repeat([]string{"INCR k"}, n)...)
+	r.eventually("all are pending", func() bool { return r.Server().Stats().InFlight == n })
+	close(b.release)
+	for range n {
+		c.reply()
+	}
+}

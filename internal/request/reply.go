@@ -100,8 +100,13 @@ type Window struct {
 
 // Note records the size of a reply. The effect of a large reply decreases with each later one.
 func (w *Window) Note(bytes int) {
-	const most = 1 << 16
 	w.Largest = max(bytes, w.Largest-w.Largest/64)
+	w.Widen()
+}
+
+// Widen allows one more pending request.
+func (w *Window) Widen() {
+	const most = 1 << 16
 	w.Allowed = min(w.Allowed+1, most)
 }
 
