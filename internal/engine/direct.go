@@ -199,7 +199,7 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 	case err != nil:
 		return false, err
 	}
-	if r.Frame != nil && r.Form == request.Single && r.Commands[0].Spec.Wait != nil {
+	if r.Frame != nil && r.Form == request.Single && r.Commands[0].Spec.Wait != nil && !r.HasTicket {
 		w.ticket = e.attemptArrived(&r.Commands[0])
 	}
 	switch {

@@ -47,6 +47,9 @@ type Request struct {
 	Frame *wire.Request
 	// Bundled is set by Unwrap: the commands are in one transaction only to save requests. See BundleName.
 	Bundled bool
+	// HasTicket is set for the attempt of a blocking command that waits in the queues of this node. It must
+	// not use the turn of a client that waits through another node.
+	HasTicket bool
 	Caller
 }
 

@@ -1,11 +1,17 @@
 package embedded
 
 import (
+	"bytes"
+	"context"
 	"io"
 	"regexp"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -90,5 +96,37 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 				}
 			})
 		}
+	})
+}
+
+// The leader keeps an element for a client of another node, whose attempt is still on its way.
+func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
+			return dialRESP3(t, addr).ask("EXISTS q") == "0"
+		})
+		addr := cluster.Nodes()[leader].Addr()
+		pusher, second, third := dialRESP3(t, addr), dialRESP3(t, addr), dialRESP3(t, addr)
+		otherNode := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		await := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | wire.CommandAwait}
+		await.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("BLPOP q 0")))
+		await.Flags, await.Sequence = wire.FlagSession, 1 // with a name, it keeps its element for longer
+		await.Session[15] = 1
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var reply wire.Response
+		answered := make(chan error)
+		go func() { answered <- otherNode.Forward(ctx, 0, &await, &reply) }()
+		time.Sleep(50 * time.Millisecond) // simulated: it has its place
+		pusher.expect("RPUSH q a b", "2")
+		if err := <-answered; err != nil || reply.Status != wire.OK {
+			t.Fatal(err, reply.Status)
+		}
+		second.expect("BLPOP q 0", "q a")
+		third.conn.Send("BLPOP q 0")
+		time.Sleep(time.Millisecond) // simulated
+		pusher.expect("LLEN q", "1")
 	})
 }

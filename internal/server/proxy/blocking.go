@@ -91,6 +91,7 @@ func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Name != "xread" || !slices.ContainsFunc(cmd.Args, isLastID)
 	w.shortcutDue, w.commandDue = true, true
+	c.blocked = w
 	return w
 }
 
@@ -224,6 +225,7 @@ func (w *waiter) Leave(served bool) {
 	if w.local != nil {
 		w.local.Leave(served)
 	}
+	w.conn.blocked = nil
 	w.cancel()
 }
 

@@ -41,10 +41,11 @@ type Conn struct {
 	address string // of the client, for the audit log
 	lane    uint32 // see Client.Send
 
-	engine request.Engine       // nil in a router
-	own    request.LocalBackend // the client's backend there, which knows what the node leads
-	local  *localEngine         // nil until the first attempt on this node
-	nowMs  int64                // when the present input or the present replies arrived
+	engine  request.Engine       // nil in a router
+	own     request.LocalBackend // the client's backend there, which knows what the node leads
+	local   *localEngine         // nil until the first attempt on this node
+	blocked *waiter              // the client's blocking command; nil: none
+	nowMs   int64                // when the present input or the present replies arrived
 
 	mu      sync.Mutex
 	arrived []*part // parts whose attempts have ended; guarded by mu

@@ -91,6 +91,7 @@ func (e *localEngine) execute(p *part) (pending bool) {
 	*r = request.Request{Commands: e.command[:], Frame: &p.req}
 	r.Now = c.nowMs
 	r.Clustered = true
+	r.HasTicket = c.blocked != nil && c.blocked.local != nil
 	if p.req.Flags&wire.FlagConsistency != 0 {
 		r.Level, r.LevelArg = p.req.Consistency, p.req.ConsistencyArg
 	}
