@@ -126,9 +126,10 @@ func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 	set := &h.srv.shared.Counters.Commands[h.srv.shared.Table.Find("set").ID]
 	set.Add(98, 10*time.Microsecond)
 	set.Add(2, time.Millisecond)
+	set.Add(900, 0) // inside scripts: they must not lower the percentiles
 	for line, want := range map[string]string{
 		"INFO latencystats": `\nlatency_percentiles_usec_set:p50=8\.\d{3},p99=512\.000,p99\.9=9\d\d\.\d{3}\r`,
-		"INFO commandstats": `\ncmdstat_set:calls=100,usec=2980,usec_per_call=29\.80,rejected_calls=0,failed_calls=0\r`,
+		"INFO commandstats": `\ncmdstat_set:calls=1000,usec=2980,usec_per_call=2\.98,rejected_calls=0,failed_calls=0\r`,
 		"INFO server":       `\nrun_id:[0-9a-f]{40}\r`,
 		"INFO stats":        `\nclient_output_buffer_limit_disconnections:0\r`,
 		"INFO modules":      `\nmodule:name=bf,ver=`,

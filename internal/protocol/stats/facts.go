@@ -148,6 +148,7 @@ type Command struct {
 	Name    string    `json:"name" label:"command"`
 	Errors  uint64    `json:"errors_total" metric:"command_errors_total" help:"Calls answered with an error, by command."`
 	Calls   uint64    `json:"-"`
+	Untimed uint64    `json:"-"` // calls inside scripts and transactions; they are in the first bucket of Latency
 	Latency Histogram `json:"latency" metric:"command_duration_seconds" help:"Time of calls inside the server, by command. Writes include the time until they are as durable as promised: on the disk, and in a cluster on a majority."`
 }
 

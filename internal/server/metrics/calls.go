@@ -11,6 +11,7 @@ import (
 type Calls struct {
 	name                 string
 	calls, errors, nanos atomic.Uint64
+	untimed              atomic.Uint64 // calls that are in no bucket
 	buckets              [latencyBuckets]atomic.Uint64
 }
 
@@ -22,9 +23,13 @@ func (c *Calls) Observe(took time.Duration, failed bool) {
 	}
 }
 
-// Add counts several calls with the same duration.
+// Add counts several calls with the same duration; 0: they were not timed.
 func (c *Calls) Add(calls uint64, each time.Duration) {
 	c.calls.Add(calls)
+	if each == 0 {
+		c.untimed.Add(calls)
+		return
+	}
 	c.nanos.Add(calls * uint64(max(each, 0)))
 	c.buckets[latencyBucket(each)].Add(calls)
 }
@@ -37,6 +42,7 @@ func (c *Calls) Reset() {
 	c.calls.Store(0)
 	c.errors.Store(0)
 	c.nanos.Store(0)
+	c.untimed.Store(0)
 	for i := range c.buckets {
 		c.buckets[i].Store(0)
 	}
@@ -56,6 +62,8 @@ func (c *Calls) Stats() (st stats.Command, called bool) {
 	for i := range latencyBuckets {
 		st.Latency.Counts = append(st.Latency.Counts, c.buckets[i].Load())
 	}
+	st.Untimed = c.untimed.Load()
+	st.Latency.Counts[0] += st.Untimed // the histogram is also the metric for the number of calls
 	return st, true
 }
 

@@ -241,7 +241,9 @@ func infoCommandStats(s infoView, b *infoText) {
 
 func infoLatencyStats(s infoView, b *infoText) {
 	for _, c := range s.Stats().Commands {
-		if h := c.Latency; c.Calls > 0 {
+		h := c.Latency
+		h.Counts[0] -= c.Untimed
+		if h.Count() > 0 {
 			b.Field("latency_percentiles_usec_"+strings.ToLower(c.Name), fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
 				1e6*h.Quantile(.5), 1e6*h.Quantile(.99), 1e6*h.Quantile(.999)))
 		}
