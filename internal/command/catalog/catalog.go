@@ -62,7 +62,7 @@ func allowLists() map[command.Access][]string {
 			"script|debug", "script|exists", "script|show",
 			"sentinel|ckquorum", "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters",
 			"sentinel|myid", "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves",
-			"vega|consistency", "vega|info", "vega|proxy", "vega|trace",
+			"vega|consistency", "vega|info", "vega|trace",
 		},
 	}
 }

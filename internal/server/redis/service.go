@@ -30,7 +30,7 @@ type Service struct {
 	clusterEvents string // the cluster's setting as this node has last seen it; guarded by eventsMu
 
 	masterMu sync.Mutex
-	master   string // data address of the leader of the first partition (sentinel.go); guarded by masterMu
+	master   string // client address of the leader of the first partition (sentinel.go); guarded by masterMu
 }
 
 // NewService panics if a command of the table has no handler.

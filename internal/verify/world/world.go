@@ -225,7 +225,7 @@ func (w *World) fail(format string, args ...any) {
 	w.result.Broken = append(w.result.Broken, text)
 }
 
-// addresses returns the data addresses of all machines.
+// addresses returns the client addresses of all machines.
 func (w *World) addresses(port string) (all []string) {
 	for _, m := range w.present() {
 		all = append(all, m.at(port))

@@ -9,7 +9,7 @@ const line = (name, color, key) => s => [{ name, color, values: s.map(x => x[key
 const per = v => `${rate(v)}/s`;
 
 // What clients send to connect and to find their way says nothing about a program, so it counts as 'others'.
-const unnamed = new Set(['others', 'hello', 'auth', 'client|setinfo', 'vega|proxy', 'native.PING', 'native.TOPOLOGY']);
+const unnamed = new Set(['others', 'hello', 'auth', 'client|setinfo', 'native.PING', 'native.TOPOLOGY']);
 
 // byCommand shows the commands with the highest rates in the visible time; the others are added up.
 const byCommand = (key, colors) => samples => {
