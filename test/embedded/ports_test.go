@@ -37,16 +37,24 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 			c, plain := dialRESP3(t, node.RedisClusterAddr()), dialRESP3(t, node.Addr())
 			for _, line := range []string{
 				"MSET b 1 f 2", "MGET b f", "RENAME b f", "BLPOP b f 0", "WATCH b f", `EVAL "return 1" 2 b f`,
-				"SORT {b}list BY f*", "SORT {b}list BY {f}*",
+				"SORT {b}list BY f*", "SORT {b}list BY {f}*", "SSUBSCRIBE b f",
+				`EVAL "return redis.pcall('MGET', 'b', 'f')" 0`,
+				`EVAL "#!lua\nreturn redis.pcall('GET', 'f')" 1 b`,
+				`EVAL "#!lua\nredis.call('GET', 'b') return redis.pcall('GET', 'f')" 0`,
 			} {
 				c.expect(line, crossSlot)
 			}
 			for step := range slices.Chunk([]string{
 				"MULTI", "OK", "SET b 1", "QUEUED", "SET f 1", "QUEUED", "EXEC", crossSlot,
-				"WATCH b", "OK", "MULTI", "OK", "SET f 1", "QUEUED", "EXEC", crossSlot,
+				"WATCH b", "OK", "MULTI", "OK", "EXISTS f", "QUEUED", "EXEC", "0",
+				`EVAL "return redis.call('EXISTS', 'f')" 1 b`, "0",
+				`EVAL "#!lua flags=allow-cross-slot-keys\nreturn redis.call('EXISTS', 'f')" 1 b`, "0",
 				"MULTI", "OK", "DEL b f", crossSlot, "DISCARD", "OK",
 				"DBSIZE", "0",
 				"MSET {b}1 1 {b}2 2", "OK", "SORT {b}list BY {b}*", "",
+				"COPY {b}1 {b}3 DB 1", "ERR DB index is out of range",
+				`EVAL "return redis.pcall('MOVE', KEYS[1], 1)" 1 {b}1`, "ERR DB index is out of range",
+				"CONFIG GET databases", "databases 1",
 				"SELECT 1", "ERR SELECT is not allowed in cluster mode",
 				`EVAL "return redis.pcall('SELECT', 1)" 1 b`, "ERR SELECT is not allowed in cluster mode",
 			}, 2) {
@@ -59,6 +67,7 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 			mustSay(t, "HELLO at addr", plain.ask("HELLO 3"), "mode standalone")
 			mustSay(t, "INFO at addr", plain.ask("INFO"), "redis_mode:standalone", "cluster_enabled:0")
 			plain.expect(noCluster, "1")
+			plain.expect("CONFIG GET databases", "databases 16")
 			plain.expect("SELECT 15", "OK")
 			plain.expect("MSET b 1 f 2", "OK")
 		}
@@ -90,6 +99,16 @@ func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
 
 		atLeader.expect(`EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`, crossSlot)
 		atLeader.expect("GET a", "3")
+
+		// A watched key counts although it is in another partition than those of the transaction.
+		c = dialRESP3(t, cluster.RedisClusterAddrs()[leader])
+		for _, test := range []struct{ meanwhile, want string }{{"PING", "1"}, {"INCR a", "nil"}} {
+			c.expect("WATCH a", "OK")
+			atLeader.ask(test.meanwhile)
+			c.expect("MULTI", "OK")
+			c.expect("INCR b", "QUEUED")
+			c.expect("EXEC", test.want)
+		}
 	})
 }
 
@@ -139,6 +158,20 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 
 		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
 		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).ask("CLUSTER SLOTS"), "0 16383 db.example.com 1 ")
+	})
+}
+
+func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		node := vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.Addr, c.AdvertiseAddr = "127.0.0.1:7000", "db.example.com:1"
+		})
+		for addr, want := range map[string]string{node.Addr(): "1", node.RedisClusterAddr(): "7003"} {
+			c := dialRESP3(t, addr)
+			mustSay(t, "CLUSTER SLOTS", c.ask("CLUSTER SLOTS"), "0 16383 db.example.com "+want+" ")
+			c.expect("SENTINEL get-master-addr-by-name mymaster", "db.example.com 1")
+		}
 	})
 }
 

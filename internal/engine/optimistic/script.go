@@ -88,6 +88,13 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	for i := range in.Keys {
 		db, in.Keys[i] = database.Split(args[3+i])
 	}
+	if ws.caller.RedisCluster {
+		ws.keepsSlot = s.Flags().Declared && !s.Flags().AllowCrossSlot
+		ws.slot = request.OneSlot{}
+		if err := ws.slot.Add(cmd); err != nil {
+			return err
+		}
+	}
 	outerDatabase := ws.Database
 	ws.Database = db
 	ws.inScript = true

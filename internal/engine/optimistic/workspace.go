@@ -96,6 +96,10 @@ type jobState struct {
 	work     int64         // of the latest command, for a direct attempt
 	replied  int           // bytes of the job's reply that are charged
 	keyless  keylessState
+
+	// At the Redis Cluster port, slot is that of the present command, or with keepsSlot of the whole script.
+	slot      request.OneSlot
+	keepsSlot bool
 	// broken ends the job without a write, also if a script catches the error.
 	broken error
 }

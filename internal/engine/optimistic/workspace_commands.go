@@ -135,6 +135,12 @@ func (ws *workspace) admit(cmd request.Command) error {
 	if denial, ok := err.(*auth.Denial); ok {
 		return ws.deny(denial)
 	}
+	if err == nil && ws.inScript && ws.caller.RedisCluster {
+		if !ws.keepsSlot {
+			ws.slot = request.OneSlot{}
+		}
+		err = ws.slot.Add(cmd)
+	}
 	if err != nil || cmd.Spec.OneKey() || ws.view != nil || !e.Node.Clustered() {
 		return err
 	}

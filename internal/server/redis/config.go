@@ -16,7 +16,13 @@ func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
 		handleBroadcast(s, spec, args)
 		return
 	}
-	writeSettings(s.out, s.shared.Options.Parameters(matchSettings(args)))
+	pairs := s.shared.Options.Parameters(matchSettings(args))
+	for i, p := range pairs {
+		if p.Name == "databases" && s.conn.RedisCluster { // some clients tell the kind of server by it
+			pairs[i].Value = "1"
+		}
+	}
+	writeSettings(s.out, pairs)
 }
 
 func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {

@@ -35,6 +35,10 @@ func refuseWhileSubscribed(spec *command.Spec) error {
 func subscribeHandler(kind pubsub.Kind) handler {
 	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
 	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		if kind == pubsub.Sharded && s.conn.RedisCluster && spanSlots(args[1:]) {
+			s.out.Error(request.ErrCrossSlot)
+			return
+		}
 		client := s.pubsub()
 		if slices.ContainsFunc(args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
 			s.retrySoon(args)
@@ -50,6 +54,12 @@ func subscribeHandler(kind pubsub.Kind) handler {
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
 	}
+}
+
+// spanSlots reports whether channels are in several slots.
+func spanSlots(channels [][]byte) bool {
+	var slot request.OneSlot
+	return slices.ContainsFunc(channels, func(name []byte) bool { return !slot.Admits(request.SlotOfKey(name)) })
 }
 
 func unsubscribeHandler(kind pubsub.Kind) handler {

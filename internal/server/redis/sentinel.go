@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -96,7 +97,7 @@ func (s *Service) masterAddr() string {
 }
 
 func (s *frontEnd) masterAddr() (host, port string) {
-	if addr := s.service.masterAddr(); addr != "" {
+	if addr := cmp.Or(s.service.masterAddr(), s.shared.Live.Current().AdvertiseAddr); addr != "" {
 		return request.SplitAddress(addr)
 	}
 	host, port = request.SplitAddress(s.conn.LocalAddr.String())

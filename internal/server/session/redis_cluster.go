@@ -1,9 +1,6 @@
 package session
 
 import (
-	"bytes"
-
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -22,13 +19,13 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	if !s.RedisCluster {
 		return s.Backend.Admit(r)
 	}
-	if spansSlots(r) {
+	if err := checkSlots(r); err != nil {
 		for _, cmd := range r.Commands { // as in Redis, a lack of rights comes first
 			if err := r.Check(cmd.Spec, cmd.Args, s.Shared.Live.Current().MaxValueBytes); err != nil {
 				return err
 			}
 		}
-		return request.ErrCrossSlot
+		return err
 	}
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
 	forwards := inTransaction && s.Clustered && s.Shared.Options.Cluster != nil
@@ -45,26 +42,16 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	return s.Backend.Admit(r)
 }
 
-// spansSlots reports whether the keys of a request are in several slots. The keys that SORT finds by a
-// pattern count, too: SORT {shop}ids BY {shop}price_* stays in one slot.
-func spansSlots(r *request.Request) bool {
-	first := uint16(request.NoSlot)
-	for key := range r.Keys() {
-		slot := ring.Slot(key)
-		if first != request.NoSlot && slot != first {
-			return true
-		}
-		first = slot
-	}
+// checkSlots returns an error unless the commands of a request stay in one slot. As in Redis, watched keys
+// may be in other slots.
+func checkSlots(r *request.Request) error {
+	var slot request.OneSlot
 	for _, cmd := range r.Commands {
-		for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
-			before, _, _ := bytes.Cut(pattern, []byte("*"))
-			if !ring.HasTag(before) || ring.Slot(before) != first {
-				return true
-			}
+		if err := slot.Add(cmd); err != nil {
+			return err
 		}
 	}
-	return false
+	return nil
 }
 
 // trackLedKeys prepares a request of a caching client that may read on other nodes.

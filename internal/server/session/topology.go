@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"net"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -54,7 +55,7 @@ func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()
 	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a router or a single node
 		t = s.proxyTopology()
-		t.Nodes[0].RedisClusterAddress = s.Shared.Live.Current().AdvertiseRedisClusterAddr
+		s.advertise(&t.Nodes[0])
 	}
 	shown := *t
 	shown.Nodes = slices.Clone(t.Nodes)
@@ -71,4 +72,16 @@ func (s *Session) RedisTopology() *wire.Topology {
 		shown.Partitions, shown.Firsts = []wire.TopologyPartition{all}, nil
 	}
 	return &shown
+}
+
+// advertise replaces the address that the client has used with those in the settings. Behind NAT, a node
+// sees another address than its clients.
+func (s *Session) advertise(own *wire.TopologyNode) {
+	c := s.Shared.Live.Current()
+	if host, _, err := net.SplitHostPort(c.AdvertiseAddr); err == nil {
+		_, port, _ := net.SplitHostPort(own.Address)
+		own.Address = c.AdvertiseAddr
+		own.RedisClusterAddress = net.JoinHostPort(host, port) // it is shown only at that port
+	}
+	own.RedisClusterAddress = cmp.Or(c.AdvertiseRedisClusterAddr, own.RedisClusterAddress)
 }
