@@ -39,7 +39,7 @@ func (s *OneSlot) Add(cmd Command) error {
 // Admits reports whether slot is the chosen one. The first call chooses it.
 func (s *OneSlot) Admits(slot uint16) bool {
 	if !s.chosen {
-		*s = OneSlot{slot: slot, chosen: true}
+		s.slot, s.chosen = slot, true
 	}
 	return s.slot == slot
 }
