@@ -212,3 +212,40 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 		}
 	})
 }
+
+// For a moment after a split, a proxy puts scripts of the two halves into one stream.
+func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		ctx := t.Context()
+		c := patientClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
+		const counter = "a"         // slot 15495
+		first := []string{"b", "c"} // slots 3300 and 7365, which the split separates
+		var count int64
+		work := func() {
+			pipe := c.Pipeline()
+			for i := range 8 {
+				pipe.Eval(ctx, "return redis.call('INCR', KEYS[2])", []string{first[i%2], counter})
+			}
+			replies, _ := pipe.Exec(ctx)
+			for _, reply := range replies {
+				count++
+				if reply.(*redis.Cmd).Val() != count {
+					t.Fatalf("%v, want %d", reply, count)
+				}
+			}
+		}
+		work()
+		suite.EventuallySucceeds(t, func() error {
+			_, err := admin.Admin(ctx, []byte(`{"op":"split","partition":0}`))
+			return err
+		})
+		for began := time.Now(); time.Since(began) < 2*time.Second; {
+			work()
+			time.Sleep(100 * time.Millisecond) // simulated
+		}
+		awaitPartitions(t, admin, 3)
+	})
+}

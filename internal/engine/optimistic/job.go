@@ -405,6 +405,9 @@ func (j *job) follows(other *job) bool {
 	if !other.storesReply() || other.session.Seq != j.session.After || other.session.ID != j.session.ID {
 		return false
 	}
+	if other.recorder != j.recorder { // the sender has not learned of a split yet
+		return false
+	}
 	reply := other.replyToStore()
 	return reply != nil && command.MayBeFollowed(&command.Result{Bytes: reply})
 }
