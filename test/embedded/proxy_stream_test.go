@@ -1,6 +1,8 @@
 package embedded
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
@@ -247,5 +250,43 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 			time.Sleep(100 * time.Millisecond) // simulated
 		}
 		awaitPartitions(t, admin, 3)
+	})
+}
+
+// A proxy repeats a script outside of its stream, when the reply was lost.
+func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		ctx := t.Context()
+		first := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandAcross, Sequence: 1}
+		first.Flags = wire.FlagSession | wire.FlagAfter
+		binary.BigEndian.PutUint64(first.Session[:], uint64(time.Now().UnixMilli()))
+		first.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("EVAL_RO return(1) 2 a b")))
+		send := func(req wire.Request) {
+			var reply wire.Response
+			if err := proxy.Forward(ctx, 1, &req, &reply); err != nil || string(reply.Body) != ":1\r\n" {
+				t.Errorf("%q, %v", reply.Body, err)
+			}
+		}
+		repeated := first
+		repeated.Flags = wire.FlagSession
+		send(first)
+		c := patientClient(t, cluster.Addrs()[0])
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				for range 5 {
+					if err := c.MSet(ctx, "a", 1, "b", 1).Err(); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		for range 5 {
+			send(repeated)
+		}
+		all.Wait()
 	})
 }

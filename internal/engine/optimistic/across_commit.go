@@ -18,7 +18,8 @@ func (b *batch) lookUpSessions() (err error) {
 	var lookups []remote.Lookup
 	var asking []*job
 	for i, j := range b.jobs {
-		if j.storesReply() && !j.readOnly {
+		// A job that only reads needs no entry. But it may share one, and its repetition is a conflict then.
+		if j.storesReply() && (!j.readOnly || j.conflicts > 0) {
 			id, size := j.sessionBehind(b.jobs[:i]), len(j.replyToStore())
 			lookups = append(lookups, remote.Lookup{Partition: j.recorder, Session: id, ReplyBytes: size})
 			asking = append(asking, j)
