@@ -75,7 +75,7 @@ check-all: check test-packaging test-browser ## before a release: check, packagi
 
 .PHONY: test-race
 test-race: ## the packages with most concurrency under the race detector (needs a C compiler; RACE=./... for all)
-	CGO_ENABLED=1 $(GO) test -race $(RACE)
+	CGO_ENABLED=1 $(GO) test -race -timeout 30m $(RACE)
 	CGO_ENABLED=1 $(GO) test -race -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
 
 .PHONY: test-cluster
