@@ -41,6 +41,7 @@ type waiter struct {
 func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
 	w := new(waiter)
 	w.init(c, &r.Commands[0], wake)
+	w.ticket.KeepsOrder = c.engine.Node.Clustered() && w.cmd.Spec.Kind == command.KindWrite
 	return w
 }
 
@@ -132,6 +133,9 @@ func (w *waiter) stopTimer() {
 	}
 }
 
+// Attempted implements request.Waiter.
+func (w *waiter) Attempted() { w.conn.engine.queues.EndTurn(&w.ticket) }
+
 // Args implements request.Waiter.
 func (w *waiter) Args() [][]byte { return w.cmd.Args }
 
@@ -205,7 +209,7 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 	}
 	a := &await{later: c.client.Defer()}
 	a.init(c, cmd, a.deliver)
-	a.ticket.Remote = cmd.Spec.Kind == command.KindWrite
+	a.ticket.KeepsOrder = cmd.Spec.Kind == command.KindWrite
 	a.later.Step = a
 	a.later.Waited = true
 	a.observe()

@@ -81,6 +81,8 @@ type Waiter interface {
 	// Next returns the command to execute now, or nil. A refusal, such as WRONGTYPE, is the reply. now
 	// is in unix ms.
 	Next(now int64) (args [][]byte, refusal []byte)
+	// Attempted follows Execute of that command. A later waiter can no longer overtake it.
+	Attempted()
 	// Args returns the command as another Waiter must go on with it: the $ of XREAD has become an ID.
 	Args() [][]byte
 	// Waits reports whether the command has found nothing, so that its timeout counts.

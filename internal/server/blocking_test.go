@@ -445,6 +445,8 @@ type timedWaiter struct{ request.Waiter }
 
 func (timedWaiter) Waits() bool { return true }
 
+func (timedWaiter) Attempted() {}
+
 func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	busy := new(busyEngine)
 	h := newHarness(t, harnessOptions{server: func(o *Options) {

@@ -41,7 +41,7 @@ type queue struct {
 	elements int
 	// changes counts the changes of the key.
 	changes uint64
-	// turns has the woken tickets from the first Remote one on. Wake was called only for the first.
+	// turns has the woken tickets from the first with KeepsOrder on. Wake was called only for the first.
 	turns []*Ticket
 }
 
@@ -56,9 +56,9 @@ type place struct {
 type Ticket struct {
 	// Wake is called once when the request should try again. It must not block, and must not use the Queues.
 	Wake func()
-	// Remote is set if the request comes back over the network to fetch its element. Later tickets are
-	// woken only when it has arrived, because they could overtake it.
-	Remote bool
+	// KeepsOrder is set if later tickets are woken only when the request has its place in the log, because
+	// they could overtake it. See Arrived and EndTurn.
+	KeepsOrder bool
 	// Target is the key to which the request moves its element, as BLMOVE does; nil: none.
 	Target []byte
 
@@ -285,7 +285,7 @@ func (of *queue) wake(most int) {
 		if t := p.ticket; t.waiting && t.notBefore <= of.changes {
 			t.waiting = false
 			t.startTrying(of)
-			if t.Remote || len(of.turns) > 0 {
+			if t.KeepsOrder || len(of.turns) > 0 {
 				of.turns = append(of.turns, t)
 			}
 			if len(of.turns) <= 1 {
@@ -326,10 +326,19 @@ func (of *queue) endTurn(t *Ticket) {
 	for len(of.turns) > 0 {
 		next := of.turns[0]
 		next.Wake()
-		if next.Remote {
+		if next.KeepsOrder {
 			return
 		}
 		of.turns = of.turns[1:]
+	}
+}
+
+// EndTurn says that the request of a ticket has its place in the log. The next ticket is woken.
+func (q *Queues) EndTurn(t *Ticket) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if t.trying != nil {
+		t.trying.endTurn(t)
 	}
 }
 

@@ -73,7 +73,7 @@ func (w *world) handle(i int) {
 func TestTarget_CountsFromTheWakeUpUntilTheTicketLeaves(t *testing.T) {
 	var q Queues
 	source, target := []byte("source"), []byte("target")
-	ticket := &Ticket{Wake: func() {}, Remote: true, Target: target}
+	ticket := &Ticket{Wake: func() {}, KeepsOrder: true, Target: target}
 	expect := func(when string, want bool) {
 		t.Helper()
 		if q.IsTarget(target) != want || q.IsTarget(source) {
@@ -208,5 +208,24 @@ func TestLeave_WakesForAnElementThatCameAfterThePop(t *testing.T) {
 	q.Leave(first, false)
 	if woken != 1 {
 		t.Errorf("the second ticket was woken %d times", woken)
+	}
+}
+
+func TestEndTurn_WakesTheNextTicketOnlyThen(t *testing.T) {
+	var q Queues
+	var woken []int
+	key := []byte("jobs")
+	tickets := make([]Ticket, 3)
+	for i := range tickets {
+		tickets[i] = Ticket{Wake: func() { woken = append(woken, i) }, KeepsOrder: true}
+		q.Wait(&tickets[i], store.KindList, [][]byte{key})
+	}
+	q.Changed(store.KindList, key, len(tickets), false)
+	for i := range tickets {
+		if len(woken) != i+1 || woken[i] != i {
+			t.Fatalf("in the turn of ticket %d, these were woken: %v", i, woken)
+		}
+		q.Take(&tickets[i], store.KindList, key, len(tickets))
+		q.EndTurn(&tickets[i])
 	}
 }

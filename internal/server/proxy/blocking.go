@@ -214,6 +214,13 @@ func (w *waiter) pollSources() {
 	}
 }
 
+// Attempted implements request.Waiter.
+func (w *waiter) Attempted() {
+	if w.local != nil {
+		w.local.Attempted()
+	}
+}
+
 // Args implements request.Waiter.
 func (w *waiter) Args() [][]byte { return w.cmd.Args }
 

@@ -211,6 +211,7 @@ func (b *blocked) attempt() (again bool) {
 	}
 	s.scratch = resp.Writer{Proto: s.out.Proto}
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
+	b.waiter.Attempted()
 	if pending == nil {
 		return b.takeReply(&s.conn.Reply)
 	}

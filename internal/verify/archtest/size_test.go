@@ -26,7 +26,7 @@ var ceilings = map[string]int{
 	"internal/base":     32_400,
 	"internal/cluster":  100_900,
 	"internal/command":  42_500,
-	"internal/engine":   91_250,
+	"internal/engine":   91_350,
 	"internal/history":  7_400,
 	"internal/node":     117_700,
 	"internal/protocol": 42_100,
