@@ -149,16 +149,11 @@ test-goredis: ## the tests of the library go-redis, on one node and on a cluster
 	$(GO) test -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)
 
 .PHONY: programs
-programs: ## real programs that people run on Redis, on one node and on a cluster (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
+programs: ## real programs that people run on Redis, on one node, on a cluster, and while one grows into the other (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
-
-.PHONY: programs-growth
-programs-growth: ## go-redis, ioredis, phpredis and bullmq keep their connections to one node while it grows to five, splits and hands over its leaders
-	./test/programs/install.sh $(PROGRAMS)
-	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
-	$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS)
+	$(if $(ARGS),,$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS))
 
 .PHONY: programs-failover
 programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, nodes, redis, redis-calm)

@@ -32,7 +32,7 @@
 // with a replica and Sentinel: with the same killing (redis), and when the next node is only killed
 // after the replica has all data again (redis-calm).
 //
-// make programs-growth is the test in growth_test.go: clients keep their connections to one node while
+// make programs ends with the test in growth_test.go: clients keep their connections to one node while
 // it grows to five. make programs ARGS="--growth --rate 5s" compares BullMQ's rate on a default
 // cluster, also after growth, with that on one partition.
 //

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs-growth")
+var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs")
 
 // No client repeats a command or connects again, so each error and each lost connection fails the test.
 // phpredis is a cluster client, which has to go on seeing one shard.
