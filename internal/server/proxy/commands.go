@@ -17,8 +17,8 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 	failed := c.order.failed.includes(to.scope)
 	bundles := !failed && mayBundle(r, to)
 	if bundles && r.Commands[0].Spec.Kind == command.KindWrite {
-		// Its reply is short, so it takes no room in the window. A client may send its writes and
-		// disconnect at once, and what has not been sent by the first reply is lost then.
+		// The reply is short, so the write takes no room in the window. Otherwise a client that sends many
+		// writes and disconnects at once would lose the writes that still wait for the window.
 		c.window.Widen()
 	}
 	if bundles && c.addToBundle(r, to) {

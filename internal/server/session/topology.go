@@ -50,7 +50,7 @@ func (s *Session) proxyTopology() *wire.Topology {
 // RedisTopology returns what the commands of Redis Cluster show.
 //
 // The client port shows one shard. Its master is the leader of the first partition, so all nodes agree. The
-// other nodes are listed as replicas, so that a client knows whom to ask when the master is lost.
+// other nodes are listed as replicas, so that a client has their addresses when the master fails.
 func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()
 	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a router or a single node
