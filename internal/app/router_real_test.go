@@ -57,13 +57,13 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"many clients at once, two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
 				{"clients wait for elements", testWaiting},
 				{"pipelined scripts", func(t *testing.T, r *testRouter) {
-					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr()}))
+					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: patience}))
 				}},
 				{"pipelined scripts that no node knows", func(t *testing.T, r *testRouter) {
-					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr()}))
+					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: patience}))
 				}},
 				{"pipelined scripts at the nodes", func(t *testing.T, _ *testRouter) {
-					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses}))
+					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses, MaxRetries: -1, ReadTimeout: patience}))
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},

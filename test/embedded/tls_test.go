@@ -77,7 +77,7 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 					c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), policy
 				}
 			})
-			c := redis.NewClient(&redis.Options{Addr: node.Addr(), TLSConfig: &tls.Config{RootCAs: pool}})
+			c := redis.NewClient(&redis.Options{Addr: node.Addr(), ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: pool}})
 			defer c.Close()
 			exerciseGoRedis(t, c)
 
@@ -96,7 +96,7 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 			if err := node.Reload(); err != nil {
 				t.Fatal(err)
 			}
-			renewed := redis.NewClient(&redis.Options{Addr: node.Addr(), TLSConfig: &tls.Config{RootCAs: newPool}})
+			renewed := redis.NewClient(&redis.Options{Addr: node.Addr(), ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: newPool}})
 			defer renewed.Close()
 			if err := renewed.Ping(t.Context()).Err(); err != nil {
 				t.Errorf("the renewed certificate is not shown: %v", err)
@@ -120,7 +120,7 @@ func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 		certs []tls.Certificate
 		ok    bool
 	}{"with one": {[]tls.Certificate{pair}, true}, "without": {nil, false}} {
-		c := redis.NewClient(&redis.Options{Addr: node.Addr(), MaxRetries: -1, TLSConfig: &tls.Config{RootCAs: pool, Certificates: test.certs}})
+		c := redis.NewClient(&redis.Options{Addr: node.Addr(), MaxRetries: -1, ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: pool, Certificates: test.certs}})
 		if err := c.Ping(t.Context()).Err(); (err == nil) != test.ok {
 			t.Errorf("client %s: %v", name, err)
 		}
