@@ -63,6 +63,9 @@
 // Apply ignores the session. Package replica uses it, before it calls Apply, to detect a retry and return
 // the result of the first attempt (session and sequence are an idempotency key).
 //
+// A shared entry has the header's first 16 bytes, with 65 as its version, and only the stamp and its flag
+// count. The entries of several requests follow, each after its length as a uvarint (shared.go).
+//
 // # Op
 //
 //	code u8 | flags u8 | key length uvarint | key | fields

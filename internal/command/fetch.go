@@ -36,22 +36,19 @@ func (t *Table) Fetch(data *store.Table, entries [][]byte) {
 	ahead.Flush()
 }
 
-// EachKey calls each with the keys of every op of an entry, in order. For an op without a key, which affects
-// all keys or none, it calls each with nil. The keys are views into the entry.
+// EachKey calls each with the keys of every op of an entry or its members, in order. For an op without a key,
+// which affects all keys or none, it calls each with nil. The keys are views into the entry.
 func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
-	h, ops, err := decodeHeader(entry)
-	if err != nil {
-		return err
-	}
-	o := op{commands: t}
-	for range h.count {
-		if ops, err = o.decode(ops); err != nil {
+	for member := range Members(entry) {
+		err := eachOp(t, member, func(o *op) {
+			if o.code == opCall || o.keyed() {
+				o.eachKey(each)
+			} else {
+				each(nil)
+			}
+		})
+		if err != nil {
 			return err
-		}
-		if o.code == opCall || o.keyed() {
-			o.eachKey(each)
-		} else {
-			each(nil)
 		}
 	}
 	return nil

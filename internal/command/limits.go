@@ -274,9 +274,12 @@ func limitsOf(entry []byte) Limits {
 }
 
 // MayTakeLong reports whether applying an entry can take much longer than an ordinary write: it has
-// limits, is large, or is the commit of scripts. It does not decode the ops.
+// limits, is large, or is the commit of scripts, or has such a member. It does not decode the ops.
 func MayTakeLong(entry []byte) bool {
 	const large = 64 << 10
+	if IsShared(entry) {
+		return hasLongMember(entry)
+	}
 	if HasLimits(entry) || len(entry) > large {
 		return true
 	}

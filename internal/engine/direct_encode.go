@@ -92,6 +92,7 @@ func (w *write) partOf(r *request.Request, p *node.Partition) int {
 	s.index = 0
 	s.items = s.items[:0]
 	s.needsLimits, s.mayGrow = false, false
+	s.alone = false
 	return n
 }
 
@@ -166,6 +167,8 @@ func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte
 		command.SetProto(part.Entry, w.replies.Proto)
 		if spec.Kind == command.KindWrite && spec.NeedsLimits(args) {
 			s.needsLimits, s.mayGrow = true, true
+			// The history may record the whole result of a command such as SORT STORE.
+			s.alone = s.alone || spec.Growth != nil && !spec.OneKey()
 		}
 	}
 	s.items = append(s.items, index)

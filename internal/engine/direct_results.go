@@ -27,6 +27,7 @@ type sink struct {
 
 	needsLimits bool // see command.AppendLimits
 	mayGrow     bool // a write of the entry can cause much more than its request has bytes
+	alone       bool // the entry must not share a Raft entry with others
 }
 
 // Result implements node.Waiter.
@@ -100,6 +101,9 @@ func (s *sink) Stream() any {
 	}
 	return nil
 }
+
+// MayShare implements node.StreamWaiter. A watch gets only one change for each version of a key.
+func (s *sink) MayShare() (entry, version bool) { return !s.alone, !s.partition.HasWatches() }
 
 var _ node.StreamWaiter = (*sink)(nil)
 

@@ -174,8 +174,11 @@ func (p *Partition) followerFull() bool {
 
 // needsRoom reports whether a stamped entry of p can add memory that the room limits.
 func (p *Partition) needsRoom(entry []byte) bool {
-	return command.HasSessions(entry) || command.HasRoom(entry) || p.clientBytes[replica.KeptChanges].Load() > 0
+	return command.HasSessions(entry) || command.HasRoom(entry) || p.HasWatches()
 }
+
+// HasWatches reports whether p records the changes of some keys for clients.
+func (p *Partition) HasWatches() bool { return p.clientBytes[replica.KeptChanges].Load() > 0 }
 
 // setRoom completes a stamped entry of p with its room.
 func (p *Partition) setRoom(entry []byte) {

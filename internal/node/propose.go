@@ -69,7 +69,8 @@ type OrderedWaiter interface {
 	replica.OrderedWaiter
 }
 
-// StreamWaiter is a Waiter whose entry must not overtake an earlier one that waits for a lock.
+// StreamWaiter is the Waiter of a client's write. Its entry waits for Node.FlushProposals, so that the writes
+// of a pipeline reach their group together.
 type StreamWaiter = replica.StreamWaiter
 
 // submitEach is SubmitAll for a node in a cluster: each part is a separate write. If any part would
@@ -177,7 +178,11 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	p.countClientBytes()
 	p.mu.Unlock()
 	p.reading.EndApply(replica.LogTime(stamp))
-	p.endReservations(func() { p.reserved.applied(m.limit, entry) })
+	p.endReservations(func() {
+		for member := range command.Members(entry) {
+			p.reserved.applied(m.limit, member)
+		}
+	})
 	if f != nil {
 		m.splitter.begin(p, f)
 	}

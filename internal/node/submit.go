@@ -57,6 +57,14 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	return n.solo.write(&parts[0], now, &pending)
 }
 
+// FlushProposals lets the Raft groups begin with the entries that were submitted with a StreamWaiter.
+// Otherwise these may wait until the next tick.
+func (n *Node) FlushProposals() {
+	if n.cluster != nil {
+		n.cluster.worker.flush()
+	}
+}
+
 // Part is the part of a write for one partition.
 type Part struct {
 	Partition *Partition

@@ -43,6 +43,8 @@ type worker struct {
 
 	taken inbox // requests that the worker is processing
 	wake  chan struct{}
+	// flushed is set if the worker was woken for the proposals in the inbox.
+	flushed atomic.Bool
 	// alarm calls notify at alarmAt, the last result of Host.WakeAt.
 	alarm   *time.Timer
 	alarmAt int64
@@ -74,6 +76,9 @@ const (
 	spareDelayMs   = 5         // see replica.Options
 	keepBytes      = 256 << 10 // default of ClusterOptions.KeepBytes
 	keepBytesTotal = 256 << 20
+	// sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
+	// have claimed their room there as small records.
+	sharedBytes = 64 << 10
 	// proposalChunk is the size of the memory blocks into which proposals are copied.
 	proposalChunk = 64 << 10
 	// maxApplyTime is how long a group's entries may occupy the worker.
@@ -94,6 +99,7 @@ func newWorker(n *Node, seed uint64) *worker {
 		KeepBytes:      cmp.Or(n.opts.Cluster.KeepBytes, keepBytes),
 		TotalKeepBytes: n.opts.keepTotal(),
 		SpareDelayMs:   spareDelayMs,
+		SharedBytes:    int(min(sharedBytes, cmp.Or(n.opts.LogSegmentBytes/16, sharedBytes))),
 		Seed:           seed,
 		Logger:         newRaftLogger(n.logger),
 	}, 0)
@@ -134,12 +140,18 @@ func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica
 	}
 	in.Proposals = append(in.Proposals, raftloop.Proposal{Group: group, Entry: entry, Waiter: waiter, Early: early})
 	in.proposed += len(entry)
-	first := len(in.Proposals) == 1
 	w.mu.Unlock()
-	if first {
-		w.notify()
+	if _, flushes := waiter.(StreamWaiter); !flushes {
+		w.flush()
 	}
 	return true
+}
+
+// flush wakes the worker if it does not know yet that there are proposals.
+func (w *worker) flush() {
+	if !w.flushed.Swap(true) {
+		w.notify()
+	}
 }
 
 // hasProposal reports whether a proposal for the group waits in the inbox.
@@ -326,6 +338,7 @@ func (w *worker) swapInbox(keepProposals bool) {
 		w.in.Proposals, w.taken.Proposals = w.taken.Proposals, w.in.Proposals
 		w.in.proposed, w.taken.proposed = w.taken.proposed, w.in.proposed
 	}
+	w.flushed.Store(len(w.in.Proposals) > 0)
 	w.in.chunk, w.taken.chunk = w.taken.chunk, nil // entries that are already copied stay in the old chunk
 	w.room.Broadcast()
 	w.mu.Unlock()

@@ -29,7 +29,8 @@
 // the same log records with group, term and index. So a single node's group becomes a Raft group without
 // copying data: the first hard state in the log marks the change.
 //
-// The follower that no commit waits for gets its entries in fewer, larger frames (spare.go).
+// The follower that no commit waits for gets its entries in fewer, larger frames (spare.go). Writes that are
+// queued together share one entry (shared.go).
 //
 // # Exactly-once writes
 //

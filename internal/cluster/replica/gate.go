@@ -25,6 +25,9 @@ type StreamWaiter interface {
 	Waiter
 	// Stream returns a comparable value, such as the client's connection; nil: the entry has no order.
 	Stream() any
+	// MayShare reports whether the entry may be a member of a shared one (shared.go), and whether it may
+	// share the version of a key with other writes of its pipeline. All ops of a member must name their keys.
+	MayShare() (entry, version bool)
 }
 
 // MaxLockWaitMs is how long a proposal waits for a batch. It is longer than a change of the coordinator, and
@@ -37,10 +40,10 @@ const noIndex = math.MaxUint64
 
 // gate decides which proposals of a leader must wait.
 type gate struct {
-	tail    []loggedMessage // the messages that are not applied yet, in the order of the log
-	passed  int             // proposals at the start of Raft.queue that have passed
-	queued  bool            // Raft.queue may have a message that has not passed
-	applier *command.Applier
+	tail    []loggedMessage  // the messages that are not applied yet, in the order of the log
+	passed  int              // proposals at the start of Raft.queue that have passed
+	queued  bool             // Raft.queue may have a message that has not passed
+	applier *command.Applier // finds the keys of proposals
 
 	delayed []delayedProposal // in the order of their arrival
 	// The streams and idempotency keys of delayed. Their later entries wait, too.
@@ -146,8 +149,7 @@ func (r *Raft) release(open []*Locks) {
 // admit adds a proposal to the queue, or delays it.
 func (r *Raft) admit(p delayedProposal, open []*Locks) {
 	g := &r.gate
-	if g.applier == nil {
-		g.applier = command.NewApplier(r.c.Commands)
+	if g.streams == nil {
 		g.streams, g.sessions = map[any]struct{}{}, map[sessionWrite]struct{}{}
 	}
 	var stream any

@@ -66,10 +66,12 @@ func (g *gated) entry(line string) (entry []byte) {
 // streamed is a write of a client with an order.
 type streamed struct {
 	told
-	stream any
+	stream         any
+	alone, watched bool
 }
 
-func (s *streamed) Stream() any { return s.stream }
+func (s *streamed) Stream() any                     { return s.stream }
+func (s *streamed) MayShare() (entry, version bool) { return !s.alone, !s.watched }
 
 // propose proposes entries. A line that ends with "!" belongs to the stream of one connection.
 func (g *gated) propose(lines ...string) (last *streamed) {

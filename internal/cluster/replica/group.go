@@ -34,10 +34,11 @@ type Group struct {
 	stamp, appliedStamp int64
 
 	groupState
-	applier *command.Applier
-	locked  uint64 // stripes that Lock has locked
-	fork    *Group // see Fork
-	barrier txn.ID // see Barrier
+	applier  *command.Applier
+	locked   uint64 // stripes that Lock has locked
+	inShared bool   // the members of a shared entry are being applied
+	fork     *Group // see Fork
+	barrier  txn.ID // see Barrier
 }
 
 // State is the state with which a group is restored from a snapshot or by recovery.
@@ -158,10 +159,11 @@ func (g *Group) Accept(entry []byte) {
 // Apply applies the next entry to t. If a session has already sent the same write, the table does
 // not change, and sink gets the earlier results. ErrMoved and ErrLocked mean that the entry has no
 // effect, because another group has its keys now or a batch has locked them. After any other error
-// nothing has changed, and the node must stop.
+// nothing has changed, and the node must stop. A shared entry is never refused as a whole.
 //
 // After an entry with command.AppendSplit, call Fork.
-func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
+func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
+	waiters, _ := sink.(*sharedWaiter)
 	if witnessed {
 		sink = applies(g, t, index, term, entry, sink)
 	}
@@ -172,14 +174,38 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.branch(history.Timeline(timeline), index)
 		return nil
 	}
-	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
+	if command.IsShared(entry) {
+		err = g.applyMembers(t, index, term, entry, sink, waiters)
+	} else {
+		err = g.execute(t, index, term, entry, sink)
+	}
+	if err == nil || Refused(err) {
 		g.Advance(index, term, nil)
+	}
+	if err != nil {
+		return err
+	}
+	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
+	g.appliedStamp = max(g.appliedStamp, command.Stamp(entry))
+	t.SetTime(g.tableTime())
+	if g.last == g.applied {
+		g.stamp = g.appliedStamp
+	}
+	if s, ok := command.SplitOf(entry); ok {
+		return g.split(s)
+	}
+	return nil
+}
+
+// execute applies an entry that is not shared, or a member, if the borders, locks and sessions of the group
+// allow it.
+func (g *Group) execute(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
+	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
 		return ErrMoved
 	}
 	message, isMessage := command.TransactionOf(entry)
 	locks := g.Locks()
 	if locks != nil && !isMessage && locks.blocks(g.applier, entry) {
-		g.Advance(index, term, nil)
 		return ErrLocked
 	}
 	if command.StepsBack(entry) && command.Stamp(entry) < g.appliedStamp && locks == nil {
@@ -231,16 +257,6 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if sent && execute {
 		g.endWrite(session)
 	}
-	g.Advance(index, term, nil)
-	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
-	g.appliedStamp = max(g.appliedStamp, command.Stamp(entry))
-	t.SetTime(g.tableTime())
-	if g.last == g.applied {
-		g.stamp = g.appliedStamp
-	}
-	if s, ok := command.SplitOf(entry); ok {
-		return g.split(s)
-	}
 	return nil
 }
 
@@ -278,40 +294,52 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	if upTo, ok := command.ForgetOf(entry); ok {
 		g.forget(upTo)
 	}
-	if _, ok := command.WatchOf(entry); !ok && g.watches == nil {
+	o, begins := command.WatchOf(entry)
+	if !begins && g.watches == nil || g.inShared {
 		return g.applier.Apply(t, index, entry, sink) // nearly always
 	}
-	if g.watches != nil && g.applier.Commands().Validate(entry) == nil {
-		g.watches.beforeApply(g.applier.Commands(), t, entry,
-			max(command.Stamp(entry), g.appliedStamp), g.applier.Locked())
-	}
+	g.saveWatched(t, entry)
 	if err := g.applier.Apply(t, index, entry, sink); err != nil {
 		return err
 	}
-	stamp := max(command.Stamp(entry), g.appliedStamp)
-	if o, ok := command.WatchOf(entry); ok {
-		if g.watches == nil {
-			g.watches = &watches{watchIndex: newWatchIndex(nil)}
-		}
-		g.watches.add(o, index, stamp)
+	if !begins {
+		g.recordChanges(t, index, entry)
 		return nil
 	}
-	if g.watches != nil {
-		g.watches.maxBytes = watchBytes
-		if command.RoomOf(entry).NoMoreChanges {
-			g.watches.maxBytes = g.watches.bytes
-		}
-		g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
-		// The changes of keys are found by their names, and a flush or swap among other ops has none.
-		if g.applier.ChangedAllKeys() {
-			g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
-		}
-		g.watches.expire(stamp)
-		if g.watches.none() {
-			g.watches = nil
-		}
+	if g.watches == nil {
+		g.watches = &watches{watchIndex: newWatchIndex(nil)}
 	}
+	g.watches.add(o, index, max(command.Stamp(entry), g.appliedStamp))
 	return nil
+}
+
+// saveWatched saves the state of the watched keys that an entry is about to use.
+func (g *Group) saveWatched(t *store.Table, entry []byte) {
+	if g.watches != nil && len(entry) >= command.HeaderBytes {
+		stamp := max(command.Stamp(entry), g.appliedStamp)
+		g.watches.beforeApply(g.applier.Commands(), t, entry, stamp, g.applier.Locked())
+	}
+}
+
+// recordChanges records how an entry has changed the keys of saveWatched.
+func (g *Group) recordChanges(t *store.Table, index uint64, entry []byte) {
+	if g.watches == nil {
+		return
+	}
+	stamp := max(command.Stamp(entry), g.appliedStamp)
+	g.watches.maxBytes = watchBytes
+	if command.RoomOf(entry).NoMoreChanges {
+		g.watches.maxBytes = g.watches.bytes
+	}
+	g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
+	// The changes of keys are found by their names, and a flush or swap among other ops has none.
+	if g.applier.ChangedAllKeys() {
+		g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
+	}
+	g.watches.expire(stamp)
+	if g.watches.none() {
+		g.watches = nil
+	}
 }
 
 // Lock locks the stripes of t that an entry needs, so that Apply can be called for entries of

@@ -183,16 +183,17 @@ func (r *Raft) proposeQueued() {
 		}
 		n, size := 0, 0
 		for n < len(r.queue) && (n == 0 || size+len(r.queue[n].entry) <= maxProposal) {
-			size += len(r.queue[n].entry)
-			n++
-		}
-		batch := make([]raftpb.Entry, n)
-		entries := make([]*raftpb.Entry, n)
-		for i := range n {
-			e := r.queue[i].entry
+			e := r.queue[n].entry
 			r.advanceStamp(e)
 			setStampAt(e, r.c.StampAt, r.stamp)
-			batch[i].Data = e
+			size += len(e)
+			n++
+		}
+		proposals := r.share(r.queue[:n])
+		batch := make([]raftpb.Entry, len(proposals))
+		entries := make([]*raftpb.Entry, len(proposals))
+		for i, p := range proposals {
+			batch[i].Data = p.entry
 			entries[i] = &batch[i]
 		}
 		err := r.rn.Step(&raftpb.Message{
@@ -205,12 +206,12 @@ func (r *Raft) proposeQueued() {
 			return
 		}
 		r.blockedSince = 0
-		if r.role == raft.StateLeader && !r.c.Forward {
-			for _, p := range r.queue[:n] {
+		r.waitingBytes -= int64(size)
+		if r.role == raft.StateLeader && !r.c.Forward { // otherwise another replica will answer them
+			for _, p := range proposals {
 				r.stepped.push(p)
+				r.waitingBytes += int64(len(p.entry))
 			}
-		} else { // another replica will answer it
-			r.waitingBytes -= int64(size)
 		}
 		r.queue = slices.Delete(r.queue, 0, n)
 		r.gate.passed = max(r.gate.passed-n, 0)

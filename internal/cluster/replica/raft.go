@@ -211,6 +211,7 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 		cut:  math.MaxUint64,
 		pins: make(map[uint64]uint64), unknownReplicas: make(map[uint64]ring.NodeID),
 	}
+	r.gate.applier = command.NewApplier(c.Commands)
 	hard := c.Hard
 	newest := c.AppliedTerm
 	if n := len(c.Entries); n > 0 {

@@ -108,8 +108,8 @@ type Raft struct {
 	LeaderChanges uint64 `json:"leader_changes_total" metric:"raft_leader_changes_total" help:"Times that a replica on this node learned of a new leader."`
 	Transfers     uint64 `json:"transfers_total" metric:"raft_transfers_total" help:"Leadership transfers that this node has started."`
 
-	ProposalsPending int    `json:"proposals_pending" metric:"raft_proposals_pending" help:"Writes proposed on this node without an outcome yet."`
-	Applied          uint64 `json:"proposals_applied_total" metric:"raft_proposals_total outcome=applied" help:"Writes proposed here by outcome: applied; refused: no effect; unknown: leadership was lost; early: only the leader has acknowledged it; busy: the queue was full."`
+	ProposalsPending int    `json:"proposals_pending" metric:"raft_proposals_pending" help:"Log entries proposed on this node without an outcome yet."`
+	Applied          uint64 `json:"proposals_applied_total" metric:"raft_proposals_total outcome=applied" help:"Log entries proposed here, each with one or more writes, by outcome: applied; refused: no effect; unknown: leadership was lost; early: only the leader has acknowledged it; busy: the queue was full."`
 	Refused          uint64 `json:"proposals_refused_total" metric:"raft_proposals_total outcome=refused"`
 	Unknown          uint64 `json:"proposals_unknown_total" metric:"raft_proposals_total outcome=unknown"`
 	Early            uint64 `json:"proposals_early_total" metric:"raft_proposals_total outcome=early"`

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Most of the cost of a short command is that of its request: the frame, the permit or log entry, the
+// Most of the cost of a short command is that of its request: the frame, the permit or proposal, the
 // stored reply. So consecutive commands of one scope form a bundle. That is one forward, with one
 // transaction as its request, which also keeps their order:
 //
@@ -162,6 +162,9 @@ func (c *Conn) Flush() {
 	}
 	clear(c.unsent)
 	c.unsent = c.unsent[:0]
+	if c.local != nil {
+		c.local.backend.Flush()
+	}
 }
 
 // sharedLimits are the errors of reads that have exceeded a limit together. Read only.

@@ -176,6 +176,7 @@ func (s *Session) Complete(waits ...any) {
 		s.receive(delivered.(*PendingReply))
 	}
 	s.Drain()
+	s.flushBackends() // a reply may have started further requests
 }
 
 // receive processes a delivered pending reply.

@@ -72,6 +72,9 @@ func (v *witness) Applies(
 	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
+	if command.IsShared(entry) {
+		v.w.happened("shared entry")
+	}
 	if g.ID() == 1 && sink != nil {
 		v.batches.coordinator = v.w.running()
 	}

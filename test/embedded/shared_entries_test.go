@@ -1,0 +1,165 @@
+package embedded
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+)
+
+// pipelineDepth writes need at most mostEntries. They need more than one if a proxy's window is still small,
+// or if they arrive in pieces.
+const pipelineDepth, mostEntries = 100, 10
+
+// countEntries returns the number of log entries that work causes in a cluster with one partition.
+func countEntries(t *testing.T, db *client.Client, work func()) int {
+	t.Helper()
+	index := func() int {
+		version, err := db.Put(t.Context(), "marker", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return int(version)
+	}
+	before := index()
+	work()
+	return index() - before - 1
+}
+
+func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		leader := leaderOf(t, cluster, "k")
+		for port, addr := range map[string]string{
+			"leader":        cluster.Addrs()[leader],
+			"follower":      cluster.Addrs()[(leader+1)%3],
+			"router":        inprocess.StartRouter(t, cluster.Addrs()).Addr(),
+			"Redis Cluster": cluster.RedisClusterAddrs()[leader],
+		} {
+			c := dialRESP3(t, addr)
+			c.ask("FLUSHALL")
+			c.expect("SET text x", "OK")
+			// N is the number of the write.
+			for _, write := range [][2]string{
+				{"RPUSH list N", "N"}, {"LPOP list", "N"}, {"SET kN N", "OK"}, {"SET kN 0 GET", "N"}, {"GETDEL kN", "0"},
+				{"INCR counter", "N"}, {"LTRIM list 0 N", "OK"}, {"INCR text", "ERR value is not an integer or out of range"},
+			} {
+				numbered := func(text string, n int) string {
+					return strings.NewReplacer(" N", fmt.Sprint(" ", n), "kN", fmt.Sprint("k", n)).Replace(" " + text)[1:]
+				}
+				entries := countEntries(t, db, func() {
+					var input []string
+					for n := 1; n <= pipelineDepth; n++ {
+						input = append(input, numbered(write[0], n))
+					}
+					c.expect(strings.Join(input, "\r\n"), numbered(write[1], 1))
+					for n := 2; n <= pipelineDepth; n++ {
+						c.next(numbered(write[1], n))
+					}
+				})
+				if entries > mostEntries {
+					t.Errorf("%s: %d entries for %d times %s", port, entries, pipelineDepth, write[0])
+				}
+			}
+		}
+	})
+}
+
+// sendFrames sends native requests at once, and returns their replies by ID.
+func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Response {
+	t.Helper()
+	c := dialPlain(t, addr)
+	output := (&wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeatureSessions}).Append(nil)
+	for i := range requests {
+		requests[i].ID = uint32(i)
+		output = requests[i].Append(output)
+	}
+	if _, err := c.Write(output); err != nil {
+		t.Fatal(err)
+	}
+	next := func(parse func([]byte) ([]byte, int, error)) []byte {
+		for input := []byte(nil); ; {
+			b, err := c.in.ReadByte()
+			input = append(input, b)
+			message, n, invalid := parse(input)
+			if err != nil || invalid != nil {
+				t.Fatal(err, invalid)
+			}
+			if n > 0 {
+				return message
+			}
+		}
+	}
+	next(wire.ParseHello)
+	replies := make([]wire.Response, len(requests))
+	for range requests {
+		var reply wire.Response
+		if err := reply.Decode(next(func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, 1<<20) })); err != nil {
+			t.Fatal(err)
+		}
+		replies[reply.ID] = reply
+	}
+	return replies
+}
+
+func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		addr := cluster.Addrs()[leaderOf(t, cluster, "k")]
+		const keys = pipelineDepth / 4
+		requests := make([]wire.Request, pipelineDepth)
+		for i := range requests {
+			r := &requests[i]
+			*r = wire.Request{Op: wire.OpIncrement, Flags: wire.FlagSession, Sequence: uint64(1 + i)}
+			binary.BigEndian.PutUint64(r.Session[:], uint64(time.Now().UnixMilli()))
+			r.Body = wire.AppendIncrement(nil, 0, fmt.Sprint("k", i%keys), 1, 0)
+		}
+		for _, attempt := range []string{"first", "repeated"} {
+			var replies []wire.Response
+			if entries := countEntries(t, db, func() { replies = sendFrames(t, addr, requests) }); entries > mostEntries {
+				t.Errorf("%s attempt: %d entries for %d writes", attempt, entries, pipelineDepth)
+			}
+			for i, reply := range replies {
+				if want := wire.AppendInt(nil, int64(1+i/keys)); reply.Status != wire.OK || string(reply.Body) != string(want) {
+					t.Errorf("%s attempt of write %d: %+v", attempt, i, reply)
+				}
+				if i >= keys && reply.Version <= replies[i-keys].Version {
+					t.Errorf("%s attempt of write %d: version %d after %d", attempt, i, reply.Version, replies[i-keys].Version)
+				}
+			}
+		}
+	})
+}
+
+func TestWatch_GetsEachWriteOfAPipelineAtTheRedisClusterPort(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		watch, err := db.Watch(t.Context(), "k")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := dialRESP3(t, cluster.RedisClusterAddrs()[leaderOf(t, cluster, "k")])
+		c.expect("INCR k\r\nINCR k\r\nINCR k", "1")
+		want := 1
+		for change, err := range watch.Changes(t.Context()) {
+			if err != nil || string(change.Value) != fmt.Sprint(want) {
+				t.Fatalf("%q, %v; want %d", change.Value, err, want)
+			}
+			if want++; want > 3 {
+				break
+			}
+		}
+	})
+}
