@@ -17,6 +17,7 @@ type readCounters struct {
 
 	byLevel                    [wire.Local + 1]atomic.Uint64
 	leaseHits, waited, revoked atomic.Uint64
+	atFollower                 atomic.Uint64
 }
 
 // ClusterStats returns the statistics, or nil if the node has no peer address.
@@ -51,6 +52,7 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 			s.Reads.ByLevel[level.Name()] += p.reads.byLevel[level].Load()
 		}
 		s.Reads.LeaseHits += p.reads.leaseHits.Load()
+		s.Reads.AtFollower += p.reads.atFollower.Load()
 		s.Reads.Waited += p.reads.waited.Load()
 		s.Reads.Withdrawn += p.reads.revoked.Load()
 		if ready {

@@ -88,9 +88,10 @@
 // cluster, the session first calls BeginRead for permission. If the result has Recheck set, it calls EndRead
 // after the lookup and before the reply:
 //
-//	linearizable   only the leader. The worker confirms with a majority that this node still
+//	linearizable   the leader. The worker confirms with a majority that this node still
 //	               leads (ReadIndex; one round for all waiting reads), and waits until
-//	               everything committed by then is applied
+//	               everything committed by then is applied. With wire.AtFollower also a follower,
+//	               which asks the leader (follower_reads.go)
 //	lease          only the leader, without waiting while its lease is valid; then EndRead
 //	               checks the lease again. Without a lease, like linearizable
 //	session        any replica that has applied the index which the client has seen
@@ -207,7 +208,7 @@
 //	positions, hold
 //	sideloads                         large collections that move between partitions
 //	worker*, requests, propose,       writes and reads in Raft groups, with package raftloop
-//	reads, readstate
+//	reads, readstate, follower_reads
 //	memory*, growth, evict*           the memory limit, and eviction
 //	client_memory*, watch             stored replies and watched keys
 //	lastcopy                          a new cluster from one node's data, after an emergency

@@ -96,6 +96,7 @@ func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
 	p.batch.update(p.group)
 	p.mu.Unlock()
 	p.reading.Start(st.Index, conf, replica.LogTime(stamp))
+	p.reading.shared.Now = g.now.Now
 	p.mode.Store(modeRaft)
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
@@ -112,6 +113,7 @@ func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
 		StampAt:     entryStampAt,
 		Locks:       &p.batch.PublishedLocks,
 		Commands:    p.commands,
+		Reads:       &p.reading.shared,
 		Batches:     true,
 		Timeline:    g.worker.n.timeline,
 		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -57,7 +58,7 @@ func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
 		return err
 	}
 	done := make(entryWaiter, 1)
-	if !n.worker.read(groupID(p.Number), last, false, done) {
+	if !n.worker.read(raftloop.Read{Group: groupID(p.Number), At: last, Waiter: done}) {
 		return wal.ErrClosed
 	}
 	return <-done // the worker always answers, also when it ends

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
@@ -276,7 +277,7 @@ func (s *membership) run(stop <-chan struct{}) {
 			s.worker.do(s.broadcastLeaders)
 			s.broadcastDamaged()
 			if !s.metaCurrent.Load() {
-				s.worker.read(0, 0, false, &metaReadWaiter{s.cluster})
+				s.worker.read(raftloop.Read{Waiter: &metaReadWaiter{s.cluster}})
 			}
 		}
 		if removed > 0 {

@@ -174,11 +174,8 @@ func (m *metaReplica) Advance(index, term uint64, conf *replica.Configuration) {
 	}
 }
 
-// Lease and Fresh do nothing, because reads of this state need no lease.
+// Lease does nothing, because reads of this state need no lease.
 func (m *metaReplica) Lease(int64) {}
-
-// Fresh does nothing, see Lease.
-func (m *metaReplica) Fresh(int64) {}
 
 // Fetch does nothing, because applying a command is fast anyway.
 func (m *metaReplica) Fetch([][]byte) {}

@@ -208,9 +208,6 @@ func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configurati
 // Lease sets the time until which reads on the leader need no ReadIndex round.
 func (m *partitionMachine) Lease(until int64) { m.p.reading.SetLease(until) }
 
-// Fresh sets the time at which the replica was last known to be complete.
-func (m *partitionMachine) Fresh(at int64) { m.p.reading.SetFresh(at) }
-
 // Refusal returns the error for the client.
 func (m *partitionMachine) Refusal(err error) error {
 	if errors.Is(err, replica.ErrUnknown) {

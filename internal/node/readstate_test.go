@@ -53,8 +53,8 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		{"one that has what the client has seen", func(r *readState) { r.Start(7, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
 		{"one that has not", func(r *readState) { r.Start(6, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
 		{"one of an unknown age", func(r *readState) { r.SetStatus(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
-		{"one that is fresh enough", func(r *readState) { r.SetStatus(followerStatus); r.SetFresh(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
-		{"one that is not", func(r *readState) { r.SetStatus(followerStatus); r.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
+		{"one that is fresh enough", func(r *readState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
+		{"one that is not", func(r *readState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
 	} {
 		var r readState
 		r.Init(atReadTime, c.unled)
@@ -107,7 +107,7 @@ func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 	r.Init(atReadTime, unled)
 	r.SetStatus(leaderStatus)
 	r.SetLease(2 * readTime)
-	r.SetFresh(readTime)
+	r.shared.SetFresh(readTime)
 	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
 		if n := testing.AllocsPerRun(100, func() {
 			_, g := r.Begin(level, noArg)

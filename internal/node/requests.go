@@ -143,8 +143,11 @@ func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint6
 	switch {
 	case answer == readNow && mode == modeRaft:
 		return g, nil
+	case g.AtFollower && mode == modeRaft:
+		r.readAtFollower(p, w)
+		return g, nil
 	case answer == readWait && mode == modeRaft:
-		if !r.worker.read(groupID(p.Number), g.mark, g.lease, w) {
+		if !r.worker.read(raftloop.Read{Group: groupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}) {
 			return ReadGrant{}, wal.ErrClosed
 		}
 		return g, nil

@@ -171,16 +171,15 @@ func (in *inbox) copy(entry []byte) []byte {
 	return in.chunk[start:len(in.chunk):len(in.chunk)]
 }
 
-// read queues a read. It waits for a read round, which also begins a lease if lease is set, or until the
-// entry at index at is applied.
-func (w *worker) read(group uint32, at uint64, lease bool, waiter ReadWaiter) bool {
+// read queues a read.
+func (w *worker) read(r raftloop.Read) bool {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
 		return false
 	}
-	w.in.Reads = append(w.in.Reads, raftloop.Read{Group: group, At: at, Lease: lease, Waiter: waiter})
-	notify := !w.in.notified && !(w.roundPending && at == 0 && !lease)
+	w.in.Reads = append(w.in.Reads, r)
+	notify := !w.in.notified && !(w.roundPending && r.At == 0 && !r.Lease)
 	w.in.notified = w.in.notified || notify
 	w.mu.Unlock()
 	if notify {

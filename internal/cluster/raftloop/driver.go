@@ -98,12 +98,14 @@ type Proposal struct {
 }
 
 // Read is a request to read. At is the index that must be applied. If At is 0, a ReadIndex round must
-// confirm the leader; with Lease, the round also begins a lease.
+// confirm the leader; with Lease, the round also begins a lease. AtFollower asks the leader for the index
+// instead: see replica.Host.ReadAtFollower.
 type Read struct {
-	Group  uint32
-	At     uint64
-	Lease  bool
-	Waiter replica.ReadWaiter
+	Group      uint32
+	At         uint64
+	Lease      bool
+	AtFollower bool
+	Waiter     replica.ReadWaiter
 }
 
 // Clear empties the inbox.
@@ -306,9 +308,12 @@ func (d *Driver) receive(in *Inbox) {
 	for i := range in.Reads {
 		r := &in.Reads[i]
 		ok := false
-		if r.At == 0 {
+		switch {
+		case r.AtFollower:
+			ok = d.host.ReadAtFollower(r.Group, r.Waiter)
+		case r.At == 0:
 			ok = d.host.Read(r.Group, r.Waiter, r.Lease)
-		} else {
+		default:
 			ok = d.host.ReadAt(r.Group, r.At, r.Waiter)
 		}
 		if !ok {

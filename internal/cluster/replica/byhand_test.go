@@ -47,7 +47,6 @@ func (b *byHand) Lease(until int64) {
 		b.lease = until
 	}
 }
-func (b *byHand) Fresh(int64)             {}
 func (b *byHand) Fetch(entries [][]byte)  { b.fetched = append(b.fetched, len(entries)) }
 func (b *byHand) Refusal(err error) error { return err }
 

@@ -77,7 +77,8 @@
 //     applied, or "unknown".
 //   - A linearizable read is executed only if two conditions are met. After the read arrived, a majority has
 //     confirmed that it follows this leader in this term (rounds.go, docs/decisions/0020). And everything
-//     that was committed by then is applied.
+//     that was committed by then is applied. At a follower, that majority may be the follower and its
+//     leader (follower_reads.go, docs/decisions/0091).
 //   - A lease ends before a leadership transfer begins. Its time counts from before the messages that confirm
 //     it were sent. After a start, a replica gives no vote for one election timeout.
 //   - Replicas that have applied the same entries have the same state, with the same encoding.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -66,10 +67,8 @@ type Machine interface {
 	// Advance is called for an entry that changes no data. conf is the new configuration if the entry has
 	// changed it, otherwise nil.
 	Advance(index, term uint64, conf *Configuration)
-	// Lease sets the end of the leader lease, in ms of the host's clock; 0: no lease. Fresh sets the time
-	// at which the applied state was last known to be complete.
+	// Lease sets the end of the leader lease, in ms of the host's clock; 0: no lease.
 	Lease(until int64)
-	Fresh(at int64)
 	// Refusal converts ErrNotLeader, ErrUnknown, ErrTimeout, ErrMoved or ErrLocked into the error for the client.
 	Refusal(err error) error
 }
@@ -187,6 +186,8 @@ type RaftConfig struct {
 	// Both are nil in other groups.
 	Locks    *PublishedLocks
 	Commands *command.Table
+	// Reads is shared with the readers of the Machine; it may be nil.
+	Reads *SharedReadState
 	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
 	// Machine.
 	Forward bool
@@ -206,6 +207,7 @@ type RaftConfig struct {
 }
 
 func newRaft(h *Host, c RaftConfig) (*Raft, error) {
+	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
 	r := &Raft{
 		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm, stamp: c.Stamp,
 		cut:  math.MaxUint64,
@@ -389,6 +391,7 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 	switch {
 	case m.Term != nil:
 		r.commit = m.GetCommit()
+		r.c.Reads.Commit.Store(r.commit)
 		r.hardState(HardState{
 			Replica: r.c.Hard.Replica,
 			Term:    m.GetTerm(),

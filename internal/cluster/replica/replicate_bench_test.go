@@ -79,7 +79,6 @@ func (benchMachine) Apply(uint64, uint64, []byte, command.Sink) error { return n
 func (benchMachine) Fetch([][]byte)                                   {}
 func (benchMachine) Advance(uint64, uint64, *Configuration)           {}
 func (benchMachine) Lease(int64)                                      {}
-func (benchMachine) Fresh(int64)                                      {}
 func (benchMachine) Refusal(err error) error                          { return err }
 
 func newReplicated(b *testing.B, groups int) *replicated {

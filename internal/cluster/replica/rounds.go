@@ -26,9 +26,10 @@ import (
 // A round does not extend the leader lease: the voters do not promise to wait for an election timeout. A
 // read that needs a new lease uses Raft's heartbeats, see Host.Read.
 //
-// docs/decisions/0020 has the full argument.
+// docs/decisions/0020 has the full argument. The same rounds carry the questions of followers to their
+// leaders (follower_reads.go).
 
-// Round is a leader's question to another node, or the answer.
+// Round is a question to another node, or the answer.
 type Round struct {
 	Seq    uint64
 	Answer bool
@@ -40,16 +41,21 @@ type Round struct {
 type roundEntry struct {
 	group          uint32
 	to, from, term uint64
+	// These are 0 unless a follower asks. In its question, index is the end of its log. In the answer, they
+	// are the leader's commit index and its clock, or 0 for a refusal.
+	index uint64
+	time  int64
 }
 
 // A frame between nodes may hold rounds among the messages of groups:
 //
-//	length u32, little-endian | 0 | type u8: 254 question, 255 answer | sequence | entries: group | to | from | term
+//	length u32, little-endian | 0 | type u8: 252 question, 253 answer | sequence
+//	| entries: group | to | from | term | index | time
 //
 // Numbers are uvarints.
 const (
-	typeQuestion = 254
-	typeAnswer   = 255
+	typeQuestion = 252
+	typeAnswer   = 253
 	roundHead    = 2
 )
 
@@ -70,11 +76,15 @@ func (e *roundEntry) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(e.group))
 	dst = binary.AppendUvarint(dst, e.to)
 	dst = binary.AppendUvarint(dst, e.from)
-	return binary.AppendUvarint(dst, e.term)
+	dst = binary.AppendUvarint(dst, e.term)
+	dst = binary.AppendUvarint(dst, e.index)
+	return binary.AppendUvarint(dst, uint64(e.time))
 }
 
 // isRound reports whether an encoded message is a round.
-func isRound(b []byte) bool { return len(b) >= roundHead && b[0] == 0 && b[1] >= typeQuestion }
+func isRound(b []byte) bool {
+	return len(b) >= roundHead && b[0] == 0 && (b[1] == typeQuestion || b[1] == typeAnswer)
+}
 
 // decodeRound decodes a round. The result points into b.
 func decodeRound(b []byte) (*Round, error) {
@@ -93,6 +103,8 @@ func decodeRound(b []byte) (*Round, error) {
 func (d *decoder) roundEntry() roundEntry {
 	group := d.Number()
 	e := roundEntry{group: uint32(group), to: d.Number(), from: d.Number(), term: d.Number()}
+	e.index = d.Number()
+	e.time = int64(d.Number())
 	if group > 1<<32-1 {
 		d.Fail()
 	}
@@ -106,25 +118,21 @@ type rounds struct {
 	answered      bool  // at least one node has answered the newest round, or no node was asked
 	asking        []*Raft
 	peers         []peer
-	askedAll      uint64       // newest round in which all voters were asked
-	allAt         int64        // start time of that round
-	ranked        int          // how many nodes have answered that round
-	confirmations []byte       // buffer for an answer
-	answers       []nodeAnswer // answers to send in the next Work
-	encoded       []byte       // encoded answers
+	askedAll      uint64 // newest round in which all voters were asked
+	allAt         int64  // start time of that round
+	ranked        int    // how many nodes have answered that round
+	confirmations []byte // buffer for an answer
 }
 
-// peer is another node that gets questions.
+// peer is another node that gets questions or answers.
 type peer struct {
 	node    ring.NodeID
 	entries []byte // entries of the question in the new round
 	rank    int    // position among the answers to round askedAll; 0: no answer
-}
-
-// nodeAnswer is an answer to a node. It ends at offset end of rounds.encoded.
-type nodeAnswer struct {
-	node ring.NodeID
-	end  int
+	answers []byte // to send in the next Work
+	// waits is set if the node has asked as a follower. Its reads wait for entries, so it gets them with
+	// the answers, even if it is the spare.
+	waits bool
 }
 
 // joinNextRound adds the group to the next round.
@@ -162,6 +170,7 @@ func (h *Host) beginRound(fx *Effects) {
 	for i, r := range q.asking {
 		q.asking[i] = nil
 		r.reads.asking = false
+		r.askLeader()
 		if len(r.reads.unassigned)+len(r.reads.asked) == 0 {
 			continue
 		}
@@ -195,7 +204,7 @@ func (r *Raft) addQuestions() {
 			continue
 		}
 		if p := q.peer(v.node); last == 0 || p.rank != 0 && p.rank <= last {
-			e := roundEntry{r.c.Group, v.id, r.c.Hard.Replica, r.term}
+			e := roundEntry{group: r.c.Group, to: v.id, from: r.c.Hard.Replica, term: r.term}
 			p.entries = e.append(p.entries)
 		}
 	}
@@ -208,9 +217,7 @@ func (q *rounds) lastRank(r *Raft) int {
 	if r.conf.Joint() || q.newest == q.askedAll {
 		return 0
 	}
-	var ranks []int
-	var few [8]int
-	ranks = few[:0]
+	ranks := make([]int, 0, 8)
 	for _, v := range r.conf.nodes {
 		if rank := q.peer(v.node).rank; rank != 0 && v.id != r.c.Hard.Replica && r.conf.votes(v.id) {
 			ranks = append(ranks, rank)
@@ -243,11 +250,11 @@ func (c *Configuration) votes(id uint64) bool {
 	return slices.Contains(c.Voters, id) || slices.Contains(c.Outgoing, id)
 }
 
-// maxAnswers limits the memory of answers that wait for the next Work. keepAnswers is how much of that
+// maxAnswers limits the answers to a node that wait for the next Work. keepAnswers is how much of their
 // memory is kept for later.
 const (
-	maxAnswers  = 16 << 20
-	keepAnswers = 1 << 20
+	maxAnswers  = 4 << 20
+	keepAnswers = 64 << 10
 )
 
 // receiveRound processes a question or an answer from another node.
@@ -257,20 +264,27 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		return
 	}
 	q := &h.rounds
-	if len(q.encoded) > maxAnswers {
+	p := q.peer(from)
+	if len(p.answers) > maxAnswers {
 		return
 	}
 	yes := q.confirmations[:0]
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		if r := h.rafts[e.group]; r != nil && r.c.Hard.Replica == e.to && r.term == e.term && r.lead == e.from {
-			e.to, e.from = e.from, e.to
-			yes = e.append(yes)
+		switch r := h.rafts[e.group]; {
+		case r == nil || r.c.Hard.Replica != e.to:
+			continue
+		case e.index != 0:
+			e.index, e.time = r.answerFollower(&e)
+			p.waits = true
+		case r.term != e.term || r.lead != e.from:
+			continue
 		}
+		e.to, e.from = e.from, e.to
+		yes = e.append(yes)
 	}
 	q.confirmations = yes
-	q.encoded = appendRound(q.encoded, m.Seq, true, yes)
-	q.answers = append(q.answers, nodeAnswer{from, len(q.encoded)})
+	p.answers = appendRound(p.answers, m.Seq, true, yes)
 }
 
 // receiveAnswer counts the answer of a node for each group in it.
@@ -286,29 +300,33 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	}
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		r := h.rafts[e.group]
-		if r == nil || r.role != raft.StateLeader || r.c.Hard.Replica != e.to ||
-			r.term != e.term || !r.conf.votes(e.from) {
-			continue
+		switch r := h.rafts[e.group]; {
+		case r == nil || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from):
+		case r.role == raft.StateLeader:
+			r.reads.answer(e.from, m.Seq)
+			r.completeRounds()
+		case r.lead == e.from:
+			r.leaderAnswered(m.Seq, &e)
 		}
-		r.reads.answer(e.from, m.Seq)
-		r.completeRounds()
 	}
 }
 
 // sendAnswers adds the waiting answers to the outgoing messages.
 func (h *Host) sendAnswers(fx *Effects) {
 	q := &h.rounds
-	start := 0
-	for _, a := range q.answers {
-		fx.put(a.node, append(fx.out(a.node), q.encoded[start:a.end]...))
-		start = a.end
-	}
-	q.answers, q.encoded = q.answers[:0], q.encoded[:0]
-	if cap(q.encoded) > keepAnswers {
-		q.answers = nil
-		q.encoded = nil
-		q.confirmations = nil
+	for i := range q.peers {
+		p := &q.peers[i]
+		if len(p.answers) == 0 {
+			continue
+		}
+		if p.waits {
+			h.spare.release(p.node, h.now, fx)
+		}
+		fx.put(p.node, append(fx.out(p.node), p.answers...))
+		p.answers, p.waits = p.answers[:0], false
+		if cap(p.answers) > keepAnswers {
+			p.answers, q.confirmations = nil, nil
+		}
 	}
 }
 

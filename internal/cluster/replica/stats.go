@@ -52,7 +52,7 @@ func (r *Raft) addStats(s *stats.Raft) {
 	s.LogMemoryBytes += r.log.bytes
 	s.QueueBytes += r.queueBytes
 	s.ProposalsPending += len(r.queue) + r.stepped.len() + r.pending.len()
-	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting)
+	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
 	for i := range r.reads.rounds {
 		s.ReadsPending += len(r.reads.rounds[i].readers)
 	}

@@ -134,10 +134,11 @@ type Raft struct {
 
 // Reads counts reads in a cluster. They need permission through ReadIndex or a lease.
 type Reads struct {
-	ByLevel   map[string]uint64 `json:"by_level_total" metric:"reads_total level" help:"Reads in a cluster, by requested consistency level."`
-	LeaseHits uint64            `json:"lease_hits_total"`
-	Waited    uint64            `json:"waited_total" metric:"reads_waited_total" help:"Reads that had to wait for a ReadIndex round or for a log entry."`
-	Withdrawn uint64            `json:"withdrawn_total" metric:"reads_withdrawn_total" help:"Reads whose lease ended before the value could be returned."`
+	ByLevel    map[string]uint64 `json:"by_level_total" metric:"reads_total level" help:"Reads in a cluster, by requested consistency level."`
+	LeaseHits  uint64            `json:"lease_hits_total"`
+	Waited     uint64            `json:"waited_total" metric:"reads_waited_total" help:"Reads that had to wait for a ReadIndex round or for a log entry."`
+	AtFollower uint64            `json:"at_follower_total" metric:"reads_at_follower_total" help:"Linearizable reads that this node has answered as a follower. Consecutive reads of a pipeline count once."`
+	Withdrawn  uint64            `json:"withdrawn_total" metric:"reads_withdrawn_total" help:"Reads whose lease ended before the value could be returned."`
 }
 
 // Transfers counts snapshots between nodes.

@@ -255,6 +255,9 @@ const (
 	Local              Consistency = 5
 )
 
+// AtFollower is an argument of Linearizable that only a node's own proxy may use: it lets a follower answer.
+const AtFollower = 1<<64 - 1
+
 // levels has the names of the consistency levels in settings and commands. Read only.
 var levels = [...]string{"default", "linearizable", "lease", "session", "bounded", "local"}
 

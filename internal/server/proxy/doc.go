@@ -15,6 +15,7 @@
 //	Conn.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ Conn.post ─▶ Conn.receive
 //	                       └─▶ worker, Client.Forward: retries ─────────────┘
 //
+// A plain read also goes to the engine of a follower (docs/decisions/0091).
 // Workers take the requests whose first attempt has failed, native requests, and requests without keys.
 //
 // # Order

@@ -14,6 +14,9 @@ import (
 // If this node leads the partition, an attempt goes to its engine as a function call. The engine gets the
 // same request as over the network, with its idempotency key and its predecessor. So the next attempt may
 // go to any node.
+//
+// The first attempt of a plain read also goes to the engine if this node is a follower. The engine refuses it
+// if the follower lags, and the next attempt goes to the leader (docs/decisions/0091).
 
 // localEngine executes the attempts of one connection. It is the request.Client of its backend, and
 // keeps the engine's replies from the client until the proxy has accepted them.
@@ -60,8 +63,15 @@ func (p *part) isForThisNode() bool {
 	case p.forward.spans && len(p.forward.parts) == 1:
 		return own.InCluster()
 	default:
-		return own.Leads(p.partition)
+		return own.Leads(p.partition) || p.suitsFollower() && own.Follows(p.partition)
 	}
+}
+
+// suitsFollower reports whether the part only reads keys that it names, in one partition. The Go client
+// chooses a replica for the weak levels. WATCH has another flag, because only the leader issues its tickets.
+func (p *part) suitsFollower() bool {
+	f := p.forward
+	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.scope >= 0 && f.level <= wire.Lease
 }
 
 // executeHere is Client.Send for a part that isForThisNode.
@@ -92,7 +102,10 @@ func (e *localEngine) execute(p *part) (pending bool) {
 	r.Now = c.nowMs
 	r.Clustered = true
 	r.HasTicket = c.blocked != nil && c.blocked.local != nil
-	if p.req.Flags&wire.FlagConsistency != 0 {
+	switch {
+	case p.suitsFollower() && !c.own.Leads(p.partition):
+		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower
+	case p.req.Flags&wire.FlagConsistency != 0:
 		r.Level, r.LevelArg = p.req.Consistency, p.req.ConsistencyArg
 	}
 	if err == nil && request.IsEnvelope(cmd.Spec) {

@@ -28,6 +28,9 @@ func (m *Memory) CountUses(on bool, newAge int) {
 	}
 }
 
+// CountsUses reports whether a read of an entry makes its eviction less likely.
+func (m *Memory) CountsUses() bool { return m.counting.Load() }
+
 // newGeneration returns the generation for a new entry.
 func (s *shard) newGeneration() uint8 {
 	if s.mem.counting.Load() {

@@ -83,6 +83,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.UnnamedPredecessor: small + "-faults links -features pipelines",
 	mutant.ResentAsNew:        small + "-faults links -features pipelines",
 	mutant.SentAfterFailure:   small + "-faults links -features pipelines",
+	mutant.FollowerReadsEarly: small + "-faults links -features serial",
 	mutant.OrderByKey:         small + "-faults none -features pipelines",
 	mutant.OrphanWrite:        small + "-faults links -features pipelines",
 	mutant.OrphanScript:       small + "-faults links -features pipelines",

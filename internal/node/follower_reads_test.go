@@ -1,0 +1,83 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The worker of this test never runs, like one that waits for its disk.
+func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, p := time.Now(), new(Partition)
+		w := &worker{clock: func() time.Duration { return time.Since(began) }}
+		c := &cluster{worker: w}
+		c.partitions = []*Partition{p}
+		c.leaders.init(2)
+		c.meta = new(metaReplica)
+		n := &Node{clusterParts: clusterParts{worker: w, requests: &raftRequests{cluster: c}}}
+		n.memory = new(store.Memory)
+		p.mode.Store(modeRaft)
+		p.reading.Init(w.nowMs, led)
+		p.reading.SetStatus(followerStatus)
+
+		answer := make(entryWaiter, 2)
+		grant, err := n.BeginRead(p, wire.Linearizable, wire.AtFollower, answer)
+		if err != nil || !grant.Wait || !grant.AtFollower || !n.Follows(p) {
+			t.Fatalf("%+v, %v", grant, err)
+		}
+		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
+			t.Fatalf("after %v: %v", time.Since(began), err)
+		}
+		time.Sleep(time.Hour)
+		if n.Follows(p) {
+			t.Error("further reads would pile up at the worker")
+		}
+		w.in.Reads[0].Waiter.Done()
+		if len(answer) > 0 || n.Follows(p) {
+			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), n.Follows(p))
+		}
+		time.Sleep(followerPauseMs * time.Millisecond)
+		if !n.Follows(p) {
+			t.Error("the follower never tries again")
+		}
+	})
+}
+
+func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
+	const leader = 1_000_000
+	for logTime, want := range map[replica.LogTime]int64{
+		leader - 5:                       leader,
+		leader + 5:                       leader + 5,
+		leader + monoclock.Tolerance + 1: leader,
+	} {
+		var p Partition
+		p.reading.shared.LeaderTime.Store(leader)
+		p.reading.EndApply(logTime)
+		if got := p.LeaderTime(); got != want {
+			t.Errorf("with the log time %d: %d, want %d", logTime, got, want)
+		}
+	}
+}
+
+// A follower may apply an entry, and show it, before its leader has applied it.
+func TestLease_ReadWaitsForEntriesThatAreCommitted(t *testing.T) {
+	var r readState
+	r.Init(atReadTime, unled)
+	r.SetStatus(leaderStatus)
+	r.SetLease(2 * readTime)
+	r.SetApplied(6)
+	r.shared.Commit.Store(7)
+	if answer, g := r.Begin(wire.Lease, noArg); answer != readWait || g.mark != 7 {
+		t.Errorf("before the entry is applied: %d, %+v", answer, g)
+	}
+	r.SetApplied(7)
+	if answer, g := r.Begin(wire.Lease, noArg); answer != readNow {
+		t.Errorf("afterwards: %d, %+v", answer, g)
+	}
+}

@@ -1,0 +1,167 @@
+package embedded
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
+	for _, node := range nodes {
+		n += node.Facts().Cluster.Reads.AtFollower
+	}
+	return n
+}
+
+// followerOfOnly returns the index of a node that does not lead the only partition.
+func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
+	for i, addr := range cluster.RedisClusterAddrs() {
+		if reply, _ := dialPlain(t, addr).ask("GET k"); strings.HasPrefix(reply, "-MOVED") {
+			return i
+		}
+	}
+	t.Fatal("no node answers MOVED")
+	return 0
+}
+
+func (c *plainClient) expect(command, want string) {
+	c.t.Helper()
+	if reply, _ := c.ask(command); reply != want {
+		c.t.Fatalf("%s: %s, want %s", command, reply, want)
+	}
+}
+
+func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		nodes, written := cluster.Nodes(), 0
+		// Each key is read at all nodes, so at least once at a follower.
+		readEverywhere := func() error {
+			const keys = 8
+			before := readsAtFollowers(nodes...)
+			for i := range keys {
+				written++
+				dialPlain(t, nodes[0].Addr()).expect(fmt.Sprintf("MSET key%d %d other %[2]d", i, written), "+OK")
+				for _, node := range nodes {
+					dialPlain(t, node.Addr()).expect(fmt.Sprint("GET key", i), fmt.Sprint(written))
+				}
+			}
+			if got, want := readsAtFollowers(nodes...)-before, uint64(keys*(len(nodes)-1)); got != want {
+				return fmt.Errorf("followers have answered %d reads, want %d", got, want)
+			}
+			return nil
+		}
+		suite.EventuallySucceeds(t, readEverywhere)
+
+		suite.EventuallySucceeds(t, func() error {
+			_, err := db.Admin(t.Context(), []byte(`{"op":"split","partition":1}`))
+			return err
+		})
+		suite.EventuallySucceeds(t, readEverywhere)
+		awaitPartitions(t, db, 3)
+		suite.EventuallySucceeds(t, readEverywhere)
+
+		if err := cluster.Stop(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		nodes = nodes[1:]
+		suite.EventuallySucceeds(t, readEverywhere)
+	})
+}
+
+func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
+		began := time.Now()
+		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+			cfg.Partitions = 1
+			cfg.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
+				offset := offsets[filepath.Base(o.Dir)]
+				o.Clock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+				o.Elapsed = func() time.Duration { return time.Since(began) }
+			}}
+		})
+		i := followerOfOnly(t, cluster)
+		follower, offset := cluster.Nodes()[i], offsets[fmt.Sprint("node", i+1)]
+		c := dialPlain(t, follower.Addr())
+		c.expect("SET k v EX 100", "+OK")
+		c.expect("HSET h f v", ":1")
+		c.ask("HEXPIRE h 100 FIELDS 1 f")
+
+		offset.Store(int64(time.Hour))
+		c.expect("GET k", "v")
+		c.expect("TTL k", ":100")
+		c.expect("HGET h f", "v")
+
+		offset.Store(0)
+		c.expect("SET k v PX 20", "+OK")
+		offset.Store(int64(-time.Hour))
+		time.Sleep(20 * time.Millisecond)
+		c.expect("GET k", "$-1")
+		if n := readsAtFollowers(follower); n != 4 {
+			t.Errorf("the follower has answered %d reads, want 4", n)
+		}
+	})
+}
+
+func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		follower := cluster.Nodes()[followerOfOnly(t, cluster)]
+		c := dialPlain(t, follower.Addr())
+		c.expect("SET k v", "+OK")
+		for _, step := range []struct {
+			commands   string
+			atFollower uint64
+		}{
+			{"GET k", 1},
+			{"WATCH k; UNWATCH", 0},
+			{"CONFIG SET maxmemory-policy allkeys-lru; GET k", 0},
+			{"CONFIG SET maxmemory-policy allkeys-lfu; GET k", 0},
+			{"CONFIG SET maxmemory-policy volatile-ttl; GET k", 1},
+			{"CONFIG SET notify-keyspace-events Em; GET k", 0},
+			{"CONFIG SET notify-keyspace-events KEA; GET k", 1},
+			{"VEGA CONSISTENCY lease; GET k", 1},
+		} {
+			before := readsAtFollowers(follower)
+			for command := range strings.SplitSeq(step.commands, "; ") {
+				if reply, _ := c.ask(command); reply != "+OK" && reply != "v" {
+					t.Fatalf("%s: %s", command, reply)
+				}
+			}
+			if n := readsAtFollowers(follower) - before; n != step.atFollower {
+				t.Errorf("%s: the follower has answered %d reads, want %d", step.commands, n, step.atFollower)
+			}
+		}
+	})
+}
+
+func TestFollowerRead_IsForwardedAmongFiveVoters(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 5, func(c *vegadb.Config) { c.Partitions, c.Replicas = 1, 5 })
+		for i, node := range cluster.Nodes() {
+			c := dialPlain(t, node.Addr())
+			c.expect(fmt.Sprint("SET k ", i), "+OK")
+			c.expect("GET k", fmt.Sprint(i))
+		}
+		if n := readsAtFollowers(cluster.Nodes()...); n != 0 {
+			t.Errorf("followers have answered %d reads", n)
+		}
+	})
+}
