@@ -88,8 +88,8 @@ func (c *Call) MayGrow(bytes int) bool {
 }
 
 // MayExtend is MayGrow for a string that gets at least this length.
-func (c *Call) MayExtend(value []byte, length int64) bool {
-	return c.MayGrow(max(int(length)-len(value), 0))
+func (c *Call) MayExtend(value store.Blob, length int64) bool {
+	return c.MayGrow(max(int(length)-value.Len(), 0))
 }
 
 // MayBorrow counts scratch memory that the command wants to allocate. A write may also use the
@@ -131,7 +131,7 @@ func (c *Call) MayCopy(e *store.Entry) bool {
 // EachSize calls f with the size of a string, or of each element of a collection, until f returns false.
 func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 	if store.IsBlob(e.Kind) {
-		return f(len(e.Value))
+		return f(e.Blob().Len())
 	}
 	var all store.Collection
 	all.View(e)

@@ -63,6 +63,6 @@ func oldValueOf(e *store.Entry) oldValue {
 // string with this expiry. Example: SET does that, and INCRBYFLOAT does not.
 func (c *Call) NotifyOverwrite(key []byte, expireAt int64) {
 	if c.observer != nil && !Expired(expireAt, c.Now) {
-		remarksOn(c, key).overwritten(oldValueOf(c.Entry(key)), KindString)
+		remarksOn(c, key).overwritten(oldValueOf(c.Peek(key)), KindString)
 	}
 }

@@ -13,7 +13,8 @@ import (
 //
 // A type is a blob or a collection, by its Kind (see store.IsBlob). A blob is one run of bytes, which
 // commands read with Call.Blob and change with Call.PutBlob and Call.EditBlob. The log, snapshots and
-// Raft treat it like a string.
+// Raft treat it like a string. Through these methods and store.Collection, a command costs only as much as
+// the parts that it uses, also in a script. Only Call.Entry and Call.String may copy a whole value.
 type Type struct {
 	// Kind is the number of the type in logs and snapshots, so it never changes.
 	Kind uint8

@@ -43,8 +43,8 @@ type longRead struct {
 	reader
 	conn       *Conn
 	entries    map[string]*store.Pinned // of the keys that exist
-	charged    int                      // bytes for the entries
-	replyBytes int                      // charged by chargeReply
+	charged    int                      // bytes for the entries, the copies of their blobs, and the replies
+	replyBytes int                      // the part of charged for the replies
 	stepsLeft  int                      // until it waits for its next turn
 	turn       chan struct{}            // where it has a place: Engine.longReads, Engine.longTurns or nil
 	began      time.Time
@@ -67,7 +67,7 @@ func (c *Conn) pin(r *request.Request, home *node.Partition) (*longRead, *node.P
 		if l.entries[string(key)] != nil || !rd.lookUp(at, key, e) {
 			continue
 		}
-		pinned := at.Partition.Table.Pin(e)
+		pinned := at.Stripe().Pin(e, l.take)
 		l.entries[string(key)] = pinned
 		bytes += pinnedKeyBytes + len(key) + pinned.Copied
 		if bytes-l.charged < pinChargeBytes {
@@ -115,15 +115,20 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 // chargeReply pays for the replies that a transaction has so far, or stops it. A command pays only while
 // it runs, and any number of long reads may wait with half a reply.
 func (l *longRead) chargeReply() {
-	unpaid := cap(l.out.W.Buf) - l.replyBytes
-	switch {
-	case unpaid < pinChargeBytes:
-	case l.account.Take(unpaid):
+	if unpaid := cap(l.out.W.Buf) - l.replyBytes; unpaid >= pinChargeBytes && l.take(unpaid) {
 		l.replyBytes += unpaid
-	default:
+	}
+}
+
+// take pays for memory until the end of the read, or stops the read.
+func (l *longRead) take(bytes int) bool {
+	if !l.account.Take(bytes) {
 		l.out.Err = command.ErrBufferLimit
 		l.stopped = true
+		return false
 	}
+	l.charged += bytes
+	return true
 }
 
 // MayContinue implements command.Checkpoint.
@@ -171,7 +176,7 @@ func (l *longRead) release() {
 		pinned.Release()
 	}
 	l.entries = nil
-	l.account.Give(l.charged + l.replyBytes)
+	l.account.Give(l.charged)
 }
 
 // Resume implements request.Step. It wakes all waiting reads, because any of them may end without a start.

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// A single node copies whole strings, so it is the model.
+// A single node runs most of these scripts in place, so it is the model.
 func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -28,6 +28,8 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 		func() string { return fmt.Sprintf("'SETRANGE', k, %d, 'abcdefgh'", place()+506) },
 		func() string { at := place(); return fmt.Sprintf("'GETRANGE', k, %d, %d", at-600, at+3) },
 		func() string { return "'GETRANGE', k, -700, -1" },
+		func() string { return fmt.Sprintf("'BITCOUNT', k, %d, %d, 'BIT'", 8*place()+3, 8*place()+5) },
+		func() string { return fmt.Sprintf("'BITPOS', k, %d, %d, -1, 'BIT'", rng.IntN(2), 8*place()-1) },
 		func() string { return "'APPEND', k, 'tail'" },
 		func() string { return "'STRLEN', k" },
 		func() string { return "'EXPIRE', k, 100" },
@@ -69,7 +71,8 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 	if got := c.send(asRequest("EVAL", script, "1", "bits")); got != ":1\r\n" {
 		t.Errorf("a string that is larger than buffer-limit: got %q", got)
 	}
-	if got := c.send(asRequest("EVAL", "return redis.call('BITCOUNT', KEYS[1])", "1", "bits")); got[0] != '-' {
+	const whole = "redis.call('SETBIT', KEYS[1], 7, 1) return redis.pcall('DIGEST', KEYS[1])"
+	if got := c.send(asRequest("EVAL", whole, "1", "bits")); !strings.Contains(got, "buffer-limit") {
 		t.Errorf("the whole string is copied without a charge: got %q", got)
 	}
 }

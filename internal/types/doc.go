@@ -18,5 +18,7 @@
 // Make a folder with a function that returns a command.Type. Outside it, these change: the list in
 // all.go, the kinds in package store (all eight are in use: see docs/decisions/0052), the version of
 // the peer protocol in package transport, and the list of modules in package rdb. The log, snapshots,
-// backups and the console need no change. Folder bloom is the example of a blob, json of a collection.
+// backups and the console need no change. TestSmallChange in test/embedded demands a row for the new
+// type, and checks that no request copies a value to use a small part.
+// Folder bloom is the example of a blob, json of a collection.
 package types

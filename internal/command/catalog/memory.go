@@ -58,7 +58,7 @@ func doMemoryUsage(c *command.Call) {
 		samples = n
 	}
 	key := c.Args[2]
-	e := c.Entry(key)
+	e := c.Peek(key)
 	if e == nil {
 		c.W.Null()
 		return

@@ -1,7 +1,6 @@
 package optimistic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -178,7 +177,7 @@ func (b *batch) takeSnapshotForReader() error {
 	}
 	defer b.releaseKeys()
 	for key := range b.keys.Names {
-		if err := cmp.Or(ws.copy([]byte(key)), ws.fill([]byte(key), request.Command{})); err != nil {
+		if err := ws.copy([]byte(key)); err != nil {
 			return err
 		}
 	}

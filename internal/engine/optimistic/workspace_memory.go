@@ -38,6 +38,7 @@ type jobMemory struct {
 	charged    int // the part of the account that covers bytes and earlier
 	copies     int // the size of the table of copies that bytes includes
 	grown      int // the part of copies that writes have added
+	borrowed   int // the part of bytes that only the present command uses
 
 	// Of the running script.
 	control *script.Control // nil: none is running
@@ -80,6 +81,7 @@ func (m *jobMemory) reset(inFlight int) {
 	}
 	m.bytes = 0
 	m.grown = 0
+	m.borrowed = 0
 	m.earlier = inFlight
 }
 
@@ -122,6 +124,20 @@ func (ws *workspace) charge(n int) error {
 		ws.abort(err)
 	}
 	return err
+}
+
+// borrow is charge for bytes that stay only until endCommand. It is store.Options.Admit for the copies.
+func (ws *workspace) borrow(n int) bool {
+	if ws.charge(n) != nil {
+		return false
+	}
+	ws.memory.borrowed += n
+	return true
+}
+
+func (m *jobMemory) endCommand() {
+	m.bytes -= m.borrowed
+	m.borrowed = 0
 }
 
 // abort ends the present job without a write, also if a script catches the error.

@@ -17,7 +17,7 @@ import (
 )
 
 // A large value stays at its leader, and the commands travel: RPUSH on a list of a million elements costs
-// one round trip. The leader executes each command on copies, which share the nodes of the originals. It
+// one round trip. The leader executes each command on copies, which share their memory with the originals. It
 // keeps nothing, so each request repeats the earlier writes of the attempt.
 
 // Command is a command for View.Execute.
@@ -289,11 +289,7 @@ func (x *execution) copyOriginal(p *node.Partition, key []byte, version uint64) 
 	if !at.Stripe().Find(at.Hash, key, &e) || e.Version != version {
 		return false
 	}
-	h := x.copies.Hash(key)
-	own := x.copies.Stripe(h)
-	own.Lock()
-	defer own.Unlock()
-	own.PutCopy(h, key, &e, store.Meta{Version: versionBefore, ExpireAt: e.ExpireAt})
+	x.copies.PutShared(at.Stripe(), &e, store.Meta{Version: versionBefore, ExpireAt: e.ExpireAt})
 	return true
 }
 

@@ -185,6 +185,7 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) 
 	if e.Large() {
 		return store.Hold(&e)
 	}
+	e.Load() // t may have copies. If the memory is refused, their job fails as a whole
 	appendPart(out, store.Whole, e.Value)
 	out.Bool(false)
 	return nil

@@ -38,6 +38,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 // Collection.Load reads. A blob is appended as it is.
 func (s *Stripe) AppendValue(dst []byte, h uint64, e *Entry) []byte {
 	if IsBlob(e.Kind) {
+		e.Load()
 		return append(dst, e.Value...)
 	}
 	var c Collection

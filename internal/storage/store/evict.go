@@ -191,7 +191,7 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 		}
 		now := t.mem.generation.Load()
 		d.eachInBuckets(g, first, end, func(b block, ref uint32) {
-			if expiring && b.u8(0)&flagExpires == 0 {
+			if expiring && b.expireAt() == 0 {
 				return
 			}
 			d.entry(b, &e)

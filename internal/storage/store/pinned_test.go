@@ -7,7 +7,7 @@ import (
 
 func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 	key := []byte("k")
-	for _, size := range []int{10, longString, longString + 1, 1 << 20} {
+	for _, size := range []int{10, longBlob, longBlob + 1, 1 << 20} {
 		mem := NewMemory(0)
 		table := New(Options{Memory: mem})
 		h, value := table.Hash(key), bytes.Repeat([]byte("o"), size)
@@ -16,14 +16,15 @@ func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 		s.Lock()
 		s.Put(h, key, value, Meta{})
 		s.Find(h, key, &e)
-		pinned := table.Pin(&e)
+		pinned := s.Pin(&e, nil)
 		s.WriteAt(h, key, 0, []byte("new"), Meta{})
 		s.Unlock()
 		table.Clear()
 		table.Sweep(0, 1000)
 		table.Close()
-		if !bytes.Equal(pinned.Value, value) || pinned.Copied > longString+len(key) {
-			t.Errorf("%d bytes: the value begins with %.5q, and %d were copied", size, pinned.Value, pinned.Copied)
+		got := pinned.Blob().Read(0, size)
+		if !bytes.Equal(got, value) || pinned.Copied > longBlob+len(key) {
+			t.Errorf("%d bytes: the value begins with %.5q, and %d were copied", size, got, pinned.Copied)
 		}
 		pinned.Release()
 		if mem.Used() != 0 {

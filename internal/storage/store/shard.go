@@ -29,7 +29,10 @@ type shard struct {
 	far   []farHeap // of other tables
 
 	removed uint64 // see Stripe.HighestRemoved
-	undo    *Undo  // records changes of long strings and of trees; nil: none
+	undo    *Undo  // records changes of trees; nil: none
+
+	sharers  map[uint32][]*overlay // by ref: the overlays whose original is a block of this shard
+	overlays map[string]*overlay   // by key: the values of PutShared. Their blocks have empty values
 
 	borrowed  *atomic.Int32 // the table's
 	nodesStay bool          // Clear has replaced the shard, but not the node heap

@@ -187,7 +187,7 @@ func (h *heap) dropSpan(r spanRef, s *span) {
 	h.freeRun(uint32(r>>8), int(uint8(r)), n)
 }
 
-// pin prevents changes to a block of a class ≥ firstRun until release is called once more.
+// pin keeps a block of a class ≥ firstRun until release is called once more. See fits for its changes.
 func (h *heap) pin(ref uint32) {
 	if c := &h.chunks[ref>>offBits]; c.meta == nil {
 		c.refs++
@@ -197,13 +197,14 @@ func (h *heap) pin(ref uint32) {
 	s.refs++
 }
 
-// pinned reports whether an image reads a block of a class ≥ firstRun.
-func (h *heap) pinned(ref uint32) bool {
+// pins returns the number of images and overlays that read a block of a class ≥ firstRun. The table has
+// the block, too.
+func (h *heap) pins(ref uint32) int {
 	if c := &h.chunks[ref>>offBits]; c.meta == nil {
-		return c.refs > 1
+		return int(c.refs) - 1
 	}
 	_, s := h.spanOf(ref)
-	return s.refs > 1
+	return int(s.refs) - 1
 }
 
 func (h *heap) link(r spanRef, s *span) {

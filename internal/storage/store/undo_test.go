@@ -86,11 +86,15 @@ type blobState struct {
 func blobStateOf(s *Stripe, h uint64, key []byte) blobState {
 	var e Entry
 	found := s.Find(h, key, &e)
-	return blobState{found, string(e.Value), e.Version, e.ExpireAt}
+	var value []byte
+	for _, part := range e.Blob().Parts(0, e.Blob().Len()) {
+		value = append(value, part...)
+	}
+	return blobState{found, string(value), e.Version, e.ExpireAt}
 }
 
 func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
-	length := []int{3, 300, longString, longString + 1, 3 * longString, maxRun + 9}[rng.IntN(6)]
+	length := []int{3, 300, longBlob, longBlob + 1, 3 * longBlob, maxRun + 9}[rng.IntN(6)]
 	value := bytes.Repeat([]byte{byte(1 + rng.IntN(255))}, length)
 	m := Meta{Version: rng.Uint64() >> rng.IntN(64), ExpireAt: int64(rng.IntN(2)) << 50}
 	switch was := blobStateOf(s, h, key); rng.IntN(9) {
@@ -101,10 +105,10 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	case 2:
 		s.SetMeta(h, key, m)
 	case 3:
-		s.Append(h, key, value[:min(length, 2*longString)], m)
+		s.Append(h, key, value[:min(length, 2*longBlob)], m)
 	case 4:
 		if was.found {
-			copy(s.Edit(h, key, length, m), value)
+			s.Edit(h, key, length, m).Write(0, value)
 		}
 	default:
 		s.WriteAt(h, key, rng.IntN(len(was.value)+10), value[:min(length, 500)], m)
@@ -151,22 +155,19 @@ func TestUndo_RestoresStrings(t *testing.T) {
 	}
 }
 
-func TestUndo_KeepsOnlyTheOverwrittenBytesOfALongString(t *testing.T) {
+func TestUndo_KeepsOnlyTheOverwrittenPagesOfALongBlob(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	withKey(table, "bits", func(s *Stripe, h uint64, key []byte) {
-		s.Put(h, key, make([]byte, 1<<20), Meta{})
-		var u Undo
-		u.Save(s, h, key)
-		s.WriteAt(h, key, 5000, []byte{1}, Meta{})
-		if u.Bytes() > 16 {
-			t.Errorf("the log has %d bytes", u.Bytes())
-		}
-		u.Keep()
-
-		s.Put(h, key, make([]byte, 1<<20), Meta{Kind: KindBloom})
-		if u.Save(s, h, key) {
-			t.Error("a long blob that is edited in place was saved")
+		for _, m := range []Meta{{Kind: KindString}, {Kind: KindBloom}} {
+			s.Put(h, key, make([]byte, 1<<20), m)
+			var u Undo
+			saved := u.Save(s, h, key)
+			s.Edit(h, key, 0, m).Write(5000, []byte{1})
+			if !saved || u.Bytes() != len(key)+overlayPageBytes {
+				t.Errorf("kind %d: saved is %v, and the log has %d bytes", m.Kind, saved, u.Bytes())
+			}
+			u.Keep()
 		}
 	})
 }

@@ -14,24 +14,22 @@ import (
 // maxChunkBytes is the size of the largest chunk that BF.SCANDUMP returns.
 const maxChunkBytes = 1 << 20
 
-// bitsFrom returns the bits of one layer, from the byte that an iterator points to; nil if there is none.
-func (f filter) bitsFrom(iterator int64) []byte {
-	if iterator < 1 {
-		return nil
-	}
+// bitsFrom returns the places of one layer's bits in the filter, from the byte that an iterator points
+// to. They are equal if there is none.
+func (f filter) bitsFrom(iterator int64) (from, to int) {
 	at := iterator - 1
 	for l := range f.layers() {
-		if at < int64(len(l.bits())) {
-			return l.bits()[at:]
+		if iterator >= 1 && at < int64(l.bytes) {
+			return l.start + int(at), l.end()
 		}
-		at -= int64(len(l.bits()))
+		at -= int64(l.bytes)
 	}
-	return nil
+	return 0, 0
 }
 
 func doScanDump(c *command.Call) {
-	f := open(c)
-	if f == nil {
+	f, ok := open(c)
+	if !ok {
 		return
 	}
 	iterator, ok := resp.ParseInt(c.Args[2])
@@ -39,18 +37,18 @@ func doScanDump(c *command.Call) {
 		c.W.Error(redisError("Second argument must be numeric"))
 		return
 	}
-	chunk := f.bitsFrom(iterator)
-	switch {
+	var chunk []byte
+	switch from, to := f.bitsFrom(iterator); {
 	case iterator == 0:
-		chunk = slices.Clone(f[:headerBytes])
+		chunk = f.header().append(nil)
 		for l := range f.layers() {
-			chunk = append(chunk, l[:descriptorBytes]...)
+			chunk = l.append(chunk)
 		}
 		iterator = 1
-	case chunk == nil:
+	case from == to:
 		iterator = 0
 	default:
-		chunk = chunk[:min(len(chunk), maxChunkBytes)]
+		chunk = f.Read(from, min(to, from+maxChunkBytes))
 		iterator += int64(len(chunk))
 	}
 	c.W.Array(2)
@@ -78,7 +76,7 @@ func (o *outline) valid() bool {
 	return known && expands && o.layers > 0 && o.layers <= maxLayers && items == o.items
 }
 
-// size is filter.size for a valid outline.
+// size is summary.size for a valid outline.
 func (o *outline) size() int64 {
 	size := int64(filterOverhead)
 	for i := range o.descriptors {
@@ -115,12 +113,12 @@ func doLoadChunk(c *command.Call) {
 		return
 	}
 	chunk := c.Args[3]
-	if iterator == 1 && c.Entry(c.Args[1]) == nil {
+	if iterator == 1 && c.Peek(c.Args[1]) == nil {
 		loadFirstChunk(c, chunk)
 		return
 	}
-	f := open(c)
-	if f == nil {
+	f, ok := open(c)
+	if !ok {
 		return
 	}
 	if iterator <= 0 || iterator < int64(len(chunk)) {
@@ -128,14 +126,13 @@ func doLoadChunk(c *command.Call) {
 		return
 	}
 	start := iterator - int64(len(chunk))
-	switch bits := f.bitsFrom(start); {
-	case bits == nil:
+	switch from, to := f.bitsFrom(start); {
+	case from == to:
 		c.W.Errorf("ERR", "invalid offset - no link found")
-	case len(chunk) > len(bits):
+	case len(chunk) > to-from:
 		c.W.Errorf("ERR", "invalid chunk - Too big for current filter")
 	default:
-		f = c.EditBlob(c.Args[1], 0)
-		copy(f.bitsFrom(start), chunk)
+		c.EditBlob(c.Args[1], 0).Write(from, chunk)
 		c.W.OK()
 	}
 }

@@ -53,7 +53,7 @@ func (d *descriptor) append(dst []byte) []byte {
 	return append(dst, d.log2)
 }
 
-// size returns what the layer adds to filter.size.
+// size returns what the layer adds to summary.size.
 func (d *descriptor) size() int64 { return layerOverhead + int64(d.bytes) }
 
 // valid reports whether commands can safely use a layer that a client has described.

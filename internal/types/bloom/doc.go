@@ -11,7 +11,8 @@
 //
 // # Blob
 //
-// A filter is one blob, which BF.ADD changes in place. Numbers are little-endian.
+// A filter is one blob, of which commands read and change only the bytes that they need (store.Blob).
+// Numbers are little-endian.
 //
 //	header | descriptor, bits | descriptor, bits | …
 //

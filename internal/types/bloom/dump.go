@@ -17,19 +17,18 @@ const formatVersion = 4
 var errBadValue = errors.New("the Bloom filter is damaged")
 
 func dump(e *store.Entry) rdb.Value {
-	f := filter(e.Value)
-	h := decodeHeader(f)
+	f := filter{e.Blob()}
+	h := f.header()
 	items := []rdb.Item{
 		rdb.Unsigned(h.items), rdb.Unsigned(uint64(h.layers)),
 		rdb.Unsigned(uint64(h.options)), rdb.Unsigned(uint64(h.expansion)),
 	}
-	for l := range f.layers() {
-		d := decodeDescriptor(l)
+	for d := range f.layers() {
 		items = append(items,
 			rdb.Unsigned(d.capacity), rdb.Double(d.errorRate),
 			rdb.Unsigned(uint64(d.hashes)), rdb.Double(d.bitsPerItem),
 			rdb.Unsigned(d.bits), rdb.Unsigned(uint64(d.log2)),
-			rdb.Item{Kind: rdb.ItemText, Text: l.bits()}, rdb.Unsigned(d.items),
+			rdb.Item{Kind: rdb.ItemText, Text: f.Read(d.start, d.end())}, rdb.Unsigned(d.items),
 		)
 	}
 	module := &rdb.ModuleValue{Name: typeName, Version: formatVersion, Items: items}

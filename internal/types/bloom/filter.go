@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/prakashpandey/vegadb/internal/base/murmur"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 var le = binary.LittleEndian
@@ -39,8 +40,6 @@ const (
 func u32(b []byte, at int) uint32 { return le.Uint32(b[at:]) }
 func u64(b []byte, at int) uint64 { return le.Uint64(b[at:]) }
 
-func increment(b []byte, at int) { le.PutUint64(b[at:], u64(b, at)+1) }
-
 // header is the decoded header of a filter.
 type header struct {
 	items                      uint64
@@ -63,95 +62,96 @@ func (h header) append(dst []byte) []byte {
 
 func (h header) scales() bool { return h.options&optionNonScaling == 0 }
 
-// filter is the blob of a Bloom filter.
-type filter []byte
+// filter is the blob of a Bloom filter. It is empty if the key is absent.
+type filter struct{ store.Blob }
 
-// layer is a descriptor with its bits: a part of a filter.
-type layer []byte
+// layer is a descriptor with the place of its bits in a filter. The descriptor ends there.
+type layer struct {
+	descriptor
+	start int
+}
+
+func (f filter) header() header { return decodeHeader(f.Read(0, headerBytes)) }
 
 // layers returns the layers, the oldest one first.
 func (f filter) layers() iter.Seq[layer] {
 	return func(yield func(layer) bool) {
-		for rest := f[headerBytes:]; len(rest) > 0; {
-			end := descriptorBytes + u64(rest, atBytes)
-			if !yield(layer(rest[:end])) {
+		for at := headerBytes; at < f.Len(); {
+			l := layer{decodeDescriptor(f.Read(at, at+descriptorBytes)), at + descriptorBytes}
+			if !yield(l) {
 				return
 			}
-			rest = rest[end:]
+			at = l.end()
 		}
 	}
 }
 
-func (f filter) last() (last layer) {
-	for l := range f.layers() {
-		last = l
-	}
-	return last
+// summary is what a walk over the layers of a filter finds.
+type summary struct {
+	last   layer
+	size   int64 // bytes, as BF.INFO shows them
+	hashes int   // how many positions a query visits at most
 }
 
-// size returns the bytes of the filter as BF.INFO shows them.
-func (f filter) size() int64 {
-	size := int64(filterOverhead)
+func (f filter) summary() summary {
+	s := summary{size: filterOverhead}
 	for l := range f.layers() {
-		size += layerOverhead + int64(len(l.bits()))
+		s.last = l
+		s.size += l.size()
+		s.hashes += int(l.hashes)
 	}
-	return size
-}
-
-// hashes returns how many positions a query visits at most.
-func (f filter) hashes() (n int) {
-	for l := range f.layers() {
-		n += int(u32(l, atHashes))
-	}
-	return n
+	return s
 }
 
 func (f filter) has(h hash) bool {
 	for l := range f.layers() {
-		if l.has(h) {
+		if f.layerHas(&l, h) {
 			return true
 		}
 	}
 	return false
 }
 
-// add adds an item that the filter does not have to the last layer.
-func (f filter) add(h hash) {
-	l := f.last()
-	bits, modulus := l.bits(), l.modulus()
-	for i := range uint64(u32(l, atHashes)) {
-		at := h.position(i, modulus)
-		bits[at/8] |= 1 << (at % 8)
-	}
-	increment(l, atItems)
-	increment(f, atTotalItems)
-}
-
-func (l layer) bits() []byte { return l[descriptorBytes:] }
-
-// room returns how many more items the layer takes.
-func (l layer) room() uint64 {
-	capacity := u64(l, atCapacity)
-	return capacity - min(u64(l, atItems), capacity)
-}
-
-// modulus returns the number of positions.
-func (l layer) modulus() uint64 {
-	if log2 := l[atLog2]; log2 > 0 {
-		return 1 << log2
-	}
-	return u64(l, atBits)
-}
-
-func (l layer) has(h hash) bool {
-	bits, modulus := l.bits(), l.modulus()
-	for i := range uint64(u32(l, atHashes)) {
-		at := h.position(i, modulus)
-		if bits[at/8]&(1<<(at%8)) == 0 {
+func (f filter) layerHas(l *layer, h hash) bool {
+	for i := range uint64(l.hashes) {
+		if at, bit := l.position(h, i); f.Read(at, at+1)[0]&bit == 0 {
 			return false
 		}
 	}
 	return true
+}
+
+// add adds an item that the filter does not have to its last layer.
+func (f filter) add(last *layer, h hash) {
+	for i := range uint64(last.hashes) {
+		at, bit := last.position(h, i)
+		f.Write(at, []byte{f.Read(at, at+1)[0] | bit})
+	}
+	last.items++
+	f.increment(last.start - descriptorBytes + atItems)
+	f.increment(atTotalItems)
+}
+
+func (f filter) increment(at int) {
+	var n [8]byte
+	le.PutUint64(n[:], le.Uint64(f.Read(at, at+len(n)))+1)
+	f.Write(at, n[:])
+}
+
+// end returns the place after the bits of the layer.
+func (l *layer) end() int { return l.start + int(l.bytes) }
+
+// room returns how many more items the layer takes.
+func (l *layer) room() uint64 { return l.capacity - min(l.items, l.capacity) }
+
+// position returns the place in the filter and the mask of an item's bit number i.
+func (l *layer) position(h hash, i uint64) (at int, bit byte) {
+	positions := l.bits
+	if l.log2 > 0 {
+		positions = 1 << l.log2
+	}
+	n := (h.first + i*h.step) % positions
+	return l.start + int(n/8), 1 << (n % 8)
 }
 
 // hash is the two hashes of an item. All its positions follow from them (Kirsch and Mitzenmacher,
@@ -163,5 +163,3 @@ func hashOf(item []byte) hash {
 	first := murmur.Hash64A(item, seed)
 	return hash{first: first, step: murmur.Hash64A(item, first)}
 }
-
-func (h hash) position(i, modulus uint64) uint64 { return (h.first + i*h.step) % modulus }

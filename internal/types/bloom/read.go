@@ -9,13 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// open returns the filter of the command. If there is none, it replies with an error and returns nil.
-func open(c *command.Call) filter {
+// open returns the filter of the command. If there is none, it replies with an error, and ok is false.
+func open(c *command.Call) (f filter, ok bool) {
 	blob, exists, ok := c.Blob(c.Args[1], kind)
 	if ok && !exists {
 		c.W.Error(errNotFound)
 	}
-	return blob
+	return filter{blob}, ok && exists
 }
 
 func doExists(c *command.Call) { replyPresent(c) }
@@ -30,14 +30,14 @@ func doMExists(c *command.Call) {
 func replyPresent(c *command.Call) {
 	items := c.Args[2:]
 	var f filter
-	if e := c.Entry(c.Args[1]); e != nil && e.Kind == kind {
-		f = e.Value
+	if e := c.Peek(c.Args[1]); e != nil && e.Kind == kind {
+		f.Blob = e.Blob()
 	}
-	if f != nil && !mayProbe(c, items, f.hashes()) {
+	if f.Len() > 0 && !mayProbe(c, items, f.summary().hashes) {
 		return
 	}
 	for _, item := range items {
-		c.W.Bool(f != nil && f.has(hashOf(item)))
+		c.W.Bool(f.has(hashOf(item)))
 	}
 }
 
@@ -45,7 +45,7 @@ func doCard(c *command.Call) {
 	switch blob, exists, ok := c.Blob(c.Args[1], kind); {
 	case !ok:
 	case exists:
-		c.W.Int(int64(decodeHeader(blob).items))
+		c.W.Int(int64(filter{blob}.header().items))
 	default:
 		c.W.Int(0)
 	}
@@ -58,10 +58,10 @@ type fact struct {
 }
 
 func factsOf(f filter) []fact {
-	h := decodeHeader(f)
+	h := f.header()
 	var capacity int64
 	for l := range f.layers() {
-		capacity += int64(u64(l, atCapacity))
+		capacity += int64(l.capacity)
 	}
 	expansion := int64(-1)
 	if h.scales() {
@@ -69,7 +69,7 @@ func factsOf(f filter) []fact {
 	}
 	return []fact{
 		{"capacity", "Capacity", capacity},
-		{"size", "Size", f.size()},
+		{"size", "Size", f.summary().size},
 		{"filters", "Number of filters", int64(h.layers)},
 		{"items", "Number of items inserted", int64(h.items)},
 		{"expansion", "Expansion rate", expansion},
@@ -81,8 +81,8 @@ func doInfo(c *command.Call) {
 		c.W.Error(parse.ErrArity("bf.info"))
 		return
 	}
-	f := open(c)
-	if f == nil {
+	f, ok := open(c)
+	if !ok {
 		return
 	}
 	facts := factsOf(f)
@@ -111,15 +111,14 @@ func doInfo(c *command.Call) {
 }
 
 func doDebug(c *command.Call) {
-	f := open(c)
-	if f == nil {
+	f, ok := open(c)
+	if !ok {
 		return
 	}
-	h := decodeHeader(f)
+	h := f.header()
 	c.W.Array(1 + int(h.layers))
 	c.W.BulkString(fmt.Sprintf("size:%d", h.items))
-	for l := range f.layers() {
-		d := decodeDescriptor(l)
+	for d := range f.layers() {
 		c.W.BulkString(fmt.Sprintf("bytes:%d bits:%d hashes:%d hashwidth:64 capacity:%d size:%d ratio:%.6g",
 			d.bytes, d.bits, d.hashes, d.capacity, d.items, d.errorRate))
 	}

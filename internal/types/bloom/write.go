@@ -27,16 +27,14 @@ type plan struct {
 	end    *resp.Error // why no layer can follow them; nil: no more are needed
 }
 
-// planFor returns the layers that so many new items need. f is nil if the filter does not exist
-// yet; it then gets a layer even without items.
+// planFor returns the layers that so many new items need. A filter that does not exist yet gets a layer
+// even without items.
 func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
-	h, size := s.header(), int64(filterOverhead)
-	var last descriptor
-	var room uint64
-	if f != nil {
-		h, size = decodeHeader(f), f.size()
-		last, room = decodeDescriptor(f.last()), f.last().room()
+	h, sum := s.header(), f.summary()
+	if f.Len() > 0 {
+		h = f.header()
 	}
+	last, room := sum.last.descriptor, sum.last.room()
 	for layers := h.layers; layers == 0 || room < items; layers++ {
 		switch {
 		case layers == 0:
@@ -48,7 +46,7 @@ func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 		default:
 			last, p.end = last.next(h.expansion)
 		}
-		if p.end == nil && size+p.bytes+last.size() > maxBytes {
+		if p.end == nil && sum.size+p.bytes+last.size() > maxBytes {
 			p.end = errTooLarge
 		}
 		if p.end != nil {
@@ -75,12 +73,14 @@ func extend(c *command.Call, length int, layers []descriptor) filter {
 	for i := range layers {
 		end += descriptorBytes + int(layers[i].bytes)
 	}
-	f := c.EditBlob(c.Args[1], end)
+	f := filter{c.EditBlob(c.Args[1], end)}
 	for i := range layers {
-		layers[i].append(f[:length])
+		f.Write(length, layers[i].append(nil))
 		length += descriptorBytes + int(layers[i].bytes)
 	}
-	le.PutUint32(f[atLayers:], u32(f, atLayers)+uint32(len(layers)))
+	h := f.header()
+	h.layers += uint32(len(layers))
+	f.Write(0, h.append(nil))
 	return f
 }
 
@@ -93,7 +93,7 @@ func doReserve(c *command.Call) {
 	if !ok {
 		return
 	}
-	p := planFor(nil, &s, 0, c.MaxValue)
+	p := planFor(filter{}, &s, 0, c.MaxValue)
 	switch {
 	case exists:
 		c.W.Error(errExists)
@@ -138,7 +138,8 @@ func doInsert(read func(args [][]byte) (insertion, *resp.Error)) func(*command.C
 type adder struct {
 	c        *command.Call
 	f        filter
-	editable bool // f is from Call.EditBlob
+	last     layer // of f
+	editable bool  // f is from Call.EditBlob
 	plan
 }
 
@@ -154,15 +155,17 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 		c.W.Error(errNotFound)
 		return a, false
 	}
-	absent := uint64(len(in.items))
+	a.f = filter{blob}
+	absent, sum := uint64(len(in.items)), a.f.summary()
+	a.last = sum.last
 	if exists {
-		a.f = blob
-		if !mayProbe(c, in.items, a.f.hashes()) {
+		if !mayProbe(c, in.items, sum.hashes) {
 			return a, false
 		}
-		if absent > a.f.last().room() { // only then the exact number matters
-			absent = countAbsent(a.f, in.items)
+		if absent <= a.last.room() { // no new layer is needed
+			return a, true
 		}
+		absent = countAbsent(a.f, in.items)
 	}
 	a.plan = planFor(a.f, &in.settings, absent, c.MaxValue)
 	if len(a.layers) > 0 && !(c.MayGrow(int(a.bytes)) && mayProbe(c, in.items, a.hashes)) {
@@ -175,9 +178,16 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 		c.W.Error(a.end)
 		return a, false
 	}
-	a.f = create(c, in.header(), a.layers[:1])
-	a.layers, a.editable = a.layers[1:], true
+	a.f = create(c, in.header(), nil)
+	a.addLayer()
 	return a, true
+}
+
+// addLayer adds the first layer of the plan.
+func (a *adder) addLayer() {
+	a.f = extend(a.c, a.f.Len(), a.layers[:1])
+	a.last = a.f.summary().last
+	a.layers, a.editable = a.layers[1:], true
 }
 
 func countAbsent(f filter, items [][]byte) (n uint64) {
@@ -196,17 +206,15 @@ func (a *adder) add(item []byte) bool {
 	case a.f.has(h): // the key keeps its version
 		a.c.W.Bool(false)
 		return true
-	case a.f.last().room() == 0 && len(a.layers) == 0:
+	case a.last.room() == 0 && len(a.layers) == 0:
 		a.c.W.Error(a.end)
 		return false
-	case a.f.last().room() == 0:
-		a.f = extend(a.c, len(a.f), a.layers[:1])
-		a.layers = a.layers[1:]
+	case a.last.room() == 0:
+		a.addLayer()
 	case !a.editable:
-		a.f = a.c.EditBlob(a.c.Args[1], 0)
+		a.f, a.editable = filter{a.c.EditBlob(a.c.Args[1], 0)}, true
 	}
-	a.editable = true
-	a.f.add(h)
+	a.f.add(&a.last, h)
 	a.c.W.Bool(true)
 	return true
 }
@@ -222,14 +230,14 @@ func insertGrowth(read func(args [][]byte) (insertion, *resp.Error)) growthFunc 
 		s.Visit(args[1], func(e *store.Entry) {
 			exists = true
 			if e.Kind == kind {
-				most = planFor(e.Value, &in.settings, items, s.MaxValue).bytes
+				most = planFor(filter{e.Blob()}, &in.settings, items, s.MaxValue).bytes
 			}
 		})
 		if exists || in.noCreate {
 			return 0, most
 		}
-		least = planFor(nil, &in.settings, 0, s.MaxValue).bytes
-		return least, planFor(nil, &in.settings, items, s.MaxValue).bytes
+		least = planFor(filter{}, &in.settings, 0, s.MaxValue).bytes
+		return least, planFor(filter{}, &in.settings, items, s.MaxValue).bytes
 	}
 }
 
@@ -240,6 +248,6 @@ func reserveGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	if err != nil || s.ValueBytes(args[1]) > 0 {
 		return 0, 0
 	}
-	bytes := planFor(nil, &settings, 0, s.MaxValue).bytes
+	bytes := planFor(filter{}, &settings, 0, s.MaxValue).bytes
 	return bytes, bytes
 }

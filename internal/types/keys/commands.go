@@ -28,7 +28,6 @@ func keyCommands() []*command.Spec {
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 			Merge:   command.MergeSum, Encode: encodeDel,
 			MayBeLong: anyKey,
-			Ranges:    command.NoRanges,
 		},
 		{
 			Name: "unlink", Like: "del", Flags: command.FastWrite,
@@ -41,7 +40,6 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
-			Ranges: command.NoRanges,
 		},
 		{
 			Name: "touch", Like: "exists",
@@ -53,7 +51,6 @@ func keyCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
-			Ranges: command.NoRanges,
 		},
 		{
 			Name: "move", Arity: 3, Flags: command.FastWrite, KeyFlags: "RW access update",
@@ -106,7 +103,6 @@ func expiryCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
-			Ranges: command.NoRanges,
 		},
 		{
 			Name: "pexpire", Like: "expire",
@@ -131,7 +127,6 @@ func expiryCommands() []*command.Spec {
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
 			Encode:  encodePersist, Reply: command.ReplyInt,
-			Ranges: command.NoRanges,
 		},
 	}
 	return command.InGroup("generic", specs, expiryReads())
@@ -146,7 +141,6 @@ func expiryReads() []*command.Spec {
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doTTL, ShortRead: true,
-			Ranges: command.NoRanges,
 		},
 		{
 			Name: "pttl", Like: "ttl",
@@ -159,7 +153,6 @@ func expiryReads() []*command.Spec {
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
 			Do:      doExpireTime, ShortRead: true,
-			Ranges: command.NoRanges,
 		},
 		{
 			Name: "pexpiretime", Like: "expiretime",

@@ -31,7 +31,7 @@ func writeExpiry(w *resp.Writer, e *store.Entry, since int64, seconds bool) {
 func doExists(c *command.Call) {
 	var present int64
 	for _, key := range c.Args[1:] {
-		if c.Entry(key) != nil {
+		if c.Peek(key) != nil {
 			present++
 		}
 	}
@@ -39,7 +39,7 @@ func doExists(c *command.Call) {
 }
 
 func doType(c *command.Call) {
-	e := c.Entry(c.Args[1])
+	e := c.Peek(c.Args[1])
 	if e == nil {
 		c.W.Simple("none")
 		return
@@ -47,10 +47,10 @@ func doType(c *command.Call) {
 	c.W.Simple(c.Table().TypeName(e.Kind))
 }
 
-func doTTL(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, true) }
+func doTTL(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), c.Now, true) }
 
-func doPTTL(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, false) }
+func doPTTL(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), c.Now, false) }
 
-func doExpireTime(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), 0, true) }
+func doExpireTime(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), 0, true) }
 
-func doPExpireTime(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), 0, false) }
+func doPExpireTime(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), 0, false) }

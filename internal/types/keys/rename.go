@@ -56,7 +56,7 @@ func doRename(c *command.Call) {
 }
 
 func doRenameNX(c *command.Call) {
-	if c.Entry(c.Args[1]) != nil && c.Entry(c.Args[2]) != nil {
+	if c.Peek(c.Args[1]) != nil && c.Peek(c.Args[2]) != nil {
 		c.W.Int(0)
 		return
 	}
@@ -68,13 +68,13 @@ func doRenameNX(c *command.Call) {
 // renameKey moves a value with its expiry. If the key is absent, it replies with that error and returns false.
 func renameKey(c *command.Call) bool {
 	from, to := c.Args[1], c.Args[2]
-	e := c.Entry(from)
+	e := c.Peek(from)
 	if e == nil {
 		c.W.Error(command.ErrNoKey)
 		return false
 	}
 	if store.IsBlob(e.Kind) { // its bytes are copied
-		c.AddWork(command.StepsOf(len(e.Value)))
+		c.AddWork(command.StepsOf(e.Blob().Len()))
 	}
 	if !bytes.Equal(from, to) {
 		c.Move(from, to, e.ExpireAt)
@@ -126,11 +126,11 @@ func doCopy(c *command.Call) {
 		c.W.Errorf("ERR", "source and destination objects are the same")
 		return
 	}
-	if !o.replace && c.Entry(to) != nil {
+	if !o.replace && c.Peek(to) != nil {
 		c.W.Int(0)
 		return
 	}
-	if e := c.Entry(from); e != nil && !c.MayCopy(e) {
+	if e := c.Peek(from); e != nil && !c.MayCopy(e) {
 		return
 	}
 	c.W.Int(collection.OneIf(c.Copy(from, to, c.ExpiryOf(from))))

@@ -266,7 +266,7 @@ func doXRead(c *command.Call) {
 		return
 	}
 	for i := 0; r.group == nil && i < len(r.keys); i++ {
-		c.Entry(r.keys[i]) // Redis counts two hits or misses for each stream
+		c.Peek(r.keys[i]) // Redis counts two hits or misses for each stream
 	}
 	collection.ReplyCounted(c.W, func(n int) {
 		switch {

@@ -8,7 +8,7 @@ import (
 )
 
 func doGetRange(c *command.Call) {
-	part, err := substring(c.Args, c.Entry(c.Args[1]))
+	part, err := substring(c.Args, c.Peek(c.Args[1]))
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -26,8 +26,8 @@ func substring(args [][]byte, e *store.Entry) ([]byte, *resp.Error) {
 	case e.Kind != command.KindString:
 		return nil, command.ErrWrongType
 	}
-	from, end := substringRange(from, to, int64(len(e.Value)))
-	return e.Value[from:end], nil
+	from, end := substringRange(from, to, e.Bytes())
+	return e.Blob().Read(int(from), int(end)), nil
 }
 
 // substringRange converts the places of GETRANGE to the bounds of a slice of a string with n bytes.
@@ -72,7 +72,7 @@ func doMGet(c *command.Call) {
 }
 
 func doStrLen(c *command.Call) {
-	if value, _, ok := c.String(c.Args[1]); ok {
-		c.W.Int(int64(len(value)))
+	if value, _, ok := c.Blob(c.Args[1], command.KindString); ok {
+		c.W.Int(int64(value.Len()))
 	}
 }

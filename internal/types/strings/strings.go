@@ -15,7 +15,6 @@ func moreStringCommands() []*command.Spec {
 			Summary: "Overwrites a part of a string, which grows with zero bytes if needed.",
 			Do:      doSetRange,
 			Growth:  setRangeGrowth,
-			Ranges:  setRangeRanges,
 		},
 		{
 			Name: "substr", Like: "getrange",
@@ -68,16 +67,16 @@ func doSetRange(c *command.Call) {
 		c.W.Errorf("ERR", "offset is out of range")
 		return
 	}
-	old, _, ok := c.String(c.Args[1])
+	old, _, ok := c.Blob(c.Args[1], command.KindString)
 	part := c.Args[3]
 	switch {
 	case !ok:
 	case len(part) == 0:
-		c.W.Int(int64(len(old)))
+		c.W.Int(int64(old.Len()))
 	case offset > c.MaxValue-int64(len(part)):
 		c.W.Error(command.ErrStringTooLarge)
 	case c.MayExtend(old, offset+int64(len(part))):
-		length := max(int64(len(old)), offset+int64(len(part)))
+		length := max(int64(old.Len()), offset+int64(len(part)))
 		c.WriteAt(c.Args[1], int(offset), part)
 		c.W.Int(length)
 	}
@@ -109,7 +108,7 @@ func doMSetNX(c *command.Call) {
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		if c.Entry(c.Args[i]) != nil {
+		if c.Peek(c.Args[i]) != nil {
 			c.W.Int(0)
 			return
 		}
@@ -146,7 +145,7 @@ func doMSetEX(c *command.Call) {
 		return
 	}
 	for _, i := range places {
-		present := c.Entry(c.Args[i]) != nil
+		present := c.Peek(c.Args[i]) != nil
 		if present && o.flags&command.IfAbsent != 0 || !present && o.flags&command.IfPresent != 0 {
 			c.W.Int(0)
 			return

@@ -39,7 +39,7 @@ func encoding(e *store.Entry) string {
 	if _, ok := resp.ParseInt(e.Value); ok {
 		return "int"
 	}
-	if len(e.Value) <= embeddedBytes {
+	if e.Bytes() <= embeddedBytes {
 		return "embstr"
 	}
 	return "raw"

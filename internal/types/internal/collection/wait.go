@@ -34,7 +34,7 @@ func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 // FirstReady returns the first key that holds a collection of a kind, and its length.
 func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) (key []byte, n int) {
 	for _, key := range keys {
-		switch e := c.Entry(key); {
+		switch e := c.Peek(key); {
 		case e == nil:
 		case e.Kind == kind:
 			return key, c.Open(key, kind).Len()

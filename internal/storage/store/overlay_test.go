@@ -1,0 +1,137 @@
+package store
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// valueOf reads a blob in each of the possible ways.
+func valueOf(rng *rand.Rand, e Entry) (value []byte) {
+	b := e.Blob()
+	switch middle := rng.IntN(b.Len() + 1); rng.IntN(8) {
+	case 0:
+		e.Load()
+		return e.Value
+	case 1, 2:
+		for _, part := range b.Parts(0, b.Len()) {
+			value = append(value, part...)
+		}
+		return value
+	default:
+		return append(bytes.Clone(b.Read(0, middle)), b.Read(middle, b.Len())...)
+	}
+}
+
+// The model of each shared copy is a whole copy in a table of its own, which gets the same changes.
+func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	mem, key := NewMemory(0), []byte("k")
+	newTable := func() *Table { return New(Options{Memory: mem, Stripes: 1}) }
+	change := func(seed uint64, tables ...*Table) {
+		for _, table := range tables {
+			withKey(table, "k", func(s *Stripe, h uint64, key []byte) { changeBlob(rand.New(rand.NewPCG(seed, 0)), s, h, key) })
+		}
+	}
+	find := func(table *Table) (e Entry) {
+		table.Stripe(0).Find(table.Hash(key), key, &e)
+		return e
+	}
+	original := newTable()
+	type pair struct{ shared, whole *Table }
+	var copies [3]pair
+	for i := range copies {
+		copies[i] = pair{newTable(), newTable()}
+	}
+	for round := range suite.Size(1000, 20_000) {
+		c := &copies[rng.IntN(len(copies))]
+		switch e := find(original); rng.IntN(6) {
+		case 0:
+			c.shared.Close()
+			c.whole.Close()
+			*c = pair{newTable(), newTable()}
+			if e.Key != nil {
+				c.shared.PutShared(original.Stripe(0), &e, Meta{})
+				c.whole.Stripe(0).PutCopy(c.whole.Hash(key), key, &e, Meta{})
+			}
+		case 1:
+			var u Undo
+			u.Save(original.Stripe(0), original.Hash(key), key)
+			change(rng.Uint64(), original)
+			u.Restore()
+		case 2, 3:
+			change(rng.Uint64(), original)
+		default:
+			change(rng.Uint64(), c.shared, c.whole)
+		}
+		got, want := find(c.shared), find(c.whole)
+		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(valueOf(rng, got), want.Value) {
+			t.Fatalf("round %d: the copy has %d bytes and differs from its model with %d", round, got.Bytes(), want.Bytes())
+		}
+	}
+	original.Close()
+	for _, c := range copies {
+		c.shared.Close()
+		c.whole.Close()
+	}
+	if mem.Used() != 0 || mem.Data() != 0 {
+		t.Errorf("%d bytes stay used, and %d count as data", mem.Used(), mem.Data())
+	}
+}
+
+func TestOverlay_ShowsOneMomentWhileTheOriginalIsWrittenInPlace(t *testing.T) {
+	const length = 1 << 20
+	table := New(Options{Stripes: 1, source: heapSource{}})
+	defer table.Close()
+	var before, after Entry
+	var pinned *Pinned
+	withKey(table, "k", func(s *Stripe, h uint64, key []byte) {
+		s.Put(h, key, make([]byte, length), Meta{})
+		s.Find(h, key, &before)
+		pinned = s.Pin(&before, nil)
+	})
+	defer pinned.Release()
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for at := length - 1; at > 0; at -= 1001 {
+			withKey(table, "k", func(s *Stripe, h uint64, key []byte) {
+				s.WriteAt(h, key, at, []byte{1}, Meta{Version: uint64(at) << 30, ExpireAt: int64(at % 2 << 50)})
+				s.Find(h, key, &after)
+			})
+		}
+	})
+	for range 20 {
+		for at, part := range pinned.Blob().Parts(0, length) {
+			if bytes.IndexByte(part, 1) >= 0 {
+				t.Errorf("the part at %d shows a later write", at)
+			}
+		}
+	}
+	writer.Wait()
+	if &before.Value[0] != &after.Value[0] {
+		t.Error("a write, a wider version or an expiry has moved the bytes")
+	}
+}
+
+func TestOverlay_AsksBeforeItCopiesALongPart(t *testing.T) {
+	original := New(Options{Stripes: 1})
+	defer original.Close()
+	copies := New(Options{Stripes: 1, Admit: func(int) bool { return false }})
+	defer copies.Close()
+	var e Entry
+	withKey(original, "k", func(s *Stripe, h uint64, key []byte) {
+		s.Put(h, key, make([]byte, 1<<20), Meta{})
+		s.Find(h, key, &e)
+		copies.PutShared(s, &e, Meta{})
+	})
+	withKey(copies, "k", func(s *Stripe, h uint64, key []byte) {
+		s.WriteAt(h, key, 0, []byte{1}, Meta{})
+		s.Find(h, key, &e)
+		if e.Blob().Byte(0) != 1 || e.Blob().Read(0, longBlob+1) != nil || e.Load() {
+			t.Error("a short part was refused, or a long one was not")
+		}
+	})
+}

@@ -1,0 +1,222 @@
+package embedded
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// smallChanges has a row for each group of commands of each type. In its commands, $k is the key, and $n
+// is a number that is new each time.
+var smallChanges = map[string]struct {
+	// create is called once with $n as the size in kB, and grow once for each kB, which is $pad.
+	create, grow string
+	// use changes and reads small parts.
+	use string
+	// several has commands with a second key, $other, which is in another partition.
+	several string
+}{
+	"string": {grow: "APPEND $k $pad", use: "SETRANGE $k 9 $n;APPEND $k x;GETRANGE $k 5 20;STRLEN $k"},
+	"bitmap": {
+		grow: "APPEND $k $pad",
+		use: "SETBIT $k $n 1;GETBIT $k 7;BITFIELD $k INCRBY u8 16 1;BITFIELD_RO $k GET u8 0;" +
+			"BITCOUNT $k 0 9;BITPOS $k 1 0 9",
+	},
+	"hyperloglog": {grow: "PFADD $k $n a$n b$n c$n", use: "PFADD $k new$n;PFCOUNT $k"},
+	"hash":        {grow: "HSET $k f$n $pad", use: "HSET $k new$n v;HGET $k f1;HEXPIRE $k 999 FIELDS 1 f1"},
+	"list": {
+		grow: "RPUSH $k $pad", use: "RPUSH $k a b;RPOP $k;LSET $k 0 $n;LINDEX $k 0",
+		several: "LMOVE $k $other RIGHT LEFT;RPOPLPUSH $other $k;RPUSH $k a;LMPOP 2 $other $k RIGHT",
+	},
+	"set": {
+		grow: "SADD $k $n$pad", use: "SADD $k a$n b$n;SPOP $k;SISMEMBER $k a",
+		several: "SADD $other a;SINTERCARD 2 $k $other;SMOVE $other $k a;SMOVE $k $other a",
+	},
+	"sorted-set": {
+		grow: "ZADD $k $n $n$pad", use: "ZADD $k 0 a$n 0 b$n;ZPOPMIN $k;ZRANGE $k 0 0",
+		several: "ZADD $k 0 a;ZMPOP 2 $k $other MIN;ZRANGESTORE $other $k 0 0",
+	},
+	"geo": {grow: "GEOADD $k 1 2 $n$pad", use: "GEOADD $k 3 4 a$n;GEOPOS $k a"},
+	"stream": {
+		create: "XGROUP CREATE $k g 0 MKSTREAM;XGROUP CREATE $other g 0 MKSTREAM", grow: "XADD $k * f $pad",
+		use:     "XADD $k * f v;XREVRANGE $k + - COUNT 1",
+		several: "XREADGROUP GROUP g c COUNT 1 STREAMS $k $other > >",
+	},
+	"json": {
+		create: "JSON.SET $k $ []", grow: `JSON.ARRAPPEND $k $ "$pad"`,
+		use:     "JSON.SET $k $[0] $n;JSON.ARRAPPEND $k $ 1;JSON.GET $k $[0]",
+		several: "JSON.MSET $k $[0] $n $other $ 1;JSON.MGET $k $other $[0]",
+	},
+	"bf": {
+		create: "BF.RESERVE $k 0.01 $n000",
+		use:    "BF.ADD $k a$n;BF.MADD $k b$n c$n;BF.EXISTS $k a;BF.CARD $k;BF.INFO $k",
+	},
+}
+
+// anyTypeUse is added to each row.
+const anyTypeUse = ";EXPIRE $k 999;TTL $k;PERSIST $k;TYPE $k;EXISTS $k;OBJECT ENCODING $k;MEMORY USAGE $k"
+
+// copyRoute is a way to send commands on a key. It returns the replies.
+type copyRoute func(key string, commands [][]string) string
+
+// The test is not parallel, because it counts the bytes of the whole process.
+func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
+	for _, typ := range types.Table().Types() {
+		for _, group := range typ.Groups {
+			if _, ok := smallChanges[group.Name]; !ok {
+				t.Errorf("smallChanges lacks a row for the commands %q of the type %s", group.Name, typ.Name)
+			}
+		}
+	}
+	roomy := func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }
+	bubble.Run(t, "one node", func(t *testing.T) {
+		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), roomy).Addr()
+		c, reader := dialRESP3(t, addr), dialRESP3(t, addr)
+		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
+			"plain":       plainRoute(c),
+			"transaction": transactionRoute(c, "LPOP {b}none"),
+			"script":      scriptRoute(c, ""),
+			// An error undoes the attempt in place, and then the script runs on copies.
+			"undone script": scriptRoute(c, "redis.pcall('INCRBY', KEYS[1], 'x')"),
+			"beside a long read": func(key string, commands [][]string) (reply string) {
+				slow := newSlowKey("{a}")
+				slow.during(t, reader, "MULTI;EXISTS "+slow.name+" "+key+";EXEC", func() {
+					reply = plainRoute(c)(key, commands)
+				})
+				return reply
+			},
+		})
+	})
+	bubble.Run(t, "three replicas", func(t *testing.T) {
+		nodes := vegadbtest.StartCluster(t, 3, roomy).Nodes()
+		c := dialRESP3(t, nodes[0].Addr())
+		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
+			"plain":                         plainRoute(c),
+			"transaction":                   transactionRoute(c, "LPOP {a}none"),
+			"script":                        scriptRoute(c, ""),
+			"transaction across partitions": transactionRoute(c, "INCR {b}n"),
+			"script across partitions":      scriptRoute(c, "redis.call('INCR', '{b}n')"),
+		})
+	})
+	bubble.Run(t, "no replica at the coordinator", func(t *testing.T) {
+		cluster := startSharded(t, 2, roomy)
+		c := dialRESP3(t, cluster.Nodes()[cluster.coordinator].Addr())
+		other := cluster.tag(0) + "n"
+		testSmallChanges(t, c, cluster.tag(1), cluster.tag(0), map[string]copyRoute{
+			"transaction": transactionRoute(c, "INCR "+other),
+			"script":      scriptRoute(c, "redis.call('INCR', '"+other+"')"),
+		})
+	})
+}
+
+func plainRoute(c *pushClient) copyRoute {
+	return func(_ string, commands [][]string) string { return strings.Join(c.conn.Pipeline(commands), "") }
+}
+
+func transactionRoute(c *pushClient, last string) copyRoute {
+	return func(key string, commands [][]string) string {
+		return plainRoute(c)(key, slices.Concat([][]string{{"MULTI"}}, commands, [][]string{strings.Fields(last), {"EXEC"}}))
+	}
+}
+
+func scriptRoute(c *pushClient, last string) copyRoute {
+	const run = `for _, line in ipairs(ARGV) do
+		local args = {}
+		for word in string.gmatch(line, '%S+') do table.insert(args, word) end
+		redis.call(unpack(args))
+	end `
+	return func(key string, commands [][]string) string {
+		args := []string{"EVAL", run + last, "1", key}
+		for _, command := range commands {
+			args = append(args, strings.Join(command, " "))
+		}
+		return c.conn.Do(args...)
+	}
+}
+
+// testSmallChanges compares the cost of each row on each route, for values of 1 kB and of 1 MB.
+func testSmallChanges(t *testing.T, c *pushClient, tag, otherTag string, routes map[string]copyRoute) {
+	// A large value without a replica at the coordinator costs a round trip of about 35 kB for each command.
+	const large, allowed = 1000, 750_000
+	number := 0
+	send := func(route copyRoute, key, lines string, numbers ...int) {
+		with := strings.NewReplacer("$k", key, "$other", otherTag+key, "$pad", strings.Repeat("x", 1000))
+		var commands [][]string
+		for _, n := range numbers {
+			numbered := strings.ReplaceAll(with.Replace(lines), "$n", fmt.Sprint(n))
+			for line := range strings.SplitSeq(numbered, ";") {
+				commands = append(commands, strings.Fields(line))
+			}
+		}
+		if reply := route(key, commands); reply[0] == '-' || strings.Contains(reply, "\n-") {
+			t.Fatalf("%s: %.300q", lines, reply)
+		}
+	}
+	for group, row := range smallChanges {
+		key := func(kB int) string { return fmt.Sprint(tag, group, kB) }
+		for _, kB := range []int{1, large} {
+			if row.create != "" {
+				send(plainRoute(c), key(kB), row.create, kB)
+			}
+			if row.grow != "" {
+				send(plainRoute(c), key(kB), row.grow, numbersUpTo(kB)...)
+			}
+		}
+		compare := func(name string, route copyRoute, lines string) {
+			cost := func(kB int) int64 {
+				number++
+				before := bytesSpent(t)
+				send(route, key(kB), lines, number)
+				time.Sleep(10 * time.Millisecond) // of the simulated clock: followers and logs catch up
+				return bytesSpent(t) - before
+			}
+			// A copy shows in every round. Other work of the process shows only in some.
+			ofSmall, ofLarge := min(cost(1), cost(1)), cost(large)
+			for round := 0; round < 10 && ofLarge > ofSmall+allowed; round++ {
+				ofLarge = min(ofLarge, cost(large))
+			}
+			if ofLarge > ofSmall+allowed {
+				t.Errorf("%s, %s: %d kB for the large value, %d kB for the small one", group, name, ofLarge/1000, ofSmall/1000)
+			}
+		}
+		for name, route := range routes {
+			compare(name, route, row.use+anyTypeUse)
+		}
+		if row.several != "" {
+			compare("several keys", plainRoute(c), row.several)
+			compare("several keys in a script", scriptRoute(c, ""), row.several)
+		}
+	}
+}
+
+func numbersUpTo(n int) (numbers []int) {
+	for i := range n {
+		numbers = append(numbers, i+1)
+	}
+	return numbers
+}
+
+// bytesSpent returns the sum of what the process has allocated on the Go heap, which includes the messages
+// of the simulated network, the new memory of tables, and what it has written to files.
+func bytesSpent(t *testing.T) int64 {
+	var heap runtime.MemStats
+	runtime.ReadMemStats(&heap)
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		t.Fatal(err)
+	}
+	var read, written int64
+	counters, _ := os.ReadFile("/proc/self/io") // not every kernel has it
+	fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written)
+	return int64(heap.TotalAlloc) + int64(usage.Minflt)*int64(os.Getpagesize()) + written
+}
