@@ -161,7 +161,7 @@ func (c *controller) fillView(v *meta.View) bool {
 	v.MetaCaughtUp[st.Replica] = true
 	c.worker.host.Progress(0, func(p replica.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
 	for i, p := range c.present() {
-		if leader, _ := c.leaders.get(groupID(i)); leader.IsZero() && p.mode.Load() > modeConverting {
+		if leader, _ := c.leaders.get(groupID(i)); leader.IsZero() && !p.isSolo() {
 			v.Leaderless[i] = true
 		}
 	}

@@ -247,6 +247,6 @@ func (r *remover) remove(p *Partition) {
 			return // the next start completes this
 		}
 	}
-	p.mode.Store(modeAbsent)
+	p.setMode(modeAbsent)
 	r.worker.notify()
 }

@@ -69,7 +69,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 	g.lost.setGone(r.Group(), r.Gone())
 	switch f {
 	case statusDamaged:
-		p.mode.Store(modeAbsent)
+		p.setMode(modeAbsent)
 		g.clustered.Store(true)
 	case statusRaft:
 		return g.addRaft(p, replica.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
@@ -80,7 +80,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		if err := g.files.drop(p); err != nil {
 			return err
 		}
-		p.mode.Store(modeAbsent)
+		p.setMode(modeAbsent)
 		g.clustered.Store(true) // other nodes have the data, so the empty table here means nothing
 	}
 	return nil
@@ -97,7 +97,7 @@ func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
 	p.mu.Unlock()
 	p.reading.Start(st.Index, conf, replica.LogTime(stamp))
 	p.reading.shared.Now = g.now.Now
-	p.mode.Store(modeRaft)
+	p.setMode(modeRaft)
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
 		Group:       p.group.ID(),

@@ -162,10 +162,12 @@ func (s *snapshotter) wantsBase() bool {
 	}
 	now, log := f.opts.Clock(), f.log.Stats()
 	grown := s.truncator.Grown(int64(log.RecordBytes))
-	newest := newestSpans(r.Spans())
 	changed, lacks := false, false
-	for _, p := range f.partitions {
-		if span, ok := newest[p.Number]; ok && p.mode.Load() != modeAbsent {
+	for number, span := range newestSpans(r.Spans()) {
+		if number >= len(f.partitions) {
+			continue // a stray file
+		}
+		if p := f.partitions[number]; p.mode.Load() != modeAbsent {
 			changed = changed || span.Last > p.snapshotIndex.Load()
 			lacks = lacks || span.Since == history.NoBase && span.Last > 0
 		}

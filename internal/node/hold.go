@@ -50,7 +50,7 @@ func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, 
 // AwaitProposed waits until this leader has applied all writes that were proposed before. It writes
 // nothing to the log, because the owner of a Hold may only read.
 func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
-	if p.mode.Load() <= modeConverting {
+	if p.isSolo() {
 		return nil // its writes are applied at once
 	}
 	last, err := n.lastProposed(ctx, p)

@@ -139,6 +139,9 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 			frame = le.AppendUint64(frame, st.Term)
 		}
 	})
+	if c.worker.onlyRaft {
+		return frame
+	}
 	// A partition that has not become a Raft group yet has no term.
 	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
 		target := view.Placements[i].Target

@@ -43,23 +43,16 @@ func (w *worker) maintain() {
 	}
 	w.checkImpeded()
 	others := w.peerView()
-	isSolo := func(p *Partition) bool { return p.mode.Load() <= modeConverting }
-	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(w.n.partitions, isSolo)
 	var reports []meta.GroupReport
-	moving, anyDamaged := false, len(w.n.cluster.lost.damagedGroups()) > 0
-	for group := range uint32(min(len(view.Placements), len(w.n.partitions)) + 1) {
+	moving := false
+	for _, group := range w.groupsToMaintain(view) {
 		pl := view.Group(uint64(group))
 		if pl.From != nil {
 			w.n.splitter.maintain(int(group)-1, pl, now)
 		}
-		if group > 0 {
-			if p := w.n.partitions[group-1]; !w.onlyRaft && isSolo(p) {
-				w.convertToRaft(p, pl)
-				continue
-			}
-			if _, here := w.host.Has(group); !here && !anyDamaged {
-				continue // most partitions of a large cluster
-			}
+		if group > 0 && !w.onlyRaft && w.n.partitions[group-1].isSolo() {
+			w.convertToRaft(w.n.partitions[group-1], pl)
+			continue
 		}
 		st, here := w.host.Status(group)
 		if here && pl.From != nil {
@@ -86,6 +79,31 @@ func (w *worker) maintain() {
 	if moving {
 		w.maintainSoon.Store(true) // poll, because no event reports that a replica has caught up
 	}
+}
+
+// groupsToMaintain returns the groups with a replica on this node, which are few in a large cluster. It
+// returns all groups while one without a replica can need work: a split, a conversion or a damaged replica.
+func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
+	n := w.n
+	if view != w.view {
+		w.view = view
+		w.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
+	}
+	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(n.partitions, (*Partition).isSolo)
+	last := uint32(min(len(view.Placements), len(n.partitions)))
+	add := func(group uint32) {
+		if group <= last { // the meta state here may not have a new partition yet
+			groups = append(groups, group)
+		}
+	}
+	if w.onlyRaft && !w.splitting && len(n.splitter.copies) == 0 && len(n.cluster.lost.damagedGroups()) == 0 {
+		w.host.Groups(add)
+		return groups
+	}
+	for group := range last + 1 {
+		add(group)
+	}
+	return groups
 }
 
 // peerView returns the state of the other nodes for package reconfig.
@@ -244,7 +262,7 @@ func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 		return // recovery still needs this partition's log for another one; try again later
 	}
 	p.mu.Lock()
-	p.mode.Store(modeConverting)
+	p.setMode(modeConverting)
 	pos := p.Latest()
 	p.mu.Unlock()
 	if n.Settle(pos) != nil {
@@ -284,7 +302,7 @@ func (w *worker) startRaft(p *Partition) error {
 	p.group.Accept(rec.Payload)
 	err := p.applyAndRecord(rec.Index, rec.Term, rec.Payload, nil)
 	p.reading.Start(rec.Index, p.group.Configuration(), p.group.LogTime())
-	p.mode.Store(modeRaft) // at the same time as the entry, for snapshots
+	p.setMode(modeRaft) // at the same time as the entry, for snapshots
 	p.mu.Unlock()
 	if err != nil {
 		return err

@@ -146,6 +146,7 @@ type Node struct {
 	lifecycle lifecycle
 
 	clock     alignedClock
+	sweepList sweepList
 	stop      chan struct{}
 	wg        sync.WaitGroup
 	closeOnce sync.Once

@@ -70,7 +70,7 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 	switch err := n.admit(); {
 	case err != nil:
 		return err
-	case p.mode.Load() <= modeConverting:
+	case p.isSolo():
 		return wal.ErrBusy // it is about to become a Raft group
 	case !prepares:
 		return n.requests.proposeUnlimited(p, now, entry, &messageWaiter{done: done})

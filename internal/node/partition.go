@@ -50,7 +50,7 @@ type Partition struct {
 	// snapshotIndex is the index of the newest snapshot on disk.
 	snapshotIndex atomic.Uint64
 
-	// mode determines how writes are ordered. It changes only with mu held.
+	// mode determines how writes are ordered. It changes only with mu held, and only by setMode.
 	mode atomic.Int32
 	// reading is the leadership state that reads check. Only the worker writes it, and its times
 	// are those of the worker's clock.
@@ -62,6 +62,12 @@ type Partition struct {
 	backups          *backups
 	standby          *standby
 	solo             *soloWriter
+	sweepList        *sweepList
+
+	// Used by the sweeper: the round from which it no longer lists the partition, and the time of its last
+	// entry without effect.
+	sweptUntil   int
+	clockEntryAt time.Time
 
 	positions positions // log positions that replies wait for
 
@@ -96,12 +102,21 @@ const (
 	modeForming           // a replica is being made from another partition: see splitter
 )
 
+// setMode changes the mode. A replica may have arrived or left, so the sweeper must know.
+func (p *Partition) setMode(mode int32) {
+	p.mode.Store(mode)
+	p.sweepList.outdated.Store(true)
+}
+
+// isSolo reports whether p has not become a Raft group yet.
+func (p *Partition) isSolo() bool { return p.mode.Load() <= modeConverting }
+
 // lockWrites takes the lock that orders the partition's writes, and returns it: mu without Raft, and
 // proposing otherwise. A partition never returns to a mode without Raft.
 func (p *Partition) lockWrites() *sync.Mutex {
-	if p.mode.Load() <= modeConverting {
+	if p.isSolo() {
 		p.mu.Lock()
-		if p.mode.Load() <= modeConverting {
+		if p.isSolo() {
 			return &p.mu
 		}
 		p.mu.Unlock()

@@ -37,11 +37,12 @@ func (n *Node) makePartitions(count int) {
 			commands:         n.opts.Commands,
 			backups:          &n.backups,
 			nodeClientMemory: &n.clientMemory,
+			sweepList:        &n.sweepList,
 		}
 		if i < n.opts.Partitions {
 			p.open()
 		} else {
-			p.mode.Store(modeAbsent)
+			p.setMode(modeAbsent)
 		}
 		p.reading.Init(nowMs, func() bool { return n.cluster.leaders.noOther(groupID(i), n.cluster.self) })
 		n.partitions[i] = p

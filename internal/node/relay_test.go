@@ -3,9 +3,9 @@ package node
 import (
 	"encoding/binary"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -47,48 +47,63 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	}
 }
 
-func TestSweeper_RestsOnlyLongAfterAReplicaHasLeft(t *testing.T) {
-	var r rest
-	swept := func(rounds int, absent bool) (count int) {
-		for range rounds {
-			if !r.skips(absent) {
-				count++
-			}
-		}
-		return count
+// amongMany returns a node that knows 900 partitions, and has a replica of none.
+func amongMany() *Node {
+	n := &Node{clusterParts: clusterParts{cluster: new(cluster), splitter: new(splitter)}}
+	n.worker = &worker{n: n, host: replica.NewHost(replica.Options{}, 0)}
+	for i := range 900 {
+		p := &Partition{Number: i, sweepList: &n.sweepList}
+		p.setMode(modeAbsent)
+		n.partitions = append(n.partitions, p)
 	}
-	never := swept(restAfter, true)
-	here := swept(3, false)
-	left := swept(restAfter/2, true)
-	swept(restAfter, true)
-	later := swept(2*restAfter, true)
-	if never != 1 || here != 3 || left != restAfter/2 || later != 2 {
-		t.Errorf("sweeps without a replica: %d, with one: %d, after it: %d, much later: %d", never, here, left, later)
-	}
+	return n
 }
 
-func TestSweeper_FindsANewReplicaAmongManyPartitionsWithinASecond(t *testing.T) {
-	all, rests := make([]*Partition, 900), make([]rest, 900)
-	for i := range all {
-		all[i] = new(Partition)
-		all[i].mode.Store(modeAbsent)
-	}
-	round := 0
-	after := func(rounds int) (count int) {
+func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
+	n, round := amongMany(), 0
+	all := n.partitions[:899]
+	expect := func(when string, rounds, visits, replicas int) {
+		t.Helper()
+		got := 0
 		for range rounds {
-			count = findReplicas(all, rests, round)
-			for i := range rests {
-				rests[i].skips(!rests[i].here)
-			}
+			got += len(n.sweepList.update(all, round))
 			round++
 		}
-		return count
+		if got != visits || n.sweepList.replicas != replicas {
+			t.Errorf("%s: %d visits and %d replicas, want %d and %d", when, got, n.sweepList.replicas, visits, replicas)
+		}
 	}
-	before := after(3)
-	all[517].mode.Store(modeRaft)
-	arrived := after(int(time.Second / sweepEvery))
-	all[517].mode.Store(modeAbsent)
-	if left := after(1); before != 0 || arrived != 1 || left != 0 {
-		t.Errorf("replicas before: %d, after an arrival: %d, after it has left: %d", before, arrived, left)
+	expect("without a replica", 3, 0, 0)
+	all[517].setMode(modeRaft)
+	expect("after an arrival", 2*restAfter, 2*restAfter, 1)
+	all[517].setMode(modeAbsent)
+	expect("after it has left", restAfter, restAfter, 0)
+	round = 4 * restAfter
+	expect("much later", 3, 0, 0)
+	n.partitions[899].setMode(modeForming)
+	expect("during a split", 1, 0, 0)
+	all = n.partitions
+	expect("after the split", 1, 1, 1)
+	clear(all) // a look at any of them would panic
+	expect("at rest", 10, 10, 1)
+}
+
+func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*Node, *meta.State)
+		visits int
+	}{
+		{"at rest", func(*Node, *meta.State) {}, 0},
+		{"a split", func(_ *Node, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
+		{"a copy for a split", func(n *Node, _ *meta.State) { n.splitter.copies = map[int]*earlyCopy{7: {}} }, 901},
+		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].setMode(modeSolo) }, 901},
+		{"damage", func(n *Node, _ *meta.State) { n.cluster.lost.damaged = map[uint32]*damagedReplica{7: {}} }, 901},
+	} {
+		n, view := amongMany(), &meta.State{Placements: make([]meta.Placement, 900)}
+		c.change(n, view)
+		if got := len(n.worker.groupsToMaintain(view)); got != c.visits {
+			t.Errorf("%s: %d groups, want %d", c.name, got, c.visits)
+		}
 	}
 }

@@ -107,7 +107,7 @@ func (n *Node) addRecoveredSplits() error {
 			}
 		}
 		if p.Number >= n.dir.Partitions && p.group.Configuration().IsAlone(self) {
-			p.mode.Store(modeSolo)
+			p.setMode(modeSolo)
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 	}
 	s.copies[into], s.newest = c, c
 	c.child.open()
-	c.child.mode.Store(modeForming)
+	c.child.setMode(modeForming)
 	s.wg.Go(func() {
 		defer close(c.done)
 		if s.awaitRoom(ctx, c) {
@@ -107,7 +107,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 func (c *earlyCopy) release() (room int64) {
 	c.cancel()
 	if c.owns {
-		c.child.mode.Store(modeAbsent)
+		c.child.setMode(modeAbsent)
 	}
 	room = c.room
 	c.owns, c.room = false, 0

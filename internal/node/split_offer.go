@@ -119,7 +119,7 @@ func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	return t.worker.doAndWait(func() {
 		if lacks = t.missesReplica(group, id); lacks {
 			t.partitions[group-1].open()
-			t.partitions[group-1].mode.Store(modeForming)
+			t.partitions[group-1].setMode(modeForming)
 		}
 	}) && lacks
 }

@@ -30,7 +30,7 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 		s.switchOver(parent, q, f, hard, vote)
 		forms = false
 	case forms:
-		q.mode.Store(modeForming)
+		q.setMode(modeForming)
 	case f.filled:
 		q.Table.Clear()
 		f.copies.set(0)

@@ -18,8 +18,7 @@ const (
 	sweepBatch      = 256
 	clockEntryEvery = time.Second
 	// restAfter is the number of rounds in which a partition is still swept after its replica has left,
-	// so that the table frees its memory. Then it is swept once in that many rounds: in a large cluster,
-	// most partitions are on other nodes.
+	// so that the table frees its memory. Later, it shares one sweep in each round with all others.
 	restAfter = 600
 )
 
@@ -32,8 +31,6 @@ type sweeper struct {
 
 func (s *sweeper) run() {
 	n := s.n
-	clockEntryAt := make([]time.Time, len(n.partitions))
-	rests := make([]rest, len(n.partitions))
 	next, full := 0, false
 	for round := 0; ; round++ {
 		select {
@@ -52,61 +49,62 @@ func (s *sweeper) run() {
 			n.evictor.notify()
 		}
 		all := n.present()
-		n.clientMemory.round(findReplicas(all, rests, round), len(all))
-		s.forwardAcks(all)
-		for range all {
-			p := all[next]
-			skipped := rests[next].skips(!rests[next].here)
-			switch {
-			case skipped:
-			case p.Stalled(): // the other partitions must not wait for it
+		list := n.sweepList.update(all, round)
+		n.clientMemory.round(n.sweepList.replicas, len(all))
+		s.forwardAcks(list)
+		// A very large table may still have memory to free after restAfter rounds.
+		if p := all[round%len(all)]; p.sweptUntil <= round && !p.Stalled() {
+			s.sweep(p, &p.clockEntryAt, began)
+		}
+		for range list {
+			next %= len(list)                 // it may have become shorter
+			if p := list[next]; p.Stalled() { // the other partitions must not wait for it
 				full = full || n.limit.full.Load()
-			default:
-				s.sweep(p, &clockEntryAt[next], began)
+			} else {
+				s.sweep(p, &p.clockEntryAt, began)
 				full = full || p.Table.Full()
 			}
 			next++
-			if next == len(all) {
+			if next == len(list) {
 				n.limit.full.Store(full)
 				next, full = 0, false
 			}
-			if !skipped && n.opts.Clock().Sub(began) > n.opts.SweepBudget {
+			if n.opts.Clock().Sub(began) > n.opts.SweepBudget {
 				break
 			}
 		}
 	}
 }
 
-// rest counts the rounds of the sweeper for one partition.
-type rest struct {
-	busy, rounds int
-	here         bool // the node has a replica; see findReplicas
+// sweepList has the partitions that the sweeper visits in each round: those with a replica on this node,
+// and those whose replica has just left. In a large cluster, they are a small part of all.
+type sweepList struct {
+	outdated atomic.Bool // see Partition.setMode
+
+	// Used by the sweeper.
+	partitions []*Partition
+	replicas   int // how many of them have a replica here
+	total      int // the partitions of the cluster
 }
 
-// findReplicas sets rest.here, and returns the number of replicas. It looks at about a hundred resting
-// partitions in a round, so its cost does not grow with the cluster.
-func findReplicas(all []*Partition, rests []rest, round int) (count int) {
-	every := 1 + len(all)/100
-	for i, p := range all {
-		r := &rests[i]
-		if r.busy > 0 || (round+i)%every == 0 {
-			r.here = p.mode.Load() != modeAbsent
+// update returns the list for a round. It looks at all partitions only after a change, and once in
+// restAfter rounds.
+func (l *sweepList) update(all []*Partition, round int) []*Partition {
+	if !l.outdated.Swap(false) && l.total == len(all) && round%restAfter != 0 {
+		return l.partitions
+	}
+	l.partitions, l.replicas, l.total = nil, 0, len(all)
+	for _, p := range all {
+		p.sweptUntil = min(p.sweptUntil, round+restAfter)
+		if p.mode.Load() != modeAbsent {
+			p.sweptUntil = math.MaxInt
+			l.replicas++
 		}
-		if r.here {
-			count++
+		if p.sweptUntil > round {
+			l.partitions = append(l.partitions, p)
 		}
 	}
-	return count
-}
-
-// skips reports whether the partition needs no sweep in this round.
-func (r *rest) skips(absent bool) bool {
-	if !absent {
-		r.busy = restAfter
-	}
-	r.busy = max(r.busy-1, 0)
-	r.rounds++
-	return r.busy == 0 && r.rounds%restAfter != 0
+	return l.partitions
 }
 
 // sweep deletes expired entries of p and frees unused memory of its table. It deletes only entries that are

@@ -101,7 +101,7 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}
-		} else if c.partitions[p].mode.Load() <= modeConverting {
+		} else if c.partitions[p].isSolo() {
 			part.Leader = at[c.self]
 		}
 		pl := view.Group(uint64(group))

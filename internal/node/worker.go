@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -57,6 +58,8 @@ type worker struct {
 	lastMaintained time.Time   // time of the last call of maintain
 	maintainSoon   atomic.Bool // a change needs a call of maintain
 	onlyRaft       bool        // no partition is left to convert, so maintain need not look at each
+	view           *meta.State // at the last call of maintain
+	splitting      bool        // view has a split that has not happened yet
 	meter          workerMeter
 }
 

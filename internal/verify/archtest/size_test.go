@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/command":  42_800,
 	"internal/engine":   90_800,
 	"internal/history":  7_400,
-	"internal/node":     118_050,
+	"internal/node":     118_250,
 	"internal/protocol": 42_100,
 	"internal/request":  12_350,
 	"internal/retry":    2_450,

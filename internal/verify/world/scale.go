@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"net/netip"
 	"runtime"
 	"strconv"
 	"sync"
@@ -87,16 +88,16 @@ func (w *World) allowMoves() bool {
 // measureIdle counts what the nodes send without clients. A message is one write to a socket.
 func (w *World) measureIdle() {
 	time.Sleep(idleAfter)
-	idle, byNode := &w.result.Figures.Idle, map[string]float64{}
+	idle, byNode := &w.result.Figures.Idle, map[netip.Addr]float64{}
 	share := 1 / idleFor.Seconds() / float64(len(w.machines))
-	pairs := map[[2]string]bool{}
+	pairs := map[[2]netip.Addr]bool{}
 	w.net.Tap(func(s simnet.Segment) {
 		if !s.Arrived {
-			from := s.From.Addr().String()
+			from := s.From.Addr()
 			byNode[from] += 1 / idleFor.Seconds()
 			idle.Messages += share
 			idle.Bytes += share * float64(len(s.Data))
-			pairs[[2]string{from, s.To.Addr().String()}] = true
+			pairs[[2]netip.Addr{from, s.To.Addr()}] = true
 		}
 	})
 	runtime.GC() // otherwise chance decides whether the measurement has a collection of all nodes' memory
