@@ -166,6 +166,11 @@ programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on Veg
 sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS processes; a failure prints how to replay it
 	$(GO) run ./internal/verify/world/cmd $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
 
+# Not in the list, because it takes minutes and up to 14 GiB: see docs/scaling.md.
+.PHONY: sim-scale
+sim-scale:
+	$(GO) test -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./internal/verify/world/runner
+
 .PHONY: mutants
 mutants: ## known bugs put into the product, one by one: what notices each, and after how many seeds (ARGS="-only NAME" or "-update-docs")
 	$(GO) run -tags mutants ./internal/verify/mutants $(ARGS)
@@ -180,7 +185,7 @@ bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=
 
 .PHONY: bench-cluster
 bench-cluster: ## bench-peers with the rows of three nodes
-	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,follower,pipelines,12-partitions,failover
+	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions
 
 .PHONY: endurance
 endurance: build ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N")
@@ -191,7 +196,7 @@ pgo: ## record the CPU profile anew with which releases of vega-server are optim
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
 	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
-		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,follower && \
+		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower && \
 	$(GO) tool pprof -proto -output $(PGO) "$$dir"/*.pprof
 
 .PHONY: release

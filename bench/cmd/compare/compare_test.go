@@ -71,6 +71,9 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	if all > 30 {
+		t.Errorf("%d targets are more than anybody checks: a new one must replace an old one", all)
+	}
 	readme, _ := os.ReadFile(root + "/README.md")
 	counted := strings.Contains(string(readme), fmt.Sprintf(" 0 were met and %d missed", all))
 	if !counted || strings.Contains(string(readme), "Valkey "+valkeyRelease.version+": **") {

@@ -169,8 +169,12 @@ func (b *bench) scaled(n int) int {
 // runRow starts the servers of a row, and runs its tests.
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
 	products := []product{b.vega("VegaDB", b.server)}
-	if r.withEtcd && b.against == "" && b.profiles == "" {
+	hasTargets := b.against == "" && b.profiles == "" // otherwise the peers that they are about do not run
+	if r.withEtcd && hasTargets {
 		products = append(products, b.etcd)
+	}
+	if r.baseline != "" && hasTargets {
+		products = append(products, b.baseline(r.baseline))
 	}
 	if !r.withoutRedis || b.against != "" {
 		products = append(products, b.peers...)
@@ -198,7 +202,7 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		results = append(results, geometricMeans(r.mean, results)...)
 	}
 	for i := range results {
-		if len(b.peers) < 2 { // the targets are about Redis, Valkey and etcd
+		if !hasTargets {
 			results[i].targets = nil
 		}
 		if !r.withEtcd {

@@ -19,6 +19,9 @@ type row struct {
 
 	withEtcd     bool // etcd is a peer, too, and the targets are about it
 	withoutRedis bool
+	// baseline is the name of a peer that is our own build with one partition, and with small
+	// values if the load has a choice. The targets are then about it. "": there is none.
+	baseline string
 }
 
 // test is one kind of work.
@@ -36,7 +39,7 @@ type round func() ([]sample, error)
 
 // allRows returns the rows in the order of the table.
 func allRows() []row {
-	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows())
+	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(), pipelineRows())
 }
 
 const (
@@ -48,11 +51,11 @@ func oneNodeRows() []row {
 	resp := func(text string, pipeline int) load {
 		return commands{text: text, fill: setKey, numbers: 1_000_000, connections: 50, pipeline: pipeline}.load
 	}
-	respRow := func(pipeline int, t targets, headline string) row {
+	respRow := func(pipeline int, get, set targets, headline string) row {
 		work := fmt.Sprintf(", 50 connections, pipeline %d, in memory", pipeline)
 		return row{name: fmt.Sprint("resp-p", pipeline), tests: []test{
-			{"RESP GET" + work, resp(getKey, pipeline), t, headline},
-			{"RESP SET" + work, resp(setKey, pipeline), t, ""},
+			{"RESP GET" + work, resp(getKey, pipeline), get, headline},
+			{"RESP SET" + work, resp(setKey, pipeline), set, ""},
 		}}
 	}
 	nativeRow := func(name string, callers, batch int, t targets, headline string) row {
@@ -63,15 +66,16 @@ func oneNodeRows() []row {
 		}}
 	}
 	synced, level := setup{fsync: "always"}, targets{rate: {ratio: 1}}
+	ahead := targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}
 	return []row{
 		{name: "fsync-always", setup: synced, tests: []test{{
 			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
 			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
 			"one node: `SET`, on disk before the reply, 50 connections",
 		}}},
-		respRow(1, targets{rate: {ratio: 1}, cpu: {ratio: 1}}, "one node: `GET`, 50 connections"),
-		respRow(16, targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}, "one node: `GET` in pipelines of 16"),
-		respRow(100, targets{cpu: {ratio: 0.35}}, ""),
+		respRow(1, level, level, "one node: `GET`, 50 connections"),
+		respRow(16, ahead, ahead, "one node: `GET` in pipelines of 16"),
+		respRow(100, nil, targets{cpu: {ratio: 0.6}}, ""),
 		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}, "one node: reads with the Go client, 1,000 goroutines"),
 		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}},
 			"one node: reads with the Go client, batches of 100"),
@@ -117,10 +121,11 @@ func typesRow() row {
 	return r
 }
 
+func manyGroups() setup { return setup{fsync: "always", replicas: 2, partitions: manyPartitions} }
+
 func clusterRows() []row {
 	twoReplicas := setup{fsync: "always", replicas: 2}
 	oneGroup := setup{fsync: "always", replicas: 1, partitions: 1}
-	manyGroups := setup{fsync: "always", replicas: 2, partitions: manyPartitions}
 	slowDisks := oneGroup
 	slowDisks.syncDelay = 20 * time.Millisecond
 
@@ -129,13 +134,6 @@ func clusterRows() []row {
 	queues := []test{
 		{work: "a queue: two shared connections to a follower", load: queue{atFollower, true}.load},
 		{work: "a queue: 20 connections to the leader", load: queue{atLeader, false}.load},
-	}
-	pipelined := func(text string, at port) load {
-		return commands{text: text, fill: setKey, connections: 4, pipeline: 50, port: at}.load
-	}
-	pipelines := []test{
-		{work: "SET at the leader, 4 connections, pipeline 50", load: pipelined(setKey, atLeader)},
-		{work: "GET at the leader, 4 connections, pipeline 50", load: pipelined(getKey, atLeader)},
 	}
 	return []row{
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
@@ -149,7 +147,7 @@ func clusterRows() []row {
 		{name: "limiter", setup: oneGroup, tests: []test{{
 			"a token bucket at the leader, 200 connections, no pipeline",
 			commands{script: limiterScript, text: "{limiter}:__rand_int__ 100", connections: 200, pipeline: 1}.load,
-			targets{rate: {ratio: 1.1}}, "three nodes: a rate limiter, 200 connections",
+			nil, "three nodes: a rate limiter, 200 connections",
 		}}},
 		{name: "queue", setup: oneGroup, tests: queues, mean: test{
 			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}}, "three nodes: a job queue",
@@ -162,21 +160,43 @@ func clusterRows() []row {
 			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
 			{work: "bullmq, at the leader", load: jobs("bullmq", atLeader)},
 		}},
-		{name: "follower", setup: oneGroup, tests: []test{{
-			"LPUSH to one key at a follower, one connection, pipeline 50",
-			commands{text: "LPUSH list __data__", connections: 1, pipeline: 50, port: atFollower}.load,
-			targets{rate: {ratio: 0.45}}, "",
-		}, {
-			"GET at a follower, 4 connections, pipeline 50", pipelined(getKey, atFollower),
-			targets{cpu: {ratio: 4.5}}, "",
-		}}},
-		{name: "pipelines", setup: twoReplicas, tests: pipelines},
-		{name: "12-partitions", setup: manyGroups, tests: append([]test{
-			{work: "quorum writes of 100 B, 1,000 callers", load: writes.load},
-		}, pipelines...)},
-		{name: "failover", setup: manyGroups, withoutRedis: true, tests: []test{{
+		{name: "failover", setup: manyGroups(), withoutRedis: true, tests: []test{{
 			"node killed, 12 times: the longest time until each partition takes a write", failover,
 			targets{seconds: {absolute: 1.5}}, "",
 		}}},
+	}
+}
+
+// pipelineRows shows whether a cluster pays for a commit or a read round once in a pipeline, or for
+// each command.
+func pipelineRows() []row {
+	oneGroup := setup{fsync: "always", replicas: 2, partitions: 1}
+	portNames := [...]string{atLeader: "the leader", atFollower: "a follower"}
+	pipelined := func(text string, at port, connections, pipeline int, t targets) test {
+		name, _, _ := strings.Cut(text, " ")
+		work := fmt.Sprintf("%s at %s, connections × pipeline: %d × %d", name, portNames[at], connections, pipeline)
+		c := commands{
+			text: text, fill: setKey, numbers: 100_000, connections: connections, pipeline: pipeline, port: at,
+		}
+		return test{work: work, load: c.load, targets: t}
+	}
+	return []row{
+		{name: "pipelined-writes", setup: oneGroup, tests: []test{
+			pipelined(setKey, atLeader, 20, 50, nil),
+			pipelined("HSET hash __rand_int__ __data__", atLeader, 20, 50, nil),
+			pipelined("RPUSH list __rand_int__", atLeader, 20, 50, nil),
+		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}}}},
+		{name: "pipelined-reads", setup: oneGroup, tests: []test{
+			pipelined(getKey, atLeader, 50, 16, nil),
+			pipelined(getKey, atLeader, 20, 50, nil),
+		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
+		{name: "follower", setup: oneGroup, tests: []test{
+			pipelined("LPUSH list __data__", atFollower, 1, 50, nil),
+			pipelined(getKey, atFollower, 4, 50, targets{cpu: {ratio: 2.2}}),
+		}},
+		{name: "12-partitions", setup: manyGroups(), withoutRedis: true, baseline: "one partition", tests: []test{
+			pipelined(setKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
+			pipelined(getKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
+		}},
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+)
 
 const incrScript = "return redis.call('INCR', KEYS[1])"
 
@@ -33,6 +36,21 @@ redis.call('ZADD', q .. 'done', id, id)
 redis.call('DEL', q .. id .. ':lock', q .. id)
 event('completed', id)
 return #job`
+
+// addToFilter adds items to a Bloom filter of 27 MB in a script. The baseline has as many bytes in
+// small filters, because a single one would soon be full and grow.
+func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
+	key, capacity := "filter", 20_000_000
+	if s.baseline {
+		key, capacity = "filter:__rand_int__", 1000
+	}
+	return commands{
+		script:  "return redis.call('BF.ADD', KEYS[1], ARGV[1])",
+		text:    key + " __rand_int__:__rand_int__",
+		fill:    fmt.Sprintf("BF.INSERT %s CAPACITY %d ERROR 0.01 ITEMS first", key, capacity),
+		numbers: 20_000, connections: 4, pipeline: 1,
+	}.load(ctx, b, s)
+}
 
 func scriptRows() []row {
 	script := func(work, text, key string, connections, pipeline int) test {
@@ -76,5 +94,11 @@ end
 return n`),
 		},
 		mean: test{work: "six kinds of pure Lua: geometric mean", targets: targets{cpu: {ratio: 3.5}}},
+	}, {
+		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
+		tests: []test{{
+			work: "BF.ADD in a script, a filter of 27 MB, 4 connections, no pipeline",
+			load: addToFilter, targets: targets{cpu: {ratio: 2}},
+		}},
 	}}
 }

@@ -56,6 +56,7 @@ const (
 // side is the running servers of one product.
 type side struct {
 	name      string
+	baseline  bool      // see row.baseline
 	addrs     [2]string // by port
 	processes []clustertest.Process
 	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
@@ -164,6 +165,15 @@ func (b *bench) vega(name, program string) product {
 			s.addrs = [...]string{leader.Addr, c.Others(leader)[0].Addr}
 		}
 		return err
+	}
+}
+
+// baseline is the measured build with one partition.
+func (b *bench) baseline(name string) product {
+	return func(ctx context.Context, u setup, s *side) error {
+		s.baseline = true
+		u.partitions = 1
+		return b.vega(name, b.server)(ctx, u, s)
 	}
 }
 

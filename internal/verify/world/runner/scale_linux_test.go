@@ -4,7 +4,7 @@ package runner
 
 import "testing"
 
-// `go test -v -timeout 0 -tags simulator,scale -run Scale_ ./internal/verify/world/runner` runs this test.
+// `make sim-scale` runs this test.
 // It needs about ten minutes and up to 14 GiB.
 func TestScale_IdleCostAmong100NodesIsAtMostTwiceThatAmong10(t *testing.T) {
 	small, large := pass(t, 1, "-scale -nodes 10"), pass(t, 1, "-scale -nodes 100")
