@@ -93,7 +93,8 @@ func (l *sweepList) update(all []*Partition, round int) []*Partition {
 	if !l.outdated.Swap(false) && l.total == len(all) && round%restAfter != 0 {
 		return l.partitions
 	}
-	l.partitions, l.replicas, l.total = nil, 0, len(all)
+	l.partitions, l.replicas = nil, 0
+	l.total = len(all)
 	for _, p := range all {
 		p.sweptUntil = min(p.sweptUntil, round+restAfter)
 		if p.mode.Load() != modeAbsent {
