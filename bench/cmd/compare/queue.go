@@ -142,10 +142,44 @@ func (q *queueTarget) Close() error {
 	return nil
 }
 
+const programs = repository + "/test/programs"
+
+// removal is a program for Node.js. It adds 4,000 jobs to a queue of BullMQ, or removes them all at once.
+const removal = `
+const [libraries, url, action] = process.argv.slice(1);
+const { Queue } = require(libraries + '/node/node_modules/bullmq');
+const queue = new Queue('removal', { connection: { url } });
+const ids = Array.from({ length: 4000 }, (_, i) => 'job' + i);
+(async () => {
+  if (action === 'add') await queue.addBulk(ids.map((jobId) => ({ name: 'job', data: {}, opts: { jobId } })));
+  else await Promise.all(ids.map((id) => queue.remove(id)));
+  const waiting = await queue.getWaitingCount();
+  if (waiting !== (action === 'add' ? ids.length : 0)) throw new Error(waiting + ' jobs are waiting');
+  await queue.close();
+})();`
+
+// removeJobs measures the CPU time for each job that BullMQ removes. The scripts arrive in one
+// pipeline, and their keys have no hash tag.
+func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
+	run := func(action string) error {
+		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removal, b.libraries, "redis://"+s.addrs[atLeader], action)
+		return err
+	}
+	remove := s.withCPU(func() (int64, float64, error) { return 4000, 0, run("remove") })
+	_, err := output(ctx, programs+"/install.sh", b.libraries)
+	return func() ([]sample, error) {
+		if err := run("add"); err != nil {
+			return nil, err
+		}
+		samples, err := remove()
+		// The rate would include the start of Node.js.
+		return slices.DeleteFunc(samples, func(s sample) bool { return s.metric == rate }), err
+	}, err
+}
+
 // jobs returns the load of a real library's producers and workers, which test/programs has.
 func jobs(library string, at port) load {
 	return func(ctx context.Context, b *bench, s *side) (round, error) {
-		const programs = repository + "/test/programs"
 		_, err := output(ctx, programs+"/install.sh", b.libraries)
 		if err == nil {
 			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")

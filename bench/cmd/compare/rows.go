@@ -197,6 +197,7 @@ func pipelineRows() []row {
 		{name: "12-partitions", setup: manyGroups(), withoutRedis: true, baseline: "one partition", tests: []test{
 			pipelined(setKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
 			pipelined(getKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
+			{work: "BullMQ removes 4,000 jobs at once", load: removeJobs, targets: targets{cpu: {ratio: 2}}},
 		}},
 	}
 }

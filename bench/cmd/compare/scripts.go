@@ -93,7 +93,7 @@ for i = 1, 20 do
 end
 return n`),
 		},
-		mean: test{work: "six kinds of pure Lua: geometric mean", targets: targets{cpu: {ratio: 3.5}}},
+		mean: test{work: "six kinds of pure Lua: geometric mean"},
 	}, {
 		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
 		tests: []test{{

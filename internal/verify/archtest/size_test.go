@@ -17,7 +17,7 @@ import (
 // commit, and say why in the message.
 var ceilings = map[string]int{
 	".":                 1_800,
-	"bench":             11_850,
+	"bench":             12_050,
 	"client":            53_600,
 	"cmd":               56_400,
 	"examples":          350,
