@@ -78,3 +78,15 @@ func (b Blob) Write(at int, part []byte) {
 	}
 	copy(b.bytes[at:], part)
 }
+
+// SetBits is Write for the bits of a mask in one byte. The compiler inlines it, so the cache misses of
+// several calls overlap.
+func (b *Blob) SetBits(at int, mask byte) {
+	if b.overlay == nil && b.sharers == nil {
+		b.bytes[at] |= mask
+	} else {
+		b.setSharedBits(at, mask)
+	}
+}
+
+func (b *Blob) setSharedBits(at int, mask byte) { b.Write(at, []byte{b.Byte(at) | mask}) }

@@ -124,8 +124,7 @@ func (f filter) layerHas(l *layer, h hash) bool {
 // add adds an item that the filter does not have to its last layer.
 func (f filter) add(last *layer, h hash) {
 	for i := range uint64(last.hashes) {
-		at, bit := last.position(h, i)
-		f.Write(at, []byte{f.Read(at, at+1)[0] | bit})
+		f.SetBits(last.position(h, i))
 	}
 	last.items++
 	f.increment(last.start - descriptorBytes + atItems)
