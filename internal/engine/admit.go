@@ -34,7 +34,8 @@ var (
 
 // Admit implements request.Backend.
 func (c *Conn) Admit(r *request.Request) error {
-	c.plan = plan{Location: optimistic.Location{Slot: request.NoSlot, Slots: c.engine.Slots.Load()}}
+	c.plan = plan{}
+	c.plan.Slot, c.plan.Slots = request.NoSlot, c.engine.Slots.Load()
 	if r.Form != request.Single && r.Form != request.Queued || r.Frame != nil || r.Clustered || c.pending > 0 {
 		return c.admit(r)
 	}

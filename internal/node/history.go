@@ -102,9 +102,9 @@ func (p *Partition) track() *recorder.Track {
 
 // applyAndRecord is replica.Group.Apply. p.mu is held, or no other goroutine uses p.
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
-	e := recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
+	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
 	p.joined = nil
-	return p.track().Apply(p.group, p.Table, &e, sink)
+	return p.track().Apply(p.group, p.Table, e, sink)
 }
 
 // advance is replica.Group.Advance. p.mu is held, or no other goroutine uses p.

@@ -41,8 +41,11 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if err := n.admit(); err != nil {
 		return 0, err
 	}
-	parts := [...]Part{{Partition: p, Entry: entry, Sink: sink}}
-	if err := n.standby.admitPart(&parts[0]); err != nil {
+	var parts [1]Part // a literal would be copied here, which stalls the processor
+	part := &parts[0]
+	part.Partition = p
+	part.Entry, part.Sink = entry, sink
+	if err := n.standby.admitPart(part); err != nil {
 		return 0, err
 	}
 	if p.hold != nil {
@@ -54,7 +57,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if err := n.limit.admitSolo(parts[:]...); err != nil {
 		return 0, err
 	}
-	return n.solo.write(&parts[0], now, &pending)
+	return n.solo.write(part, now, &pending)
 }
 
 // FlushProposals lets the Raft groups begin with the entries that were submitted with a StreamWaiter.

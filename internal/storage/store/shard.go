@@ -154,24 +154,31 @@ type found struct {
 // find looks up a key. If the key is absent but has a segment, g, at.shift and home are set. touch sets
 // at.start.
 func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
+	ok = s.locate(h, key, &f)
+	return f, ok
+}
+
+// locate is find for the paths of all commands. It fills f, which is zero: a copy of a struct whose fields
+// were just written stalls the processor.
+func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	h, key = s.own(h, key)
 	d := s.dir[h<<s.bits>>(64-s.depth)]
 	if d == 0 {
-		return f, false
+		return false
 	}
 	f.at.shift = s.bits + uint(d&(pageSize-1))
 	f.g = segmentOf(d)
 	f.home = homeOf(cellOf(h), f.at.shift, s.homes)
 	tag := tagOf(h)
 	b := f.g.bucket(f.home)
-	if s.findIn(b, tag, key, &f) {
+	if s.findIn(b, tag, key, f) {
 		f.bucket = f.home
-		return f, true
+		return true
 	}
 	if b.meta&(nextMask|stashMask) == 0 {
-		return f, false
+		return false
 	}
-	return f, s.findAway(b, tag, key, &f)
+	return s.findAway(b, tag, key, f)
 }
 
 // findAway searches outside the home's own bucket.
