@@ -272,6 +272,32 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 	}
 }
 
+// Scripts within one partition need no coordinator, so they must not fail with it.
+func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
+	f := newFakeCluster(t)
+	var detours atomic.Int64
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		if req.OpFlags&wire.CommandAcross != 0 {
+			detours.Add(1)
+			reply.Status = wire.NotLeader
+		} else {
+			reply.Body = []byte(":1\r\n")
+		}
+		return true, nil
+	}
+	c := startRouter(t, f).dial()
+	pipeline := slices.Repeat([]string{"EVAL return(1) 1 a", "EVAL return(1) 1 b"}, 10)
+	c.send(pipeline...)
+	for i := range pipeline {
+		if got := c.reply(); got != "1" {
+			t.Fatalf("reply %d is %q", i+1, got)
+		}
+	}
+	if detours.Load() == 0 {
+		t.Error("no script has gone to the coordinator")
+	}
+}
+
 // A client may disconnect without reading. The first reply then ends its connection.
 func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 	const n = 300

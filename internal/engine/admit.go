@@ -129,7 +129,7 @@ func (c *Conn) admitFrame(r *request.Request) error {
 	case key.CreatedAt() > r.Now+command.SessionLifetime.Milliseconds():
 		return errSessionAhead // the partition would have to remember the session until then
 	}
-	if r.InStream() {
+	if r.Frame.Flags&wire.FlagAfter != 0 {
 		return c.admitToStream(r)
 	}
 	return nil
@@ -139,22 +139,21 @@ func (c *Conn) admitFrame(r *request.Request) error {
 // applies the write, because the predecessor is mostly not committed yet.
 func (c *Conn) admitToStream(r *request.Request) error {
 	e, after := c.engine, r.Frame.After
-	var partition *node.Partition
-	for key := range r.Keys() {
-		partition = e.Partitions[c.plan.Slots.Of(key)]
-		break
-	}
+	own, _ := r.Locate(c.plan.Slots)
+	partition := int(r.Frame.AfterPartition)
 	key, ok := r.IdempotencyKey()
 	switch {
-	case !ok, partition == nil, r.Frame.Op != wire.OpCommand, !r.Frame.Writes():
+	case !ok, own < 0, r.Frame.Op != wire.OpCommand, !r.Frame.Writes():
 		return errPredecessor
 	case after >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
+	case partition >= c.plan.Slots.Len(): // this node learns of a split in a moment
+		return errOrphan
 	case r.Clustered || after == 0:
 		return nil
 	}
 	key.After = after
-	if result, isNew := e.Node.Outcome(partition, key); !isNew && result.Status == wire.Busy {
+	if result, isNew := e.Node.Outcome(e.Partitions[partition], key); !isNew && result.Status == wire.Busy {
 		return errOrphan
 	}
 	return nil

@@ -68,6 +68,13 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 				}
 				return []any{"EVALSHA", redis.NewScript(script).Hash(), 1, scripted}
 			})
+			across := fmt.Sprint("across", n)
+			run(node.Addr(), true, func(i int) []any {
+				if i%3 == 2 {
+					return []any{"INCR", across}
+				}
+				return []any{"EVAL", "return redis.call('INCR', KEYS[2])", 2, fmt.Sprint("first", i), across}
+			})
 		}
 
 		work := func() {

@@ -38,8 +38,6 @@ const (
 )
 
 const (
-	// acrossBatchTime replaces batchTime, because each commit has a high fixed cost.
-	acrossBatchTime = 50 * time.Millisecond
 	// maxTimeouts ends a job whose partitions answer the probes, but never the job itself in time.
 	maxTimeouts = 10
 	// reserveTime is how long all batches reserve their keys after a conflict.
@@ -277,6 +275,9 @@ func (j *job) partitions(slots *ring.Table) iter.Seq[int] {
 			if !yield(partition) {
 				return
 			}
+		}
+		if j.key.After != 0 && !yield(int(j.request.Frame.AfterPartition)) {
+			return
 		}
 		if j.scope == Coordinated { // no batch begins before its FENCE
 			yield(0)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -12,24 +13,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lookUpSessions answers the jobs that were executed before, and those whose replies have no room. The
-// error is errRunAgain then.
+// lookUpSessions answers the jobs that were executed before, those whose replies have no room, and those
+// whose predecessor is neither executed nor earlier in the batch. The error is errRunAgain then.
+//
+// The partitions check the first point again when they vote. The predecessor needs no second check: an
+// executed write stays executed, and the batch is committed after this lookup.
 func (b *batch) lookUpSessions() (err error) {
 	var lookups []remote.Lookup
-	var asking []*job
+	var asking []int // for each lookup, the index of its job
 	for i, j := range b.jobs {
 		// A job that only reads needs no entry. But it may share one, and its repetition is a conflict then.
-		if j.storesReply() && (!j.readOnly || j.conflicts > 0) {
-			id, size := j.sessionBehind(b.jobs[:i]), len(j.replyToStore())
-			lookups = append(lookups, remote.Lookup{Partition: j.recorder, Session: id, ReplyBytes: size})
-			asking = append(asking, j)
+		if !j.storesReply() || j.readOnly && j.conflicts == 0 {
+			continue
+		}
+		own := remote.Lookup{Partition: j.recorder, Session: j.key, ReplyBytes: len(j.replyToStore())}
+		own.Session.After = 0
+		lookups, asking = append(lookups, own), append(asking, i)
+		if j.key.After != 0 && !mutant.On(mutant.OrphanAcross) {
+			other := b.ws.runner.Partitions[j.request.Frame.AfterPartition]
+			lookups, asking = append(lookups, remote.Lookup{Partition: other, Session: j.key}), append(asking, i)
 		}
 	}
 	if err := b.ws.view.LookUp(lookups); err != nil {
 		return err
 	}
-	for i, j := range asking {
-		switch l := &lookups[i]; {
+	for n, i := range asking {
+		switch j, l := b.jobs[i], &lookups[n]; {
+		case !j.storesReply(): // its first lookup has answered it
+		case l.Session.After != 0 && (l.New || slices.ContainsFunc(b.jobs[:i], j.follows)):
 		case !l.New:
 			j.answerWith(&l.Result)
 			err = errRunAgain

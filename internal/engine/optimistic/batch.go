@@ -26,6 +26,9 @@ const (
 	batchTime  = 2 * time.Millisecond
 	batchBytes = 1 << 20
 	batchJobs  = 512
+	// longBatchTime replaces batchTime across partitions, where each commit has a high fixed cost, and for a
+	// stream, whose client waits for all its replies anyway.
+	longBatchTime = 50 * time.Millisecond
 
 	// slowAfter is how long a job may delay the other jobs of its lane.
 	slowAfter = 20 * time.Millisecond
@@ -250,7 +253,11 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 // answerFrom answers a job with the reply that a partition has stored, if it has executed the job before.
 // It refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
 func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
-	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
+	id := j.key
+	if slices.ContainsFunc(earlier, j.follows) {
+		id.After = 0
+	}
+	r, isNew := e.Node.Outcome(p, id)
 	if isNew {
 		return false
 	}
@@ -268,8 +275,8 @@ func (b *batch) attempt(most int) (n int, again bool) {
 		return 0, true
 	}
 	began, limit := time.Now(), batchTime
-	if ws.view != nil {
-		limit = acrossBatchTime
+	if ws.view != nil || b.taken[0].request.InStream() {
+		limit = longBatchTime
 	}
 	for ; n < min(most, len(b.taken)); n++ {
 		j := b.taken[n]

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
@@ -100,9 +99,15 @@ func (s *Scripts) othersWait(j *job) bool {
 	l := lanes.of(j)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.waiting, func(other *job) bool {
-		return (other.conn != j.conn || !j.request.Ordered()) && slow.precedes(other)
-	})
+	last := j // of its own stream
+	for _, other := range l.waiting {
+		if other.names(last) {
+			last = other
+		} else if (other.conn != j.conn || !j.request.Ordered()) && slow.precedes(other) {
+			return true
+		}
+	}
+	return false
 }
 
 // elapsed is the time since the start of the engine, for os.clock.

@@ -80,7 +80,7 @@ func (v *clusterView) excused() time.Duration {
 	if v == nil {
 		return 0
 	}
-	return min(v.Waited-v.waitedBefore, acrossBatchTime)
+	return min(v.Waited-v.waitedBefore, longBatchTime)
 }
 
 // noteUse records that a job across partitions uses a key. The first one decides where a job without

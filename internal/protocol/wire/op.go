@@ -164,11 +164,13 @@ const (
 	CommandAcross uint8 = 1 << 5
 	// COMMAND: the commands of its scripts follow the reply (request.MonitorLines). Proxies send it.
 	CommandScriptCalls uint8 = 1 << 6
-	BackupEnd          uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
-	BackupAll          uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
-	BackupKeep         uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
-	PublishShard       uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
-	PublishCount       uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
+	// COMMAND: it runs like a script, and its reply is stored even if it only reads. Proxies send it in streams.
+	CommandJob   uint8 = 1 << 7
+	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
+	BackupAll    uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
+	BackupKeep   uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
+	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
+	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
 // Flags of HISTORY.
@@ -230,7 +232,7 @@ func (o Op) flagMask() int {
 		return int(SnapshotWait)
 	case OpCommand:
 		return int(CommandReads | CommandAwait | CommandUsedKeys | CommandWatch | CommandRetry |
-			CommandAcross | CommandScriptCalls)
+			CommandAcross | CommandScriptCalls | CommandJob)
 	case OpBackup:
 		return int(BackupEnd | BackupAll | BackupKeep)
 	case OpPublish:

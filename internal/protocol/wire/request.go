@@ -12,7 +12,7 @@ const (
 	FlagSession     Flags = 1 << 4 // 16 bytes session, u64 sequence, u64 acknowledged
 	FlagTiming      Flags = 1 << 5 // no field: the reply should include its timing
 	FlagReceipt     Flags = 1 << 6 // no field: the reply should include its receipt and index
-	FlagAfter       Flags = 1 << 7 // u64 sequence
+	FlagAfter       Flags = 1 << 7 // u64 sequence, u16 partition
 
 	knownFlags = FlagAfter<<1 - 1
 )
@@ -39,6 +39,7 @@ type Request struct {
 	Sequence       uint64      // FlagSession: number of this write within the session
 	Acknowledged   uint64      // FlagSession: the client has the results of all writes up to this one
 	After          uint64      // FlagAfter: the write of the session that must be executed first; 0: none
+	AfterPartition uint16      // FlagAfter: the partition of the first key of that write
 
 	Body []byte
 }
@@ -80,6 +81,7 @@ func (r *Request) appendOptional(dst []byte) []byte {
 	}
 	if r.Flags&FlagAfter != 0 {
 		dst = le.AppendUint64(dst, r.After)
+		dst = le.AppendUint16(dst, r.AfterPartition)
 	}
 	return dst
 }
@@ -140,7 +142,7 @@ func (f Flags) optionalSize() int {
 		n += 32
 	}
 	if f&FlagAfter != 0 {
-		n += 8
+		n += 10
 	}
 	return n
 }
@@ -183,7 +185,8 @@ func (r *Request) decodeOptional(b []byte) ([]byte, error) {
 	}
 	if r.Flags&FlagAfter != 0 {
 		r.After = le.Uint64(b)
-		b = b[8:]
+		r.AfterPartition = le.Uint16(b[8:])
+		b = b[10:]
 	}
 	return b, nil
 }

@@ -41,7 +41,9 @@ type attempts struct {
 	retriable bool // another attempt may get another answer than the last one
 	turned    bool // the reply to the last attempt has asked for the coordinator
 	streamed  bool // the last attempt has named a predecessor
-	divides   bool // the worker begins with the pieces: see refusedAsBundle
+	// detours is set if the last attempt has gone to the coordinator without need: see changesOften.
+	detours, detourFailed bool
+	divides               bool // the worker begins with the pieces: see refusedAsBundle
 	// doubt is set if an attempt may have executed the write, and doubtBefore if that was so before the
 	// last attempt.
 	doubt, doubtBefore bool
@@ -52,7 +54,14 @@ type attempts struct {
 // begin makes an attempt of a part that waits for no other request.
 func (p *part) begin() {
 	f := p.forward
-	p.skipLeader()
+	detours := p.mayDetour() && f.changesOften()
+	p.chooseNode(detours)
+	if detours || f.isFollowed() || f.program != nil && f.mayStream() && f.conn.streamsScripts {
+		p.chooseForm()
+	}
+	if p.count > 0 {
+		f.conn.shortenStreams()
+	}
 	switch {
 	case f.onWorker, p.partition == AnyPartition, f.conn.closed():
 		p.retry()
@@ -60,7 +69,6 @@ func (p *part) begin() {
 		p.retry()
 	default:
 		f.depth = 0
-		f.markFirst()
 		p.attempt()
 		f.sendFollowers()
 	}
@@ -141,8 +149,8 @@ func (p *part) noteFailure() {
 	case status.Retry() == wire.RetryUnknown && p.req.Writes():
 		p.doubt = !mutant.On(mutant.ResentAsNew)
 	}
-	if p.streamed {
-		c.maxDepth = 1
+	if p.detours && status != wire.Busy {
+		p.detourFailed = true
 	}
 	if !p.doubt { // its number would delay the acknowledgement of later writes
 		c.cluster.sessions.settle(&p.key)
@@ -261,6 +269,7 @@ func (p *part) retry() {
 	p.phase = retrying
 	if f.ordered { // the header of a native client stays as it is
 		p.req.Flags &^= wire.FlagSession | wire.FlagAfter
+		p.chooseNode(false)
 	}
 	if p.doubt {
 		p.number(writeKey{})

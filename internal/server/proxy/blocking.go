@@ -143,7 +143,8 @@ func (w *waiter) isForThisNode() bool {
 	if own == nil {
 		return false
 	}
-	partition, spans := locate(&request.Request{Commands: []request.Command{w.cmd}}, own.Slots())
+	r := request.Request{Commands: []request.Command{w.cmd}}
+	partition, spans := r.Locate(own.Slots())
 	return partition != AnyPartition && !spans && own.Leads(partition)
 }
 
@@ -160,7 +161,8 @@ func (w *waiter) findSources(slots *ring.Table) {
 	if keys.Len() == 0 {
 		return // the first attempt ends with an error
 	}
-	_, spans := locate(&request.Request{Commands: []request.Command{w.cmd}}, slots)
+	r := request.Request{Commands: []request.Command{w.cmd}}
+	_, spans := r.Locate(slots)
 	if !spans {
 		w.sources = []*source{{waiter: w, ctx: ctx, args: args, key: keys.At(0)}}
 		return

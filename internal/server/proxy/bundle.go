@@ -51,7 +51,7 @@ const (
 
 // mayBundle reports whether a request is a command that needs nothing but its reply.
 func mayBundle(r *request.Request, to route) bool {
-	if to.scope == exclusive || to.scope == allPartitions && !to.spans || r.AtLeader {
+	if r.Form != request.Single || to.scope < 0 && !to.spans && !to.joins || r.AtLeader {
 		return false
 	}
 	switch spec, args := r.Commands[0].Spec, r.Commands[0].Args; {
@@ -155,7 +155,7 @@ func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	return body
 }
 
-// Flush implements request.Backend. It sends the new bundles.
+// Flush implements request.Backend. It sends the requests that were kept back.
 func (c *Conn) Flush() {
 	for _, f := range c.unsent {
 		f.launch()
@@ -199,7 +199,7 @@ func (p *part) sendApart() {
 	for _, cmd := range r.Commands {
 		one := &request.Request{Commands: []request.Command{cmd}}
 		one.Level = wire.Linearizable // enough for any connection
-		partition, _ := locate(one, c.Slots())
+		partition, _ := one.Locate(c.Slots())
 		piece := part{forward: f, err: errSkipped}
 		piece.setCommand(one, partition, cmd.Args)
 		askForLevel(one, &piece.req)

@@ -21,6 +21,7 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 		// writes and disconnects at once would lose the writes that still wait for the window.
 		c.window.Widen()
 	}
+	bundles = bundles && !to.joins
 	if bundles && c.addToBundle(r, to) {
 		return
 	}
@@ -43,14 +44,20 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 	f.skipped = failed && f.parts[0].req.Writes()
 	f.countBytes()
 	f.ordered = true
+	f.streams = f.streams || to.joins
 	c.order.add(f)
-	if !bundles {
-		f.launch()
-		return
+	if to.scope == allPartitions {
+		c.order.hasJobs = c.order.hasJobs && f.prev != nil || slices.ContainsFunc(r.Commands, needsJob)
 	}
-	f.open = true
-	f.reads = readsOf(&r.Commands[0], to)
-	c.unsent = append(c.unsent, f)
+	if bundles {
+		f.open = true
+		f.reads = readsOf(&r.Commands[0], to)
+	}
+	if bundles || f.program != nil { // the rest of the input decides how it travels
+		c.unsent = append(c.unsent, f)
+	} else {
+		f.launch()
+	}
 }
 
 // newCommand makes the forward of one command.
@@ -108,7 +115,7 @@ func (c *Conn) newProgram(r *request.Request, to route) *forward {
 		}
 	}
 	f.encodeProgram()
-	f.streams = r.Form == request.Single
+	f.streams = r.Form == request.Single || !r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob)
 	if to.spans {
 		f.span(r)
 	}
@@ -116,6 +123,7 @@ func (c *Conn) newProgram(r *request.Request, to route) *forward {
 		for _, cmd := range r.Commands {
 			c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
 		}
+		c.window.Widen() // for the reply to MULTI
 		f.complete = completeTransaction
 		return f
 	}
@@ -275,11 +283,9 @@ func (c *Conn) askForSeen(p *part) {
 
 // noteSeen records the index in a reply for later calls of askForSeen.
 func (c *Conn) noteSeen(p *part) {
-	if f := p.forward; p.partition == AnyPartition || f.spans || p.across() || f.apart != nil {
-		c.seen = nil // the reply lacks the indexes
-		return
-	}
-	if p.err != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+	f := p.forward
+	if p.partition == AnyPartition || f.spans || f.apart != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+		c.seen = nil // the reply lacks the indexes, as that of every job does
 		return
 	}
 	if missing := p.partition + 1 - len(c.seen); missing > 0 {

@@ -63,10 +63,10 @@ type Conn struct {
 	native       bool
 	window       request.Window
 
-	unsent   []*forward // the bundles that the present input has begun, in their order
+	unsent   []*forward // the bundles, scripts and transactions of the present input, in their order
 	order    order
 	maxDepth int // of a stream: see firstMaxDepth
-	// streamsScripts is set if the last script was part of a stream.
+	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
 	// seen has the highest log index of each partition that a reply has shown, at the level SessionReads.
 	seen      []uint64
@@ -105,7 +105,11 @@ func (c *Conn) Admit(r *request.Request) error {
 			return err
 		}
 	}
-	if r.Form == request.Queued && c.own != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
+	if r.Form != request.Queued {
+		return nil
+	}
+	c.window.Widen() // QUEUED needs no room
+	if c.own != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
 		// As in Redis, the client learns of it before EXEC.
 		if key := r.FirstKey(); key != nil && c.own.LacksMemoryFor(key) {
 			return request.ErrOutOfMemory
@@ -156,6 +160,7 @@ func (c *Conn) forward(r *request.Request, slots *ring.Table, out *request.Reply
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
+	c.join(r, &to)
 	switch {
 	case !c.mayEnter(to.scope, slots):
 		return false, request.ErrBusy // the front end repeats it after the earlier replies

@@ -13,24 +13,14 @@ import (
 //	MGET a b                  this node, or in a router the leader of a
 //	EVAL script 1 a           the leader of a. If the script uses b, the reply is NEEDS_COORDINATOR,
 //	                          and the next attempt has the flag
+//
+// A stream has one node, so it must wait for a commit whenever its destination changes. If that happens often,
+// it makes a detour: the coordinator executes all its requests, also those within one partition, and commits
+// them together. After a failure there, a request goes to its own leader.
 
 // across reports whether the part goes to the coordinator.
 func (p *part) across() bool {
 	return p.req.Op == wire.OpCommand && p.req.OpFlags&wire.CommandAcross != 0
-}
-
-// locate returns the partition of a request's first declared key, or AnyPartition. spans is set if
-// there are keys in other partitions, too.
-func locate(r *request.Request, slots *ring.Table) (partition int, spans bool) {
-	partition = AnyPartition
-	for key := range r.Keys() {
-		p := slots.Of(key)
-		if partition != AnyPartition && p != partition {
-			return partition, true
-		}
-		partition = p
-	}
-	return partition, false
 }
 
 // span prepares a request whose declared keys are in several partitions.
@@ -60,13 +50,54 @@ func (c *Cluster) noteCrossing(r *request.Request, nowMs int64) {
 	}
 }
 
-// skipLeader sends the next attempt of a script or transaction to the coordinator, if it will probably
-// end there anyway.
-func (p *part) skipLeader() {
-	f := p.forward
-	if f.program != nil && f.conn.cluster.isKnownToCross(&f.program.Request, f.conn.nowMs) {
+// atCoordinator is the destination of the parts that need the coordinator. It is no partition.
+const atCoordinator = ring.Slots
+
+// destination returns the partition whose leader can execute the part, or atCoordinator. A script goes
+// there at once if it will probably end there anyway.
+func (p *part) destination() int {
+	f, c := p.forward, p.forward.conn
+	if p.across() && !p.detours || f.program != nil && c.cluster.isKnownToCross(&f.program.Request, c.nowMs) {
+		return atCoordinator
+	}
+	return p.partition
+}
+
+// chooseNode directs the next attempt to the part's destination, or with detour to the coordinator.
+func (p *part) chooseNode(detour bool) {
+	needed := p.destination() == atCoordinator
+	if p.detours {
+		p.req.OpFlags &^= wire.CommandAcross
+	}
+	if needed || detour {
 		p.req.OpFlags |= wire.CommandAcross
 	}
+	p.detours = detour && !needed
+}
+
+const (
+	// A stream makes a detour if its destination changes leastChanges times within lookAhead requests.
+	leastChanges = 4
+	lookAhead    = 64
+	// maxDetour is the depth of a stream at which its detour ends. The next stream decides anew.
+	maxDetour = 256
+)
+
+// changesOften reports whether the stream that begins with the request should make a detour.
+func (f *forward) changesOften() bool {
+	changes := 0
+	for n := 0; f.scope == allPartitions && n < lookAhead && f.next.continuesStream(); n++ {
+		if !f.isFollowed() {
+			changes++
+		}
+		f = f.next
+	}
+	return changes >= leastChanges
+}
+
+// mayDetour reports whether the coordinator may execute a part that does not need it. That needs a job.
+func (p *part) mayDetour() bool {
+	return !p.detourFailed && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)
 }
 
 // turnToCoordinator records that a node has asked for the coordinator. It is safe for a worker.

@@ -21,10 +21,11 @@
 // # Order
 //
 // Within a partition, the requests of a RESP connection take effect in the order of their arrival. So do
-// all requests that may use several partitions, such as scripts (order.go). Consecutive writes, and
-// consecutive scripts, form a stream: each is sent at once and names its predecessor, and the partition
-// keeps their order (stream.go). Any other request waits for the reply to its predecessor. After a
-// failure, the later requests get no further attempt (failures.go). Native requests have no order.
+// all requests that may use several partitions, such as scripts and transactions (order.go). Consecutive
+// writes, scripts and transactions form a stream: each is sent at once and names its predecessor, and the
+// partition or the coordinator keeps their order (stream.go). Any other request waits for the reply to its
+// predecessor. After a failure, the later requests get no further attempt (failures.go). Native requests
+// have no order.
 //
 // Consecutive reads and short writes of a partition take one place in the order, and travel as one
 // request (bundle.go).
@@ -49,5 +50,5 @@
 //     them to the node.
 //   - A View never changes.
 //
-// See docs/decisions/0057, 0064 and 0090 for the alternatives.
+// See docs/decisions/0057, 0064, 0090 and 0093 for the alternatives.
 package proxy

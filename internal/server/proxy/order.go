@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -14,15 +16,21 @@ import (
 //
 // A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
 // (stream.go). Only the queues of different partitions are in progress together.
+//
+// So a command would have to wait for the scripts before it, and the next script for the command. Instead,
+// a few commands join the queue of the scripts:
+//
+//	EVAL ...; SET a 1; EVAL ...     all partitions: EVAL, SET a, EVAL
 
 // scope is the number of a partition, or one of the constants below.
 type scope int
 
 const (
-	// allPartitions is for scripts, for commands with keys in several partitions, and for commands that use
-	// keys which they do not name, such as SORT BY.
+	// allPartitions is for scripts and transactions, for commands with keys in several partitions, and for
+	// commands that use keys which they do not name, such as SORT BY.
 	allPartitions scope = -1
-	// exclusive is for transactions and for commands without keys. No other request is pending with them.
+	// exclusive is for commands without keys. No other request is pending with them. It is also for the
+	// transactions of a client with a cache, which tells its own writes from others by their log entries.
 	exclusive scope = -2
 )
 
@@ -31,13 +39,17 @@ type route struct {
 	partition int  // of its first key; AnyPartition: it has none
 	spans     bool // it names keys of other partitions, too
 	scope     scope
+	joins     bool // it is in the stream of allPartitions only because that was in progress: see join
 }
 
 // routeOf returns the route of a RESP client's request. It knows no command by its name.
 func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	to.scope = exclusive
 	if r.Form != request.Single {
-		to.partition, to.spans = locate(r, slots)
+		to.partition, to.spans = r.Locate(slots)
+		if r.Tracker == nil {
+			to.scope = allPartitions
+		}
 		return to
 	}
 	spec, args := r.Commands[0].Spec, r.Commands[0].Args
@@ -50,7 +62,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 		}
 		return to
 	}
-	to.partition, to.spans = locate(r, slots)
+	to.partition, to.spans = r.Locate(slots)
 	switch {
 	case onData && !to.spans && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
 		to.scope = scope(to.partition)
@@ -67,7 +79,45 @@ type order struct {
 	// partitions is the number of partitions among which the scopes were chosen.
 	partitions int
 	failed     failedScopes
+
+	// joined counts the requests at the end of the queue of allPartitions that have joined it.
+	joined int
+	// hasJobs is set if that queue has had a request that needs a job, since it was last empty.
+	hasJobs bool
 }
+
+// maxJoined limits order.joined. Without a limit, one script would keep all later commands of a busy
+// connection out of their bundles.
+const maxJoined = 16
+
+// join moves a command or a read into the stream of allPartitions, if that is in progress.
+func (c *Conn) join(r *request.Request, to *route) {
+	o := &c.order
+	last := o.last[allPartitions]
+	if last == nil || !last.mayStream() || to.scope == exclusive || r.Tracker != nil {
+		o.joined = 0
+		return
+	}
+	reads := r.OnlyReads()
+	switch {
+	case to.scope == allPartitions && !reads:
+		o.joined = 0
+	case o.joined == maxJoined, slices.ContainsFunc(r.Commands, differsInJob):
+	case reads && c.window.Largest > command.SmallReplyBytes: // no request could follow its reply
+	default:
+		o.joined++
+		to.scope, to.joins = allPartitions, true
+	}
+}
+
+// differsInJob reports whether a command must not share a batch with earlier requests. VEGA VERSION would
+// not see their writes, and a job cannot execute some other subcommands of VEGA.
+func differsInJob(cmd request.Command) bool {
+	return cmd.Spec.Parent != nil && cmd.Spec.Parent.Name == "vega"
+}
+
+// needsJob reports whether a command in a stream may be unable to take the direct way into the log.
+func needsJob(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWrite }
 
 // mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
 // ones. That is also so after a split, which has moved some of their keys into another scope.
@@ -92,7 +142,6 @@ func (o *order) add(f *forward) {
 		o.last = map[scope]*forward{}
 	}
 	if prev := o.last[f.scope]; prev != nil {
-		prev.launch() // a bundle takes no further commands
 		f.prev, prev.next = prev, f
 	}
 	o.last[f.scope] = f
@@ -111,7 +160,7 @@ func (o *order) remove(f *forward) (next *forward) {
 // launch sends a new request if its place in the queue allows it. A second call has no effect.
 func (f *forward) launch() {
 	if f.prev != nil {
-		f.follow()
+		f.prev.sendFollowers()
 	} else if f.parts[0].phase == unsent {
 		f.start(f.arrived)
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A write does not wait for the reply to the previous write of its scope, and a script does not wait for
-// the previous script. It is sent at once, and names the sequence number of that predecessor. The
-// partition executes it only if it has executed the predecessor, and otherwise refuses it with BUSY.
+// A write, script or transaction does not wait for the reply to the previous one of its scope. It is sent
+// at once, and names the sequence number of that predecessor. The partition or the coordinator executes it
+// only if the predecessor was executed, and otherwise refuses it with BUSY.
 //
 //	RPUSH q a   sequence 7            ─▶ lost with the old leader
 //	RPUSH q b   sequence 8, after 7   ─▶ refused by the new leader
@@ -20,7 +20,7 @@ import (
 
 // link is the place of a request in its queue (order.go), and in its stream.
 type link struct {
-	streams    bool     // it is a write or script that may be part of a stream
+	streams    bool     // it may be part of a stream
 	prev, next *forward // nil: none, or prev has its result
 	behind     int      // the attempt of prev that the last attempt has followed
 	depth      int      // attempts in the stream before the last one, since one without a predecessor
@@ -29,22 +29,27 @@ type link struct {
 	held writeKey
 }
 
-// firstMaxDepth is Conn.maxDepth of a new connection. After a refusal it begins again at 1, and grows
-// with each reply. Otherwise n failing writes would be sent n²/2 times.
+// firstMaxDepth is Conn.maxDepth of a new connection. It grows with each reply.
 const firstMaxDepth = maxForwards
+
+// shortenStreams is called when a stream is sent again. Otherwise n failing writes would be sent n²/2 times.
+func (c *Conn) shortenStreams() { c.maxDepth = min(c.maxDepth, firstMaxDepth)/4 + 1 }
 
 // mayStream reports whether the request can be part of a stream.
 func (f *forward) mayStream() bool {
 	return f.streams && !f.onWorker && f.partition != AnyPartition && f.bytes <= client.MaxOrderedBytes
 }
 
-// continuesStream reports whether the request may be sent before its predecessor has its reply.
+// continuesStream reports whether the request may be sent before its predecessor has its reply, if one node
+// gets both. f may be nil.
 func (f *forward) continuesStream() bool {
-	return f.prev != nil && f.mayStream() && f.prev.mayStream() && f.prev.partition == f.partition
+	return f != nil && f.prev != nil && f.mayStream() && f.prev.mayStream()
 }
 
-// isFollowed reports whether the next request continues the stream of this one.
-func (f *forward) isFollowed() bool { return f.next != nil && f.next.continuesStream() }
+// isFollowed reports whether the next request continues the stream of this one without a detour.
+func (f *forward) isFollowed() bool {
+	return f.next.continuesStream() && f.next.parts[0].destination() == f.parts[0].destination()
+}
 
 // sendFollowers sends the rest of the stream behind a new attempt.
 func (f *forward) sendFollowers() {
@@ -63,15 +68,21 @@ func (f *forward) follow() bool {
 	}
 	before := &prev.parts[0]
 	needsAttempt := p.phase == unsent || p.phase == answered && !p.decided()
-	if !needsAttempt || before.phase != sent || before.count == f.behind {
+	if !needsAttempt || before.phase != sent || before.count == f.behind || before.key.session == nil {
 		return false
 	}
-	p.skipLeader()
-	if p.across() != before.across() || !p.number(before.key) { // a stream has one node
+	destination := p.destination()
+	across := destination == atCoordinator || before.across() && prev.depth < maxDetour && p.mayDetour()
+	if across != before.across() || !across && destination != before.partition { // a stream has one node
+		return false
+	}
+	p.chooseNode(across)
+	p.chooseForm()
+	if !p.number(before.key) {
 		return false
 	}
 	p.req.Flags |= wire.FlagAfter
-	p.req.After = before.key.sequence
+	p.req.After, p.req.AfterPartition = before.key.sequence, uint16(before.partition)
 	if mutant.On(mutant.UnnamedPredecessor) {
 		p.req.After = 0 // bug: relies on the order of the connection
 	}
@@ -80,13 +91,15 @@ func (f *forward) follow() bool {
 	return true
 }
 
-// markFirst tells the leader that a script begins a stream. The partition then stores its reply even if
-// it cannot write, as with EVAL_RO. Otherwise the next script would be refused.
-func (f *forward) markFirst() {
-	c, p := f.conn, &f.parts[0]
-	if f.program != nil && f.streams && (f.isFollowed() || c.streamsScripts) {
-		p.req.Flags |= wire.FlagAfter
-		p.req.After = 0
+// chooseForm lets a part of a stream run as a job, if others of the stream do. A direct write would overtake
+// the jobs before it, and be refused. A job also stores the reply of a read, which the next request needs.
+//
+// The stored results of the two forms differ, so all attempts with one key must have the same form.
+func (p *part) chooseForm() {
+	f := p.forward
+	if f.scope == allPartitions && p.key.session == nil && (p.across() || f.conn.order.hasJobs) {
+		p.req.OpFlags = p.req.OpFlags&^wire.CommandReads | wire.CommandJob
+		p.req.Flags &^= wire.FlagConsistency
 	}
 }
 
@@ -105,6 +118,7 @@ func (f *forward) leaveStream() {
 	c := f.conn
 	c.maxDepth++
 	if f.program != nil {
+		c.window.Widen() // a second time, because each round trip costs a commit
 		c.streamsScripts = f.isFollowed() || f.behind != 0
 	}
 }

@@ -30,7 +30,7 @@ type transaction struct {
 
 	queue   []request.Command
 	buffers *transactionBuffers
-	keyless int // number of commands without keys in the queue
+	keyless int // number of commands in the queue that need no data
 
 	watched []request.Check
 	// watchedBy has the partitions at the time of the first WATCH.
@@ -100,6 +100,10 @@ func endsQueueing(spec *command.Spec) bool {
 // queueCommand queues a command after MULTI. err is the error of its name or arity.
 func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	t := &s.transaction
+	if s.conn.Queue.Open >= maxPendingReplies {
+		s.postpone(args)
+		return
+	}
 	if err == nil {
 		err = s.addToTransaction(spec, args)
 	}
@@ -148,6 +152,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 		return errTransactionTooLarge
 	}
 	t.bytes += size
+	t.keyless += boolToInt(role != request.OnData)
 	t.enqueue(spec, args)
 	return nil
 }
@@ -176,19 +181,33 @@ func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
 	}
 	args = t.buffers.arena.CopyArgs(args)
 	t.queue = append(t.queue, request.Command{Spec: spec, Args: args})
-	if spec.Kind == command.KindServer {
-		t.keyless++
-	}
 }
 
-func handleMulti(s *frontEnd, _ *command.Spec, _ [][]byte) {
+// mayOverlap reports whether a command is a MULTI or EXEC that need not wait for the replies to earlier
+// requests. The proxy keeps the order of a transaction, if it executes all of it.
+func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
+	t := &s.transaction
+	switch {
+	case s.conn.Backend != s.conn.Proxy, s.conn.Switched:
+		return false
+	case !t.open:
+		return spec.Name == "multi"
+	}
+	return spec.Name == "exec" && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
+}
+
+func handleMulti(s *frontEnd, spec *command.Spec, _ [][]byte) {
 	if s.transaction.open {
 		s.out.Error(errNestedMulti)
 		return
 	}
 	s.transaction.open = true
 	s.transaction.database = s.Database
-	s.out.OK()
+	s.writer().OK()
+	if w := s.conn.Queue.Tail; w != nil {
+		w.Reply.Waited = true // its time is that of the earlier requests
+		s.annotate(w, spec)
+	}
 }
 
 func handleDiscard(s *frontEnd, _ *command.Spec, _ [][]byte) {
@@ -229,6 +248,10 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if err == nil {
 		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued
 	}
+	if err != nil && s.conn.Queue.Head != nil { // the error comes after the earlier replies
+		s.retrySoon(args)
+		return
+	}
 	if err != nil {
 		noteDenied(s, err, spec)
 		refuseExec(s, err)
@@ -261,7 +284,7 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	case s.conn.Postponed: // EXEC is repeated
 		s.transaction = queued
 		return
-	case s.conn.Queue.Tail != nil:
+	case s.conn.Queue.Tail != nil && (queued.keyless > 0 || s.conn.Backend != s.conn.Proxy):
 		s.stopUntil(s.conn.Queue.Tail, nil) // the reply decides about the connection's database
 	}
 	if queued.keyless == 0 {

@@ -88,8 +88,8 @@
 //	sorted        a sorted set is linearizable
 //	streams       a consumer group delivers each entry once, and keeps it pending until it is acknowledged
 //	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
-//	pipelines     the writes and scripts of a connection to a client port take effect once and in order, and
-//	              none after one with an unknown outcome that has not
+//	pipelines     the writes, transactions and scripts of a connection to a client port take effect once and in
+//	              order, and none after one with an unknown outcome that has not
 //	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the present one
 //	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
 //	batches       the writes to one partition become visible together, and once

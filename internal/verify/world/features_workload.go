@@ -87,6 +87,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.OrderByKey:         small + "-faults none -features pipelines",
 	mutant.OrphanWrite:        small + "-faults links -features pipelines",
 	mutant.OrphanScript:       small + "-faults links -features pipelines",
+	mutant.OrphanAcross:       "-nodes 3 -partitions 3 -clients 3 -faults links -features pipelines",
 	mutant.AfterNoScript:      small + "-faults none -features pipelines",
 	mutant.HalvedBatch:        small + "-faults none -features batches",
 	mutant.SharedVersion:      small + "-faults none -features watches",

@@ -20,6 +20,8 @@ import (
 //
 // Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The versions of these
 // keys must ascend, and each LLEN must have seen the earlier pushes and no later one.
+//
+// Half of the connections mix commands with transactions and scripts whose first keys are in any partition.
 type pipelines struct {
 	w     *World
 	lists []*pushedList
@@ -38,7 +40,16 @@ type push struct {
 	// marker is the key of the SET behind it; "": it is followed by no SET and no LLEN.
 	marker string
 	marked bool // the SET was acknowledged
+	// ahead is the number of commands before it that belong to it. With MULTI, the push is EXEC.
+	ahead int
 }
+
+// The ways in which a connection pushes.
+const (
+	plainPushes = iota
+	scriptedPushes
+	mixedPushes
+)
 
 const (
 	pushGroups = 10
@@ -46,13 +57,28 @@ const (
 	// pushTime is longer than two timeouts of a client port, so that the client sees what follows them.
 	pushTime   = 12 * time.Second
 	pushScript = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
+	// indirectScript has another first key, and need not declare its list.
+	indirectScript = "redis.call('INCR', KEYS[1]) return redis.call('RPUSH', ARGV[1], ARGV[2])"
 )
+
+// mixedPush returns the commands that push an element in a random way.
+func mixedPush(u *user, key, element string) [][]string {
+	other, push := fmt.Sprint("beside-pushes-", u.rng.IntN(8)), []string{"rpush", key, element}
+	return pick(u.rng, [][][]string{
+		{push},
+		{{"eval", "return 1", "1", other}, {"eval", pushScript, "1", key, element}},
+		{{"eval", indirectScript, "2", other, key, key, element}},
+		{{"eval", indirectScript, "1", other, key, element}},
+		{{"multi"}, push, {"exec"}},
+		{{"multi"}, {"set", other, "0"}, push, {"exec"}},
+	})
+}
 
 func (l *pipelines) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for i := range 4 {
 		u := l.w.newUser(featurePipelines, i).speakRedis(clientPort)
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.fill(ctx, u, i%2 == 1) }) })
+		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.fill(ctx, u, min(i, mixedPushes)) }) })
 	}
 	reader := l.w.newUser(featurePipelines, 4).speakRedis(clientPort)
 	all.Go(func() { reader.repeat(ctx, func(ctx context.Context) { l.measure(ctx, reader) }) })
@@ -90,14 +116,14 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 }
 
 // fill sends the pushes of a new list, and then reads their replies.
-func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
+func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	c := u.redis
 	if c.connect(ctx) != nil {
 		return
 	}
 	list := &pushedList{key: fmt.Sprintf("pushed-%d-%s", l.w.cfg.Seed%100, u.value())}
 	ways := [][]string{{"rpush"}}
-	if scripts { // only the proxy knows the second one
+	if style == scriptedPushes { // only the proxy knows the second one
 		digest := c.do(ctx, "script", "load", pushScript+" -- "+list.key)
 		if digest.Outcome != history.OK {
 			return
@@ -113,9 +139,16 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 		}
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
-			commands = resp.AppendCommand(commands, append(pick(u.rng, ways), list.key, fmt.Sprint(len(list.pushes))))
-			p := push{group: group}
-			if !scripts && u.rng.IntN(2) == 0 {
+			p, element := push{group: group}, fmt.Sprint(len(list.pushes))
+			lines := [][]string{append(pick(u.rng, ways), list.key, element)}
+			if style == mixedPushes {
+				lines = mixedPush(u, list.key, element)
+			}
+			for _, line := range lines {
+				commands = resp.AppendCommand(commands, line)
+			}
+			p.ahead = len(lines) - 1
+			if style != scriptedPushes && u.rng.IntN(2) == 0 {
 				p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
 				commands = resp.AppendCommand(commands, []string{"set", p.marker, "1"})
 				commands = resp.AppendCommand(commands, []string{"llen", list.key})
@@ -134,7 +167,11 @@ func (l *pipelines) fill(ctx context.Context, u *user, scripts bool) {
 	}
 	pushed := 0 // the length that the latest acknowledged push has returned
 	for i := range list.pushes {
+		for range list.pushes[i].ahead {
+			receive()
+		}
 		reply := receive()
+		reply.Got = strings.Trim(reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
 		if strings.HasPrefix(reply.Error, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
 		}

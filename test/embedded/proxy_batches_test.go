@@ -1,0 +1,166 @@
+package embedded
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// expectPipeline sends all commands with one write. steps has each command and the beginning of its reply.
+func (c *pushClient) expectPipeline(steps ...string) {
+	c.t.Helper()
+	var lines []string
+	for i := 0; i < len(steps); i += 2 {
+		lines = append(lines, steps[i])
+	}
+	c.conn.Send(strings.Join(lines, "\r\n"))
+	for i := 0; i < len(steps); i += 2 {
+		if got := wordsOf(c.conn.Receive()); !strings.HasPrefix(got+" ", steps[i+1]+" ") {
+			c.t.Fatalf("command %d, %s: %q, want %q", i/2+1, steps[i], got, steps[i+1])
+		}
+	}
+}
+
+// commitsOf returns the batches of all coordinators so far, and the log entries of all partitions.
+func commitsOf(cluster *vegadb.DevCluster, c *pushClient, partitions int) (batches, entries int) {
+	for _, node := range cluster.Nodes() {
+		totals := node.Facts().Cluster.Transactions.Totals
+		batches += int(totals.Committed + totals.Aborted + totals.Unknown)
+	}
+	for p := range partitions {
+		key := keyInPartition("mark", p)
+		c.expect("SET "+key+" 1", "OK")
+		index, _ := strconv.Atoi(c.ask("VEGA VERSION " + key))
+		entries += index
+	}
+	return batches, entries
+}
+
+func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
+	t.Parallel()
+	// # stands for the number of the repetition, and @ for a new prefix.
+	const incr = `EVAL "return redis.call('INCR', KEYS[1])" 1 `
+	kinds := map[string][]string{
+		"MSET":          {"MSET @a# 1 @b# 1", "OK"},
+		"one key":       {incr + "@n", "#"},
+		"one key each":  {incr + "@n#", "1"},
+		"declared keys": {`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('INCR', KEYS[2])" 2 @a# @n`, "#"},
+		"built keys":    {`EVAL "local n = redis.call('INCR', KEYS[1]) redis.call('SET', '@'..n, 1) return n" 1 @n`, "#"},
+		"FCALL":         {"FCALL second 2 @a# @n", "#"},
+		"MULTI":         {"MULTI", "OK", "SET @a# 1", "QUEUED", "INCR @n", "QUEUED", "EXEC", "OK #"},
+		"MULTI, a tag":  {"MULTI", "OK", "SET {@}a 1", "QUEUED", "INCR {@}n", "QUEUED", "EXEC", "OK #"},
+		"MULTI, tags":   {"MULTI", "OK", "INCR {@#}n", "QUEUED", "GET {@#}n", "QUEUED", "EXEC", "1 1"},
+		"a mixture":     {incr + "@n", "#", "SET @a# 1", "OK", "GET @n", "#"},
+	}
+	for _, partitions := range []int{1, spreadPartitions} {
+		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				cluster := startThreeNodes(t, partitions)
+				counter := dialRESP3(t, cluster.Addrs()[0])
+				counter.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('second', `+
+					`function(keys) return redis.call('INCR', keys[2]) end)"`, "l")
+				for port, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+					for name, kind := range kinds {
+						var steps []string
+						prefix := fmt.Sprint(port, strings.NewReplacer(" ", "", ",", "").Replace(name))
+						for i := range 100 {
+							for _, text := range kind {
+								steps = append(steps, strings.NewReplacer("#", strconv.Itoa(i+1), "@", prefix).Replace(text))
+							}
+						}
+						batchesBefore, entriesBefore := commitsOf(cluster, counter, partitions)
+						dialRESP3(t, addr).expectPipeline(steps...)
+						batches, entries := commitsOf(cluster, counter, partitions)
+						batches -= batchesBefore
+						// Each partition has got a mark, and up to two entries for each batch.
+						entries -= entriesBefore + partitions*(1+2*batches)
+						if batches+max(entries, 0) > 10 {
+							t.Errorf("port %d, %s: %d batches and %d other entries", port, name, batches, entries)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, spreadPartitions)
+		other := dialRESP3(t, cluster.Addrs()[0], "ACL SETUSER ana on >secret ~* &* +@all -del")
+		c := dialRESP3(t, cluster.Addrs()[1])
+		soon(t, "OK", func() string { return c.ask("AUTH ana secret") })
+		c.expect("WATCH watched", "OK")
+		other.expect("SET watched 1", "OK")
+		var steps []string
+		for i, failing := range [][]string{
+			{"MULTI", "OK", "INCR n", "QUEUED", "EXEC", "nil"},
+			{`EVAL "return redis.call('DEL', KEYS[2])" 2 a n`, "ERR ACL"},
+			{`EVAL "error('no')" 1 b`, "ERR"},
+			{"EVALSHA " + strings.Repeat("0", 40) + " 1 c", "NOSCRIPT"},
+			{"LPUSH n 1", "WRONGTYPE"},
+			{"MULTI", "OK", "INCR n", "QUEUED", "DEL n", "NOPERM", "EXEC", "EXECABORT"},
+			{"MULTI", "OK", "INCR n", "QUEUED", "DISCARD", "OK"},
+			{"MULTI", "OK", "SET d 1", "QUEUED", "LPUSH n 1", "QUEUED", "EXEC", "OK WRONGTYPE"},
+			{"MULTI", "OK", "PING", "QUEUED", "EXEC", "PONG"},
+			{"VEGA COMMIT 0 2 INCR n 3 LPUSH n 1", "WRONGTYPE"},
+			{"EXEC", "ERR"},
+		} {
+			steps = append(steps, failing...)
+			for k := range 2 {
+				steps = append(steps, "MULTI", "OK", fmt.Sprintf("SET k%d-%d 1", i, k), "QUEUED", "INCR n", "QUEUED")
+				steps = append(steps, "EXEC", fmt.Sprint("OK ", 2*i+k+1))
+			}
+		}
+		c.expectPipeline(steps...)
+	})
+}
+
+// receiver is a client.Receiver.
+type receiver chan error
+
+func (r receiver) Receive(err error, _ bool) { r <- err }
+
+func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		first := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandAcross, Flags: wire.FlagSession, Sequence: 1}
+		binary.BigEndian.PutUint64(first.Session[:], uint64(time.Now().UnixMilli()))
+		first.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("INCR a"))) // partition 1
+		second := first
+		second.Flags |= wire.FlagAfter
+		second.Sequence, second.After, second.AfterPartition = 2, 1, 1
+		second.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("INCR b"))) // partition 0
+		expect := func(req wire.Request, want wire.Status) {
+			t.Helper()
+			var reply wire.Response
+			suite.Eventually(t, "the coordinator answers", func() bool {
+				done := make(receiver, 1)
+				proxy.Send(0, 0, &req, &reply, done)
+				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
+			})
+			if reply.Status != want || want == wire.OK && string(reply.Body) != ":1\r\n" {
+				t.Fatalf("write %d: %v, %q", req.Sequence, reply.Status, reply.Body)
+			}
+		}
+		expect(second, wire.Busy)
+		expect(first, wire.OK)
+		expect(second, wire.OK)
+		expect(second, wire.OK)
+	})
+}
