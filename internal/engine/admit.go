@@ -36,17 +36,20 @@ var (
 func (c *Conn) Admit(r *request.Request) error {
 	c.plan = plan{}
 	c.plan.Slot, c.plan.Slots = request.NoSlot, c.engine.Slots.Load()
-	if r.Form != request.Single && r.Form != request.Queued || r.Frame != nil || r.Clustered || c.pending > 0 {
+	if r.Form != request.Single && r.Form != request.Queued || r.Frame != nil || r.AtLeader || c.pending > 0 {
 		return c.admit(r)
 	}
-	// The rest is admit for the most frequent case: a command with one key, on a single node.
+	// The rest is admit for the most frequent case: a command with one key. In a cluster, it must be a read.
 	cmd, e := &r.Commands[0], c.engine
 	spec := cmd.Spec
 	switch {
-	case !spec.OneKey():
+	case !spec.OneKey(), r.Clustered && (spec.Kind != command.KindRead || r.Form == request.Queued):
 		return c.admit(r)
 	case spec.Kind == command.KindRead:
 		c.plan.strategy = strategyRead
+		if r.Clustered {
+			c.plan.Home = e.Partitions[c.plan.Slots.Of(cmd.Args[1])]
+		}
 	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.Node.OverMemoryLimit():
 		return c.admit(r)
 	default:

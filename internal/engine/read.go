@@ -29,7 +29,7 @@ type reader struct {
 	out     *request.Reply
 	now     int64
 	slots   *ring.Table
-	permits []permit // nil on a single node
+	pending *pendingRead // has the permits; nil on a single node
 	// only is the place of the key if there is only one. Otherwise locks has the stripes.
 	only  dataset.Place
 	locks dataset.StripeLocks
@@ -76,12 +76,12 @@ func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
 	return false
 }
 
-// begin prepares for a request. permits is nil on a single node.
-func (rd *reader) begin(r *request.Request, p *plan, permits []permit, out *request.Reply) {
+// begin prepares for a request. pending is nil on a single node.
+func (rd *reader) begin(r *request.Request, p *plan, pending *pendingRead, out *request.Reply) {
 	rd.out = out
 	rd.now = r.Now
 	rd.slots = p.Slots
-	rd.permits = permits
+	rd.pending = pending
 	rd.counts = true
 	rd.stopped = false
 }
@@ -93,12 +93,12 @@ func (c *Conn) runRead(r *request.Request, home *node.Partition) *node.Partition
 	case request.SingleOp:
 		home = rd.get(r, c.client)
 	case request.Batch:
-		home = rd.getBatch(r, rd.permits, c.client)
+		home = rd.getBatch(r, c.client)
 	case request.FrameOnly:
-		return c.scanPage(r, rd.permits, rd.out)
+		return c.scanPage(r, rd.out)
 	default:
 		home = rd.lock(r, home)
-		if rd.permits == nil || !rd.meetsLock(r) {
+		if rd.pending == nil || !rd.meetsLock(r) {
 			rd.runCommands(r)
 		}
 		rd.unlock()

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -20,7 +21,8 @@ import (
 // costs one atomic load.
 func (p *permit) isLocked(r *request.Request) bool {
 	l := p.partition.Locks()
-	return l != nil && p.obeysLocks && p.err == nil && readsWrittenKey(r, l)
+	obeysLocks := p.level != wire.Local || r.AtLeader
+	return l != nil && obeysLocks && p.err == nil && readsWrittenKey(r, l)
 }
 
 func readsWrittenKey(r *request.Request, l *node.Locks) bool {
@@ -37,9 +39,9 @@ func readsWrittenKey(r *request.Request, l *node.Locks) bool {
 
 // meetsLock reports whether the present read must wait. The reader holds all its stripes.
 func (rd *reader) meetsLock(r *request.Request) bool {
-	for i := range rd.permits {
-		if p := &rd.permits[i]; p.isLocked(r) && !mutant.On(mutant.CheckBeforeRead) {
-			p.read.batches = append(p.read.batches, p.partition.Pending())
+	for _, p := range rd.pending.permits {
+		if p.isLocked(r) && !mutant.On(mutant.CheckBeforeRead) {
+			rd.pending.batches = append(rd.pending.batches, p.partition.Pending())
 			return true
 		}
 	}
@@ -53,8 +55,8 @@ func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 	if once && rd.waited || !once && !mutant.On(mutant.CheckBeforeRead) {
 		return
 	}
-	for i := range rd.permits {
-		if p := &rd.permits[i]; p.isLocked(r) {
+	for _, p := range rd.permits {
+		if p.isLocked(r) {
 			rd.batches = append(rd.batches, p.partition.Pending())
 		}
 	}

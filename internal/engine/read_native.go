@@ -27,7 +27,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 	stripe := at.Stripe()
 	stripe.Lock()
 	defer stripe.Unlock()
-	if rd.permits != nil && rd.meetsLock(r) {
+	if rd.pending != nil && rd.meetsLock(r) {
 		return nil
 	}
 	if !rd.lookUp(at, op.Key, e) {
@@ -62,12 +62,12 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 
 // getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the
 // partition of all keys; nil if there are several.
-func (rd *reader) getBatch(r *request.Request, permits []permit, client request.Client) *node.Partition {
+func (rd *reader) getBatch(r *request.Request, client request.Client) *node.Partition {
 	e, out := rd.engine, rd.out
 	start := len(out.W.Buf)
 	end := start + int(e.Limits.MaxFrame) - wire.MaxReplyHeader
 	body := wire.BeginBatch(out.W.Buf)
-	refused := refusals(permits)
+	refused := rd.refusals()
 
 	// The memory of a key is requested two steps before it is looked up.
 	const distance = 2 * store.StepLookups
@@ -114,9 +114,12 @@ func (rd *reader) getBatch(r *request.Request, permits []permit, client request.
 }
 
 // refusals returns the status of each partition that may not be read; nil if there is none.
-func refusals(permits []permit) (refused map[*node.Partition]wire.Status) {
-	for i := range permits {
-		if p := &permits[i]; p.err != nil {
+func (rd *reader) refusals() (refused map[*node.Partition]wire.Status) {
+	if rd.pending == nil {
+		return nil
+	}
+	for _, p := range rd.pending.permits {
+		if p.err != nil {
 			if refused == nil {
 				refused = map[*node.Partition]wire.Status{}
 			}

@@ -41,7 +41,7 @@ type page struct {
 }
 
 // scanPage executes a native SCAN. In a cluster, it reads only the partition of its permit.
-func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply) *node.Partition {
+func (c *Conn) scanPage(r *request.Request, out *request.Reply) *node.Partition {
 	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
 	e := c.engine
 	var scan wire.ScanBody
@@ -65,7 +65,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 	for done := false; !done; {
 		size, entries := len(p.buf), p.entries
 		var next uint64
-		if permits != nil {
+		if r.Clustered {
 			next = e.ScanPartition(&only, cursor, min(limit-entries, step), p.visit)
 		} else {
 			next = e.Scan(&only, cursor, min(limit-entries, step), dataset.AllPartitions, p.visit)
@@ -80,7 +80,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 			return nil
 		}
 		if !p.full {
-			leftPartition := permits != nil && request.CursorPartition(next) != request.CursorPartition(cursor)
+			leftPartition := r.Clustered && request.CursorPartition(next) != request.CursorPartition(cursor)
 			tooLong := p.visited >= max(limit, maxVisits) || only.Skipped > request.MaxSkippedInPage
 			large := len(p.buf)-start > request.ScanPageBytes
 			done = next == 0 || leftPartition || tooLong || large || p.entries >= limit

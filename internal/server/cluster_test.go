@@ -18,30 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/property"
 )
 
-func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	c := h.connect()
-	if got := c.input("GET a\r\nGET b\r\nMGET {a}1 {a}2\r\nEXISTS c\r\nGET d e\r\nTTL a\r\n"); got != "" {
-		t.Fatalf("answered without leave: %q", got)
-	}
-	if reads, _ := p.waiting(); reads != 5 {
-		t.Fatalf("%d reads ask for leave, want 5 at once", reads)
-	}
-	for i := range 4 { // in any order but the first: nothing can go out
-		p.grant(4-i, nil)
-		if got := c.ready(); got != "" {
-			t.Fatalf("%q went out before the first reply", got)
-		}
-	}
-	p.grant(0, nil)
-	if got, want := c.ready(), "$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:0\r\n-ERR wrong number of arguments for 'get' command\r\n:-2\r\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if !c.ses.Idle() || c.readBytes() != 0 || h.srv.shared.InFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.Idle(), c.readBytes(), h.srv.shared.InFlight.Load())
-	}
-}
-
 func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
@@ -53,11 +29,12 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	if got := c.ready(); got != "+OK\r\n+OK\r\n" {
 		t.Fatalf("%q", got)
 	}
-	if reads, writes := p.waiting(); reads != 2 || writes != 0 {
-		t.Fatalf("%d reads and %d writes are under way, want the 2 reads", reads, writes)
+	if reads, writes := p.waiting(); reads != 1 || writes != 0 {
+		t.Fatalf("%d reads and %d writes are under way, want the first read", reads, writes)
 	}
-	p.grant(1, nil)
 	p.grant(0, nil)
+	c.bring()
+	p.grant(0, nil) // the session does not look ahead at inline commands
 	if got := c.ready(); got != "$1\r\n1\r\n$1\r\n1\r\n" {
 		t.Fatalf("%q", got)
 	}
@@ -162,13 +139,14 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 			for len(conn.delivered) > 0 {
 				conn.ses.Complete(<-conn.delivered)
 			}
+			conn.ses.Resume()
 			out := conn.sent()
 			if out == 0 || out > session.PauseOutput+2*size {
 				t.Fatalf("%s: %d bytes of output at once after %d", name, out, taken)
 			}
 			taken += out
-			conn.ses.Resume()
 		}
+		conn.ses.Resume()
 		if !conn.ses.Idle() || conn.ses.Queue.Head != nil || h.srv.shared.InFlight.Load() != 0 {
 			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.ses.Queue.Open, conn.ses.Paused, h.srv.shared.InFlight.Load())
 		}
@@ -188,7 +166,11 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 				conn.ses.Input(frameOf(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
 			}
 		}
-		if held := conn.readBytes(); held > maxReadBytes+len(key) || held < maxReadBytes {
+		least, most := maxReadBytes, maxReadBytes+len(key)
+		if name == "resp" { // they wait in the input
+			least, most = 0, 0
+		}
+		if held := conn.readBytes(); held < least || held > most {
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
 		for conn.ses.Queue.Open > 0 || conn.ses.Paused {
@@ -228,7 +210,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	// Behind what waits, a redirection keeps its place.
-	c.input("GET " + here + "\r\nGET " + nowhere + "\r\nSET " + there + " v\r\nGET " + here + "\r\n")
+	c.input("GET " + here + "\r\nGET " + nowhere + "\r\nSET " + there + " v\r\nGET " + h.keyIn(4) + "\r\n")
 	p.grant(0, nil)
 	c.bring()
 	p.grant(0, node.NoLeaderError(2))

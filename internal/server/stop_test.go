@@ -163,15 +163,23 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				conn := h.dial()
 				conn.SetReadBuffer(4 << 10)
 				write(t, conn, input)
-				h.await("the reads wait", func() bool { reads, _ := p.waiting(); return reads == gets })
+				h.await("the reads wait", func() bool {
+					reads, _ := p.waiting()
+					return reads > 0 && (name == "resp" || h.srv.shared.InFlight.Load() == gets)
+				})
 				grant := func() {
-					for range gets {
+					for reads, _ := p.waiting(); reads > 0; reads-- { // one for each input
 						p.grant(0, nil)
 					}
 				}
 				if leave {
 					grant()
-					h.await("the output is full", func() bool { return h.srv.shared.InFlight.Load() < gets && h.srv.shared.InFlight.Load() > 0 })
+					h.await("the output is full", func() bool {
+						if name == "resp" { // its reads wait in the input
+							return h.srv.shared.Unsent.Load() > 0
+						}
+						return h.srv.shared.InFlight.Load() < gets && h.srv.shared.InFlight.Load() > 0
+					})
 				}
 				conn.SetLinger(0)
 				conn.Close()

@@ -2,15 +2,20 @@ package embedded
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -81,6 +86,70 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 					t.Errorf("%s port, %s: %d reads have added %d entries; last error: %v", port, way, done, added, err)
 				}
 			}
+		}
+	})
+}
+
+// pipeline sends commands with one write, and checks that their replies are want.
+func (c *plainClient) pipeline(commands []string, want string) {
+	c.t.Helper()
+	var input []byte
+	for _, command := range commands {
+		input = resp.AppendCommand(input, strings.Fields(command))
+	}
+	if _, err := c.Write(input); err != nil {
+		c.t.Fatal(err)
+	}
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c.in, got); err != nil || string(got) != want {
+		c.t.Fatalf("got %.200q, %v; want %.200q", got, err, want)
+	}
+}
+
+func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const partitions, keys = 6, 200
+		cluster := startThreeNodes(t, partitions)
+		count := func() (reads, rounds uint64) {
+			time.Sleep(2 * time.Second) // the figures are a moment old
+			for _, node := range cluster.Nodes() {
+				facts := node.Facts().Cluster
+				reads += facts.Reads.ByLevel["linearizable"]
+				rounds += facts.Raft.ReadRounds
+			}
+			return reads, rounds
+		}
+		var sets, gets []string
+		for i := range keys {
+			sets, gets = append(sets, fmt.Sprint("SET key", i, " v")), append(gets, fmt.Sprint("GET key", i))
+		}
+		c := dialPlain(t, cluster.Nodes()[0].Addr())
+		c.pipeline(sets, strings.Repeat("+OK\r\n", keys))
+		reads, rounds := count()
+		c.pipeline(gets, strings.Repeat("$1\r\nv\r\n", keys))
+		if nowReads, nowRounds := count(); nowReads-reads != keys || nowRounds-rounds > partitions {
+			t.Errorf("%d reads count as %d, with %d rounds", keys, nowReads-reads, nowRounds-rounds)
+		}
+	})
+}
+
+func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const gets, size = 600, 64 << 10
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
+			c.Partitions, c.MaxValueBytes = 1, size
+			c.BufferLimit, c.OutputLimit = 24<<20, 16<<20
+		})
+		value := strings.Repeat("v", size)
+		for _, node := range cluster.Nodes() {
+			c := dialPlain(t, node.Addr())
+			c.pipeline([]string{"SET large " + value}, "+OK\r\n")
+			// After many small replies, the proxy does not expect large ones.
+			c.pipeline(slices.Repeat([]string{"SET small 1"}, gets), strings.Repeat("+OK\r\n", gets))
+			large, replies := slices.Repeat([]string{"GET large"}, gets), strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", size, value), gets)
+			c.pipeline(append([]string{"LPUSH list 1", "DEL list"}, large...), ":1\r\n:1\r\n"+replies)
 		}
 	})
 }

@@ -165,6 +165,7 @@ func (c *Conn) Flush() {
 	if c.local != nil {
 		c.local.backend.Flush()
 	}
+	c.reads.inInput = false
 }
 
 // sharedLimits are the errors of reads that have exceeded a limit together. Read only.

@@ -65,6 +65,7 @@ type Conn struct {
 
 	unsent   []*forward // the bundles, scripts and transactions of the present input, in their order
 	order    order
+	reads    readRun
 	maxDepth int // of a stream: see firstMaxDepth
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
@@ -124,6 +125,9 @@ var errTooManyRequests = wire.NewError(wire.Busy,
 
 // Execute implements request.Backend.
 func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
+	if c.readHere(r, out) {
+		return false
+	}
 	c.nowMs = r.Now
 	view := c.cluster.View()
 	var err error
@@ -244,12 +248,6 @@ var unknownSlots = ring.Even(1)
 
 // Slots implements request.Backend.
 func (c *Conn) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unknownSlots) }
-
-// WantsPrefetch implements request.Backend. The engine prefetches the keys of a bundle itself.
-func (c *Conn) WantsPrefetch() bool { return false }
-
-// Prefetch implements request.Backend.
-func (c *Conn) Prefetch([]request.Command, []request.Op) {}
 
 // Trim implements request.Backend.
 func (c *Conn) Trim() {

@@ -15,7 +15,8 @@
 //	Conn.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ Conn.post ─▶ Conn.receive
 //	                       └─▶ worker, Client.Forward: retries ─────────────┘
 //
-// A plain read also goes to the engine of a follower (docs/decisions/0091).
+// A plain read also goes to the engine of a follower (docs/decisions/0091). While no request is pending, it
+// needs no forward at all (reads.go).
 // Workers take the requests whose first attempt has failed, native requests, and requests without keys.
 //
 // # Order

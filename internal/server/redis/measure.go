@@ -22,7 +22,7 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	last, mark := s.conn.Queue.Tail, len(s.out.Buf)
 	began := time.Now()
 	s.serve(spec, args)
-	took, replyBytes := time.Since(began), len(s.out.Buf)-mark
+	took, replyBytes := time.Since(began)+s.conn.Meter.Waited, len(s.out.Buf)-mark
 	if s.conn.Postponed {
 		return // it is served again
 	}

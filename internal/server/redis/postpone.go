@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"time"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -24,6 +26,10 @@ func (s *frontEnd) RunPostponed() bool {
 	args := h.args
 	h.args = nil // this command may stop the session again
 	s.conn.Meter.Batch.Begin()
+	if s.lacksPermit {
+		s.lacksPermit = false
+		s.conn.Meter.Waited = time.Since(s.waitingSince)
+	}
 	spec, err := s.shared.Table.Resolve(args)
 	if s.paused && (err != nil || !s.service.Hooks.paused(spec)) {
 		countAsPaused(s, false)
@@ -31,6 +37,9 @@ func (s *frontEnd) RunPostponed() bool {
 	s.executeAs(spec, args, err)
 	if !s.conn.Postponed {
 		s.retrying = false
+	}
+	if s.lacksPermit {
+		s.awaitPermits(s.conn.RestOfInput())
 	}
 	s.conn.Meter.EndBatch()
 	s.publishWork()
@@ -42,6 +51,35 @@ func (s *frontEnd) RunPostponed() bool {
 		h.buf = nil
 	}
 	return !s.conn.Paused && !s.conn.Closing
+}
+
+// maxLookAhead limits the commands for which awaitPermits requests permits. Later commands mostly use the
+// same partitions; otherwise the session waits once more.
+const maxLookAhead = 256
+
+// awaitPermits stops the session until the postponed read has its permit, and so have the reads at the
+// start of rest.
+func (s *frontEnd) awaitPermits(rest []byte) {
+	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
+		args, took, err := s.parser.Next(rest, s.conn.Args[:0])
+		if err != nil || len(args) == 0 {
+			break
+		}
+		rest, s.conn.Args = rest[took:], args
+		spec, err := s.shared.Table.Resolve(args)
+		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {
+			break
+		}
+		s.StoreKeys(spec, args)
+		more = s.conn.Engine.RequestPermit(&s.conn.Request, args[spec.FirstKey])
+	}
+	s.parser.Reset()
+	s.Release()
+	s.conn.DropArgs()
+	w := s.conn.NewPendingReply() // it has no reply
+	s.conn.Queue.Push(w)
+	s.waitingSince = w.Began
+	s.conn.Engine.AwaitPermits(&w.Reply)
 }
 
 // waitForUnpause postpones a command during CLIENT PAUSE. A server that stops refuses the command instead,

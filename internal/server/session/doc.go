@@ -32,9 +32,9 @@
 // # Backpressure
 //
 // A few bytes of input can cause much output, and a disk is slower than a network. So a session pauses
-// while much output is ready, while its backend is full, or while a command runs in the background: see
-// CanResume. The driver does not resume it while the client leaves much output unread, and stops reading
-// from the socket while the session has much unread input.
+// while much output is ready, while its backend is full, while a read waits for its permit, or while a
+// command runs in the background: see CanResume. The driver does not resume it while the client leaves much
+// output unread, and stops reading from the socket while the session has much unread input.
 //
 // # Limits
 //

@@ -19,6 +19,8 @@ type Meter struct {
 	// another node forwards requests, because that node has counted them.
 	Traffic *metrics.Counters
 	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
+	// Waited is how long the present commands have waited for their permits. It is part of their latency.
+	Waited time.Duration
 }
 
 // EndBatch adds the commands of the session's batch to the counters.
@@ -26,7 +28,8 @@ func (m *Meter) EndBatch() {
 	var each time.Duration
 	if runs := m.Batch.Runs(); len(runs) > 0 {
 		took := time.Since(m.Batch.Began)
-		each = m.Batch.Each(took)
+		each = m.Batch.Each(took) + m.Waited
+		took += m.Waited
 		m.deferCounting(runs, each)
 		if took > metrics.SlowAfter || took > m.session.Shared.SlowLimit() || m.session.Shared.tracer != nil {
 			m.noteBatch(runs, took)

@@ -66,6 +66,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.EarlyAck:            "-faults power,stalls -every-ms 400",
 	mutant.SkippedFsync:        "-faults power -every-ms 400",
 	mutant.LocalRead:           onePartition + "-nodes 3 -faults none -features neighbours",
+	mutant.LateReadCovered:     onePartition + "-nodes 3 -faults none -features neighbours",
 	mutant.LeaseInHandover:     onePartition + "-nodes 3 -faults none -features neighbours",
 	mutant.NaiveSwap:           "-faults none -features members",
 	mutant.RetryWithoutSession: "-faults kill,links -every-ms 400",

@@ -81,8 +81,10 @@ func (n *neighbours) run(ctx context.Context, m *machine) {
 		return // a fault was faster
 	}
 	defer db.Close()
-	for sleepAbout(ctx, n.rng, 15) {
-		go n.use(ctx, db, m)
+	for sleepAbout(ctx, n.rng, 30) {
+		for range 1 + n.rng.IntN(3) { // their frames arrive together, and so may share a permit
+			go n.use(ctx, db, m)
+		}
 	}
 }
 

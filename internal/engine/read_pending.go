@@ -1,0 +1,265 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A deferred read keeps a copy of its request. It looks at its keys later: when it has its permits, it is
+// its turn, and there is room for the reply.
+
+// pendingRead is a read in a cluster, or a long read that has not begun. It implements request.Step.
+type pendingRead struct {
+	conn    *Conn
+	plan    plan
+	permits []*permit
+	permitWait
+	ownW    *resp.Writer // later.W before the read's turn
+	request request.Copy
+	began   time.Time // zero unless the client wants timing
+	since   int64     // unix ms of its arrival, for the deadline
+
+	// batches are the transactions across partitions that it must wait for. lockErr is the outcome of the
+	// last such wait, if waited is set.
+	batches []node.PendingBatch
+	waited  bool
+	lockErr error
+
+	isLong bool // see read_long.go
+}
+
+var pendingReads = sync.Pool{New: func() any { return new(pendingRead) }}
+
+func (c *Conn) newPendingRead(r *request.Request) *pendingRead {
+	rd := pendingReads.Get().(*pendingRead)
+	rd.conn = c
+	rd.plan = c.plan
+	rd.began = timingStart(r.Frame)
+	rd.since = r.Now
+	rd.isLong = false
+	return rd
+}
+
+// readWithPermit is read for a node in a cluster.
+func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending bool) {
+	if c.plan.oneKey && !c.plan.forProxy {
+		c.plan.Slot = ring.Slot(r.FirstKey()) // for MOVED; the short form of Admit leaves it out
+	}
+	rd := c.newPendingRead(r)
+	out.Err = rd.requestPermits(r)
+	switch {
+	case out.Err != nil:
+	case waitsInInput(r) && !rd.permits[0].arrived.Load():
+		out.Err = request.ErrNoPermit
+	case slices.ContainsFunc(rd.permits, (*permit).mustWait):
+		pending = true
+	default:
+		rd.run(r, out)
+		pending = rd.batches != nil || rd.isLong
+		rd.batches = nil // Resume finds them again
+	}
+	if pending && !c.plan.forProxy {
+		rd.postpone(r)
+		return true
+	}
+	if pending {
+		out.Err = request.ErrBusy
+	}
+	rd.recycle()
+	return false
+}
+
+// waitsInInput reports whether the front end can repeat a read after request.ErrNoPermit.
+func waitsInInput(r *request.Request) bool {
+	return r.Ordered() && r.Form == request.Single && r.Commands[0].Spec.Wait == nil
+}
+
+// postpone defers the reply. Resume is called when all permits have arrived.
+func (rd *pendingRead) postpone(r *request.Request) {
+	c := rd.conn
+	rd.request.Set(r)
+	c.readBytes += rd.request.Size()
+	later := c.client.Defer()
+	rd.ownW = later.W
+	later.Step = rd
+	later.InTurn = true
+	rd.await(rd.permits, later)
+}
+
+// errCursor refuses an invalid scan cursor. Never change it.
+var errCursor = wire.NewError(wire.InvalidArgument, "the cursor names a partition that does not exist")
+
+// requestPermits adds a permit for each partition that the request reads.
+func (rd *pendingRead) requestPermits(r *request.Request) error {
+	e, slots := rd.conn.engine, rd.plan.Slots
+	add := func(partition *node.Partition) {
+		p := rd.conn.permitFor(r, partition)
+		p.holders++
+		rd.permits = append(rd.permits, p)
+	}
+	switch r.Form {
+	case request.SingleOp:
+		op := &r.Ops[0]
+		at := e.PlaceOf(slots, e.Partitions[slots.Of(op.Key)], op.Key, op.Hint)
+		op.Hint = at.Hint() // a split may have come since Prefetch
+		add(at.Partition)
+	case request.Batch:
+		var added [ring.Slots / 64]uint64 // one bit for each partition
+		for i := range r.Ops {
+			n := slots.Of(r.Ops[i].Key)
+			if added[n/64]&(1<<(n%64)) == 0 {
+				added[n/64] |= 1 << (n % 64)
+				add(e.Partitions[n])
+			}
+		}
+	case request.FrameOnly:
+		var scan wire.ScanBody
+		if err := scan.Decode(r.Frame.Body, e.Limits); err != nil {
+			return err
+		}
+		n := request.CursorPartition(scan.Cursor)
+		if n >= slots.Len() {
+			return e.unknownPartition(n, errCursor)
+		}
+		add(e.Partitions[n])
+	default:
+		add(rd.plan.Home)
+	}
+	return nil
+}
+
+// Resume implements request.Step.
+func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
+	c := rd.conn
+	if slices.ContainsFunc(rd.permits, (*permit).mustWait) {
+		time.AfterFunc(dataset.RetryDelay, rd.later.Done)
+		return false
+	}
+	r := &rd.request.Request
+	r.Now = now
+	if !rd.isLong {
+		rd.run(r, out)
+	}
+	if rd.isLong && c.longReads == maxLongReads {
+		c.waitingReads = append(c.waitingReads, out)
+		return false
+	}
+	if rd.isLong && rd.run(r, out) {
+		c.readBytes -= rd.request.Size() // without recycle, because the long read uses the request
+		return false
+	}
+	if rd.batches != nil {
+		rd.awaitBatches()
+		return false
+	}
+	out.Err = dataset.ClientError(out.Err, rd.plan.Slot)
+	c.pending--
+	c.readBytes -= rd.request.Size()
+	rd.recycle()
+	return true
+}
+
+// run reads, and then checks that the permits were valid all the time. It writes no reply if it sets
+// batches or isLong. If started is true, a long read owns out.
+func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
+	c := rd.conn
+	info := receipt{began: timingStart(r.Frame)}
+	if !rd.began.IsZero() && rd.later != nil {
+		info.waited = time.Since(rd.began)
+	}
+	if err := rd.refusal(r); err != nil {
+		out.Err = err
+		return false
+	}
+	start := len(out.W.Buf)
+	rd.findEarlierBatches(r)
+	if rd.batches != nil {
+		return false
+	}
+	c.reader.begin(r, &rd.plan, rd, out)
+	if rd.isLong {
+		var long *longRead
+		long, info.partition = c.pin(r, rd.plan.Home)
+		if !rd.confirm(r, out, &info) {
+			long.release()
+			return false
+		}
+		long.start(r, rd.ownW, info)
+		return true
+	}
+	c.runRead(r, rd.plan.Home)
+	rd.isLong = c.reader.stopped
+	if rd.isLong || !rd.confirm(r, out, &info) {
+		out.W.Buf = out.W.Buf[:start]
+	} else if r.Frame != nil {
+		c.engine.addReceipt(r.Frame, out, info)
+	}
+	return false
+}
+
+// confirm reports whether the client may get the values that were read, and completes their receipt.
+func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *receipt) bool {
+	c := rd.conn
+	if rd.batches != nil {
+		return false
+	}
+	if !r.Clustered && c.engine.Node.Clustered() { // the node has joined a cluster while a long read waited
+		out.Err = dataset.ErrPermitEnded
+	}
+	for _, p := range rd.permits {
+		if err := c.engine.endRead(p, rd.plan.Slots); err != nil {
+			out.Err = err
+			return false
+		}
+		info.level = max(info.level, p.grant.Level) // levels are numbered from strong to weak
+	}
+	if len(rd.permits) == 1 {
+		info.partition = rd.permits[0].partition
+	}
+	c.noteSeen(info.partition)
+	return out.Err == nil
+}
+
+// refusal renews the permits. It returns an error if no partition may be read, or the client no longer waits.
+func (rd *pendingRead) refusal(r *request.Request) error {
+	permitted := len(rd.permits) == 0
+	for _, p := range rd.permits {
+		permitted = rd.conn.renew(p, r) == nil || permitted
+	}
+	if !permitted {
+		return rd.permits[0].err
+	}
+	if rd.lockErr != nil {
+		return rd.lockErr
+	}
+	f := r.Frame
+	if f != nil && f.Flags&wire.FlagDeadline != 0 && r.Now-rd.since > int64(f.DeadlineMs) {
+		return request.ErrDeadline
+	}
+	return nil
+}
+
+func (rd *pendingRead) recycle() {
+	for _, p := range rd.permits {
+		p.holders--
+	}
+	const keepBytes, keepItems = 4 << 10, 64
+	if rd.request.Size() > keepBytes || len(rd.request.Ops)+len(rd.request.Commands) > keepItems {
+		return
+	}
+	rd.request.Caller = request.Caller{}
+	rd.conn, rd.later = nil, nil
+	rd.ownW = nil
+	rd.permits = rd.permits[:0]
+	rd.began = time.Time{}
+	rd.waited, rd.lockErr = false, nil
+	pendingReads.Put(rd)
+}

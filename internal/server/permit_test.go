@@ -1,0 +1,168 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// pipelineOf returns commands as a client library sends them.
+func pipelineOf(commands ...string) string {
+	var input []byte
+	for _, command := range commands {
+		input = resp.AppendCommand(input, strings.Fields(command))
+	}
+	return string(input)
+}
+
+// wantPermits checks which partitions were asked for a permit since the last call.
+func (p *peer) wantPermits(t *testing.T, partitions ...int) {
+	t.Helper()
+	var got []int
+	for _, asked := range p.levels() {
+		got = append(got, asked.partition)
+	}
+	if !slices.Equal(got, partitions) {
+		t.Fatalf("permits were requested for the partitions %v, want %v", got, partitions)
+	}
+}
+
+func TestPermit_IsSharedByTheReadsOfAPipeline(t *testing.T) {
+	for _, ballast := range []int{1, 2 * aheadFrom} {
+		h, p := clustered(t, harnessOptions{})
+		h.preload("ballast", ballast)
+		c := h.connect()
+		a, b, d := h.keyIn(0), h.keyIn(1), h.keyIn(2)
+		h.preload(a, 1)
+		round := pipelineOf("GET "+a, "HGET "+b+" f", "MGET {"+d+"}1 {"+d+"}2", "TTL "+a)
+		if got := c.input(strings.Repeat(round, 25) + pipelineOf("GET d e")); got != "" {
+			t.Fatalf("answered without a permit: %q", got)
+		}
+		p.wantPermits(t, 0, 1, 2)
+		p.grant(2, nil)
+		p.grant(1, nil)
+		if got := c.ready(); got != "" {
+			t.Fatalf("%q went out before the first reply", got)
+		}
+		p.grant(0, nil)
+		want := strings.Repeat("$1\r\n\x00\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:-1\r\n", 25) +
+			"-ERR wrong number of arguments for 'get' command\r\n"
+		if got := c.ready(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		p.wantPermits(t)
+		if !c.ses.Idle() || h.srv.shared.InFlight.Load() != 0 {
+			t.Errorf("idle %v, %d in flight", c.ses.Idle(), h.srv.shared.InFlight.Load())
+		}
+	}
+}
+
+func TestPermit_IsSharedByTheFramesOfAnInput(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	h.preload("ballast", 2*aheadFrom)
+	c := h.connectNative()
+	var input []byte
+	for i := range 100 {
+		input = append(input, frameOf(uint32(i), wire.OpGet, 0, []byte(h.keyIn(i%2)))...)
+	}
+	c.ses.Input(input)
+	p.wantPermits(t, 0, 1)
+	c.ses.Input(input)
+	p.wantPermits(t, 0, 1)
+	for _, step := range []struct {
+		permit int
+		err    error
+		want   wire.Status
+	}{{1, nil, wire.NotFound}, {0, node.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound}, {0, nil, wire.NotFound}} {
+		p.grant(step.permit, step.err)
+		c.bring()
+		replies := c.frames()
+		if len(replies) != 50 || slices.ContainsFunc(replies, func(r wire.Response) bool { return r.Status != step.want }) {
+			t.Fatalf("one permit has ended %d reads, want 50 with %v: %+v", len(replies), step.want, replies)
+		}
+	}
+	if !c.ses.Idle() || c.readBytes() != 0 {
+		t.Errorf("idle %v, %d bytes held", c.ses.Idle(), c.readBytes())
+	}
+}
+
+func TestPermit_CoversNoReadThatArrivesLater(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connect()
+	get := pipelineOf("GET " + h.keyIn(0))
+	c.input(get + get + get[:9])
+	c.input(get[9:] + get) // while the first two wait
+	for range 2 {
+		p.wantPermits(t, 0)
+		p.grant(0, nil)
+		if got := c.ready(); got != "$-1\r\n$-1\r\n" {
+			t.Fatalf("one permit has answered %q, want two reads", got)
+		}
+	}
+	if got := c.input(get); got != "" {
+		t.Errorf("the permit of an earlier input has answered %q", got)
+	}
+}
+
+func TestPermit_CoversNoReadBehindAWrite(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connect()
+	a, b := h.keyIn(0), h.keyIn(1)
+	c.input(pipelineOf("GET "+a, "SET "+b+" 1", "GET "+a, "GET "+b))
+	p.wantPermits(t, 0)
+	p.grant(0, nil)
+	c.bring()
+	p.commit(1)
+	if got := c.ready(); got != "$-1\r\n+OK\r\n" {
+		t.Fatalf("%q", got)
+	}
+	p.wantPermits(t, 0, 1)
+	p.grant(0, nil)
+	p.grant(0, nil)
+	if got := c.ready(); got != "$-1\r\n$1\r\n1\r\n" {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestPermit_FailureReachesEachReadOfItsPartition(t *testing.T) {
+	elsewhere := &node.NotLeaderError{Addr: "10.0.0.2:7000"}
+	for name, fail := range map[string]func(p *peer){
+		"refused": func(p *peer) { p.grant(0, elsewhere) },
+		"replaced": func(p *peer) {
+			p.grant(0, nil)
+			p.recheck = elsewhere
+		},
+	} {
+		h, p := clustered(t, harnessOptions{})
+		c := h.connect()
+		h.preload("k", 3)
+		c.input(pipelineOf("GET k", "GET k", "STRLEN k"))
+		fail(p)
+		want := strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 3)
+		if got := c.ready(); got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
+
+// The lease may have ended while the client has not taken its replies.
+func TestPermit_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connect()
+	key := h.keyIn(0)
+	h.preload(key, 2<<20)
+	c.input("VEGA CONSISTENCY lease\r\n")
+	c.ses.Input([]byte(pipelineOf("STRLEN "+key, "GET "+key, "STRLEN "+key)))
+	p.wantPermits(t, 0)
+	h.clock.Advance(time.Second)
+	c.sent()
+	c.bring()
+	p.wantPermits(t, 0)
+}

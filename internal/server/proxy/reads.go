@@ -1,0 +1,66 @@
+package proxy
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A read that this node can answer needs no forward if no earlier request is pending. It waits in the input
+// for its permit, and then the engine writes its reply to the output. So a pipeline of reads costs nearly as
+// little as on a single node, and its replies are made only as fast as the client takes them. If the engine
+// cannot answer at once, the read is forwarded like any other request.
+//
+// A few reads among writes are cheaper in the bundle of those writes, because they need no permit there.
+
+// readRun decides whether the reads of a connection are executed at once.
+type readRun struct {
+	inInput bool // the present input has had a read
+	mixed   bool // the last request that needed a forward came behind a read of its input
+	length  int  // reads that were forwarded since then, although this node can answer them
+}
+
+// maxForwardedRun is the length at which reads stop joining the writes, and wait for their end instead.
+const maxForwardedRun = request.MaxReadsInEntry
+
+// readHere executes a read at once, or lets it wait with an error in out. It returns false if the request
+// must be forwarded. Only forwards keep the index of a session, and track the keys of a client's cache.
+func (c *Conn) readHere(r *request.Request, out *request.Reply) (handled bool) {
+	if c.own == nil || !r.Ordered() {
+		return false
+	}
+	run := &c.reads
+	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead &&
+		r.Commands[0].Spec.Wait == nil && !r.AtLeader && r.Tracker == nil && r.Level != wire.SessionReads
+	run.inInput = run.inInput || isRead
+	if isRead && c.pending == 0 && !run.mixed {
+		run.length = 0
+		if c.own.TryRead(r, out) {
+			c.seen = nil // it would lack the index of this read
+			return true
+		}
+	}
+	if isRead {
+		to := routeOf(r, c.Slots())
+		isRead = to.scope >= 0 && (c.own.Leads(to.partition) || c.own.Follows(to.partition))
+	}
+	if !isRead {
+		run.mixed, run.length = run.inInput, 0
+		return false
+	}
+	run.length++
+	run.mixed = run.mixed && run.length < maxForwardedRun
+	if run.length <= maxForwardedRun || c.pending == 0 {
+		return false
+	}
+	out.Err = request.ErrBusy // the front end repeats it after the earlier replies
+	return true
+}
+
+// WantsPrefetch implements request.Backend. The engine prefetches the keys of a bundle itself.
+func (c *Conn) WantsPrefetch() bool {
+	return c.reads.inInput && c.pending == 0 && c.own.WantsPrefetch()
+}
+
+// Prefetch implements request.Backend.
+func (c *Conn) Prefetch(commands []request.Command, _ []request.Op) { c.own.Prefetch(commands, nil) }
