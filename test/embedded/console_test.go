@@ -439,29 +439,31 @@ func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
 
 func TestConsole_ShowsKeysThatCrossOnlyToUsersWithAllKeys(t *testing.T) {
 	t.Parallel()
-	secret := filepath.Join(t.TempDir(), "secret")
-	member := func(join string) func(*vegadb.Config) {
-		return func(c *vegadb.Config) {
-			c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), "never"
-			c.PeerAddr, c.ClusterSecretFile, c.Join = "127.0.0.1:0", secret, join
+	bubble.Test(t, func(t *testing.T) {
+		secret := filepath.Join(t.TempDir(), "secret")
+		member := func(join string) func(*vegadb.Config) {
+			return func(c *vegadb.Config) {
+				c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), "never"
+				c.PeerAddr, c.ClusterSecretFile, c.Join = "127.0.0.1:0", secret, join
+			}
 		}
-	}
-	b := startConsole(t, config.ConsoleWrite, member(""))
-	startConsole(t, config.ConsoleWrite, member(b.node.PeerAddr()))
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(time.Minute); ; <-tick.C {
-		reply := b.run("MSET salary:ann 1 salary:bob 2 salary:eve 3")
-		if strings.Contains(b.as("rea").want(200, "GET", "/console/cluster", ""), "{salary}:*") {
-			break
+		b := startConsole(t, config.ConsoleWrite, member(""))
+		startConsole(t, config.ConsoleWrite, member(b.node.PeerAddr()))
+		tick := time.NewTicker(100 * time.Millisecond)
+		defer tick.Stop()
+		for end := time.Now().Add(time.Minute); ; <-tick.C {
+			reply := b.run("MSET salary:ann 1 salary:bob 2 salary:eve 3")
+			if strings.Contains(b.as("rea").want(200, "GET", "/console/cluster", ""), "{salary}:*") {
+				break
+			}
+			if time.Now().After(end) {
+				t.Fatalf("the console suggests no hash tag; MSET returns %s", reply)
+			}
 		}
-		if time.Now().After(end) {
-			t.Fatalf("the console suggests no hash tag; MSET returns %s", reply)
+		for _, path := range []string{"/console/cluster", "/metrics"} {
+			if text := b.as("shop").want(200, "GET", path, ""); strings.Contains(text, "salary") || !strings.Contains(text, "MSET") {
+				t.Errorf("%s for a user with some keys: %s", path, text)
+			}
 		}
-	}
-	for _, path := range []string{"/console/cluster", "/metrics"} {
-		if text := b.as("shop").want(200, "GET", path, ""); strings.Contains(text, "salary") || !strings.Contains(text, "MSET") {
-			t.Errorf("%s for a user with some keys: %s", path, text)
-		}
-	}
+	})
 }
