@@ -19,7 +19,7 @@ var ceilings = map[string]int{
 	".":                 1_800,
 	"bench":             12_050,
 	"client":            53_600,
-	"cmd":               56_400,
+	"cmd":               56_100,
 	"examples":          350,
 	"internal/app":      7_850,
 	"internal/auth":     17_400,
@@ -40,7 +40,7 @@ var ceilings = map[string]int{
 	"internal/verify":   129_250,
 	"packaging":         50,
 	"scripts":           950,
-	"test":              14_200,
+	"test":              13_650,
 	"vegadbtest":        500,
 }
 
