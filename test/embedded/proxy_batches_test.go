@@ -86,6 +86,9 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 						batches -= batchesBefore
 						// Each partition has got a mark, and up to two entries for each batch.
 						entries -= entriesBefore + partitions*(1+2*batches)
+						if partitions > 1 { // and perhaps the FENCE of a new coordinator, or the entry of a new leader
+							entries -= partitions
+						}
 						if batches+max(entries, 0) > 10 {
 							t.Errorf("port %d, %s: %d batches and %d other entries", port, name, batches, entries)
 						}
