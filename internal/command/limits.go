@@ -278,7 +278,12 @@ func limitsOf(entry []byte) Limits {
 func MayTakeLong(entry []byte) bool {
 	const large = 64 << 10
 	if IsShared(entry) {
-		return hasLongMember(entry)
+		for member := range Members(entry) {
+			if MayTakeLong(member) {
+				return true
+			}
+		}
+		return false
 	}
 	if HasLimits(entry) || len(entry) > large {
 		return true

@@ -36,29 +36,24 @@ func Members(entry []byte) iter.Seq[[]byte] {
 	}
 }
 
-// StripesOfMembers checks all members of an entry, and returns the stripes that they need.
-func (a *Applier) StripesOfMembers(t *store.Table, entry []byte) (mask uint64, err error) {
+// LockMembers is Lock for a shared entry. It also does SetLocked, and leaves the checks to Apply.
+func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	a.flushed, a.swapped = false, false // ChangedAllKeys must not tell of an earlier entry if no member is applied
+	a.plain = true
 	for member := range Members(entry) {
+		var stripes uint64
 		ops, err := a.h.decode(member)
-		if err != nil {
-			return 0, err
+		if err == nil {
+			stripes, _, err = a.stripes(t, ops)
 		}
-		stripes, _, err := a.stripes(t, ops)
 		if err != nil {
+			a.plain = false
 			return 0, err
 		}
 		mask |= stripes
 	}
+	a.loads.Flush()
+	t.LockMask(mask)
+	a.locked = true
 	return mask, nil
-}
-
-// hasLongMember is MayTakeLong for a shared entry.
-func hasLongMember(entry []byte) bool {
-	for member := range Members(entry) {
-		if MayTakeLong(member) {
-			return true
-		}
-	}
-	return false
 }

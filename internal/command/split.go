@@ -31,36 +31,21 @@ func decodeSplit(entry []byte) (s Split, ok bool) {
 // Uses reports whether an entry uses a key for which is returns true, or could find one by a
 // pattern. Then it calls is with the part of the pattern before the first star, which has the hash
 // tag. SWAPDB uses all keys. The entry must be valid.
-func (a *Applier) Uses(entry []byte, is func(key []byte) bool) bool {
-	h, ops, err := decodeHeader(entry)
-	o := &a.op
-	for range h.count {
-		if err != nil {
-			return false
-		}
-		if ops, err = o.decode(ops); err != nil {
-			return false
-		}
+func (a *Applier) Uses(entry []byte, is func(key []byte) bool) (uses bool) {
+	h, ops, _ := decodeHeader(entry) // an invalid one has no ops
+	try := func(key []byte) { uses = uses || is(key) }
+	_ = a.op.check(h, ops, func(o *op) {
 		if o.code == opWatch && o.flags&watchPrefix != 0 {
-			continue // a prefix has no slot: every partition can have such keys
+			return // a prefix has no slot: every partition can have such keys
 		}
-		if o.code != opCall {
-			if o.code == opSwap || o.keyed() && is(o.key) {
-				return true
-			}
-			continue
-		}
-		keys := o.spec.KeysOf(o.args)
-		for i := range keys.Len() {
-			if is(keys.At(i)) {
-				return true
+		uses = uses || o.code == opSwap
+		o.eachKey(try)
+		if o.code == opCall {
+			for _, pattern := range o.spec.PatternsOf(o.args) {
+				before, _, _ := bytes.Cut(pattern, []byte("*"))
+				try(before)
 			}
 		}
-		for _, pattern := range o.spec.PatternsOf(o.args) {
-			if before, _, _ := bytes.Cut(pattern, []byte("*")); is(before) {
-				return true
-			}
-		}
-	}
-	return false
+	})
+	return uses
 }

@@ -177,9 +177,6 @@ func (m *metaReplica) Advance(index, term uint64, conf *replica.Configuration) {
 // Lease does nothing, because reads of this state need no lease.
 func (m *metaReplica) Lease(int64) {}
 
-// Fetch does nothing, because applying a command is fast anyway.
-func (m *metaReplica) Fetch([][]byte) {}
-
 // Refusal returns err. Proposers learn the outcome from the state.
 func (m *metaReplica) Refusal(err error) error { return err }
 

@@ -194,9 +194,6 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	return err
 }
 
-// Fetch prefetches the memory that the next entries will need.
-func (m *partitionMachine) Fetch(entries [][]byte) { m.p.commands.Fetch(m.p.Table, entries) }
-
 // Advance records an entry without data.
 func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configuration) {
 	m.p.mu.Lock()

@@ -110,7 +110,6 @@ func (m *machine) Apply(index, _ uint64, _ []byte, sink command.Sink) error {
 	}
 	return nil
 }
-func (m *machine) Fetch([][]byte)                                 {}
 func (m *machine) Advance(uint64, uint64, *replica.Configuration) {}
 func (m *machine) Lease(int64)                                    {}
 func (m *machine) Refusal(err error) error                        { return err }

@@ -24,11 +24,10 @@ import (
 
 // Batch is a sequence of committed entries of one group.
 type Batch struct {
-	r        *Raft // only for the host
-	machine  Machine
-	entries  []*raftpb.Entry
-	waiters  []Waiter // one for each entry; nil: none
-	prefetch [][]byte // buffer for fetch
+	r       *Raft // only for the host
+	machine Machine
+	entries []*raftpb.Entry
+	waiters []Waiter // one for each entry; nil: none
 
 	// The outcome of Apply.
 	applied, refused uint64 // entries with a waiter
@@ -113,7 +112,7 @@ func (h *Host) Applied(b *Batch) error {
 
 func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
 	b := &r.unapplied.batch
-	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0], prefetch: b.prefetch}
+	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
 	for _, e := range entries {
 		b.waiters = append(b.waiters, r.takePending(e.GetIndex(), e.GetTerm()))
 	}
@@ -123,29 +122,12 @@ func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
 // Apply applies the entries to the group's Machine, and notifies their waiters.
 func (b *Batch) Apply() {
 	for i, e := range b.entries {
-		if i%command.FetchAtOnce == 0 {
-			b.fetch(b.entries[i:])
-		}
 		if err := b.applyEntry(e, b.waiters[i]); err != nil {
 			b.err = fmt.Errorf("index %d: %w", e.GetIndex(), err)
 			b.abandon(b.waiters[i:])
 			return
 		}
 	}
-}
-
-// fetch passes the first of these entries to the Machine for prefetching.
-func (b *Batch) fetch(entries []*raftpb.Entry) {
-	b.prefetch = b.prefetch[:0]
-	for _, e := range entries[:min(len(entries), command.FetchAtOnce)] {
-		if recordType(e) == RecordEntry {
-			b.prefetch = append(b.prefetch, e.Data)
-		}
-	}
-	if len(b.prefetch) > 1 { // prefetching a single entry does not help
-		b.machine.Fetch(b.prefetch)
-	}
-	clear(b.prefetch)
 }
 
 func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {

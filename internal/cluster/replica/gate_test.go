@@ -33,8 +33,7 @@ func newGated(t *testing.T) *gated {
 
 type gatedMachine struct{ *gated }
 
-func (m gatedMachine) Lease(int64)    {}
-func (m gatedMachine) Fetch([][]byte) {}
+func (m gatedMachine) Lease(int64) {}
 
 func (m gatedMachine) Advance(index, term uint64, conf *Configuration) {
 	m.group.Advance(index, term, conf)

@@ -174,6 +174,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.branch(history.Timeline(timeline), index)
 		return nil
 	}
+	g.applier.Prefetches = len(g.conf.Voters) > 1 // a single node prefetches before it submits an entry
 	if command.IsShared(entry) {
 		err = g.applyMembers(t, index, term, entry, sink, waiters)
 	} else {

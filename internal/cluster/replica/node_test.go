@@ -476,7 +476,6 @@ func (m *machine) Lease(until int64) {
 		m.lease = until
 	}
 }
-func (m *machine) Fetch(entries [][]byte)  { types.Table().Fetch(m.table, entries) }
 func (m *machine) Refusal(err error) error { return err }
 
 var errEnded = errors.New("the node has ended")

@@ -54,16 +54,13 @@ type ReadWaiter interface {
 }
 
 // Machine is the state that the group's committed entries change: a partition's table, or the meta
-// state. Apply, Fetch and Advance are called in the order of the log. Batch.Apply calls them and
+// state. Apply and Advance are called in the order of the log. Batch.Apply calls them and
 // Refusal, maybe while the host calls the other methods.
 type Machine interface {
 	// Apply applies an entry of type RecordEntry. sink may be nil. Refused errors mean that the entry
 	// counts as applied, but was not executed. Any other error means that this version does not
 	// understand the entry; then the node must stop.
 	Apply(index, term uint64, entry []byte, sink command.Sink) error
-	// Fetch gets a few entries that Apply will get next, so that their memory can be prefetched together.
-	// It must not keep them.
-	Fetch(entries [][]byte)
 	// Advance is called for an entry that changes no data. conf is the new configuration if the entry has
 	// changed it, otherwise nil.
 	Advance(index, term uint64, conf *Configuration)

@@ -357,6 +357,9 @@ func (o *outcome) add(r result, value []byte) {
 		o.extra.more = append(o.extra.more, r)
 	}
 	if value != nil {
+		if o.extra.values == nil { // then most results of a batch have a value
+			o.extra.values = make([][]byte, 0, 1+cap(o.extra.more))
+		}
 		o.extra.values = append(o.extra.values, make([][]byte, o.n+1-len(o.extra.values))...)
 		o.extra.values[o.n] = value
 	}

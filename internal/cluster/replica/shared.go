@@ -31,15 +31,12 @@ var keySeed = maphash.MakeSeed()
 
 // share returns the proposals for the log, in the order of the queue. The queue does not change.
 func (r *Raft) share(queue []proposal) (shared []proposal) {
+	if len(queue) == 1 {
+		return queue
+	}
 	for len(queue) > 0 {
-		p, n := queue[0], 1
-		if len(queue) > 1 {
-			n = max(r.countMembers(queue), 1)
-		}
-		if n > 1 {
-			p = r.pack(queue[:n])
-		}
-		shared = append(shared, p)
+		n := max(r.countMembers(queue), 1)
+		shared = append(shared, r.pack(queue[:n]))
 		queue = queue[n:]
 	}
 	return shared
@@ -49,7 +46,7 @@ func (r *Raft) share(queue []proposal) (shared []proposal) {
 func (r *Raft) countMembers(queue []proposal) int {
 	queue = queue[:min(len(queue), maxMembers)]
 	// A pipeline is a stream, or a chain of writes that name their predecessors.
-	pipelineOfKey := make(map[uint64]any, len(queue))
+	pipelineOfKey := map[uint64]any{}
 	pipelineOfWrite := map[sessionWrite]any{}
 	size := 0
 	for n, p := range queue {
@@ -86,8 +83,11 @@ func (r *Raft) countMembers(queue []proposal) int {
 	return len(queue)
 }
 
-// pack returns the proposal of a shared entry.
+// pack returns one proposal for all members.
 func (r *Raft) pack(members []proposal) proposal {
+	if len(members) == 1 {
+		return members[0]
+	}
 	w := &sharedWaiter{machine: r.c.Machine, members: make([]sharingWaiter, len(members))}
 	size := 0
 	for _, p := range members {
@@ -138,12 +138,10 @@ func (w *sharedWaiter) Failed(err error) {
 func (g *Group) applyMembers(
 	t *store.Table, index, term uint64, entry []byte, sink command.Sink, w *sharedWaiter,
 ) (err error) {
-	g.locked, err = g.applier.StripesOfMembers(t, entry)
+	g.locked, err = g.applier.LockMembers(t, entry)
 	if err != nil {
 		return err
 	}
-	t.LockMask(g.locked)
-	g.applier.SetLocked(true)
 	defer g.Unlock(t)
 	g.inShared = true
 	defer func() { g.inShared = false }()

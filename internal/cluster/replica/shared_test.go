@@ -170,6 +170,31 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 	}
 }
 
+// A replica looks at the ops of all members at once, and then skips its own look at plain members.
+func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
+	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	checked := func(key string, version uint64) []byte {
+		entry := command.AppendCheck(command.Begin(nil), []byte(key), version)
+		command.SetCount(entry, 2)
+		return command.AppendPut(entry, []byte(key), nil, command.PutOp{})
+	}
+	var got []wire.Status
+	sink := resultFunc(func(r *command.Result) { got = append(got, r.Status) })
+	for i, entry := range [][]byte{
+		sharedEntry(putEntry("a", "1"), putEntry("b", "1")),
+		checked("a", 7),
+		sharedEntry(putEntry("c", "1"), checked("a", 7), checked("b", 1)),
+	} {
+		if err := g.Apply(data, uint64(1+i), 1, entry, sink); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const ok, failed = wire.OK, wire.VersionMismatch
+	if want := []wire.Status{ok, ok, failed, failed, ok, failed, failed, ok, ok}; !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
 func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 	put := putEntry("a", "1")
 	whole := sharedEntry(put, put)

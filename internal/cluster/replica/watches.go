@@ -241,7 +241,7 @@ func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []b
 		return
 	}
 	_ = commands.EachKey(entry, func(key []byte) { // Apply reports the error
-		if key != nil && s.has(key) &&
+		if s.has(key) &&
 			!slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
 			key = bytes.Clone(key)
 			s.used = append(s.used, usedKey{key, stateOfKey(t, key, stamp, maxOldValue, locked)})

@@ -141,6 +141,9 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			for _, t := range r.all() {
+				t.freeIdleBuffers()
+			}
 		case <-r.due:
 		}
 		for _, t := range r.all() {

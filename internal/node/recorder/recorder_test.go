@@ -265,3 +265,17 @@ func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 		t.Errorf("%v allocations in 900 writes", n)
 	}
 }
+
+// The recorder's goroutine asks for the ranges after each write of the buffers.
+func TestFlush_KeepsTheBuffersUntilThePartitionIsIdle(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	g.put(10, []byte("value"))
+	g.track.Flush()
+	g.track.Ranges()
+	for _, want := range []int{1, 0} {
+		g.track.freeIdleBuffers()
+		if len(g.track.spare) != want {
+			t.Errorf("%d spare buffers, want %d", len(g.track.spare), want)
+		}
+	}
+}

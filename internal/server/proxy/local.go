@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -92,11 +93,18 @@ func (p *part) executeHere() {
 	}
 }
 
+// maxPooledArgs is enough for most bundles. Each connection would need 12 KiB for so many.
+const maxPooledArgs = 512
+
+var argsPool = sync.Pool{New: func() any { return new([maxPooledArgs][]byte) }}
+
 // execute decodes the request of a part, and passes it to the engine.
 func (e *localEngine) execute(p *part) (pending bool) {
 	c := p.forward.conn
 	r, out := &e.request, &p.local.out
-	cmd, err := c.commandOf(p.req.Body, e.command[0].Args[:0])
+	args := argsPool.Get().(*[maxPooledArgs][]byte)
+	defer argsPool.Put(args)
+	cmd, err := c.commandOf(p.req.Body, args[:0])
 	e.command[0] = cmd
 	*r = request.Request{Commands: e.command[:], Frame: &p.req}
 	r.Now = c.nowMs
@@ -120,12 +128,8 @@ func (e *localEngine) execute(p *part) (pending bool) {
 		pending = e.backend.Execute(r, out)
 	}
 
-	const keepArgs = 64
 	clear(cmd.Args) // they would keep the request in memory
 	e.command[0].Args = nil
-	if cap(cmd.Args) <= keepArgs {
-		e.command[0].Args = cmd.Args
-	}
 	r.Commands, r.Checks = nil, nil
 	return pending
 }

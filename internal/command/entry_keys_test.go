@@ -1,0 +1,72 @@
+package command
+
+import (
+	"encoding/binary"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// BenchmarkPrefetch overwrites keys of several tables in turn, eight of a table in one entry, with and
+// without prefetching.
+func BenchmarkPrefetch(b *testing.B) {
+	const tables, batch, value = 64, 8, 100
+	for _, keys := range []int{100_000, 2_000_000} {
+		all := make([]*store.Table, tables)
+		for i := range all {
+			all[i] = store.New(store.Options{})
+			defer all[i].Close()
+		}
+		a := NewApplier(theTable)
+		var entry []byte
+		key := make([]byte, 16)
+		fill := func(i int, dst []byte) []byte {
+			binary.BigEndian.PutUint64(key[8:], uint64(i))
+			return AppendPut(dst, key, make([]byte, value), PutOp{})
+		}
+		index := make([]uint64, tables)
+		for i := range keys {
+			entry = fill(i, Begin(entry[:0]))
+			index[i%tables]++
+			if err := a.Apply(all[i%tables], index[i%tables], entry, nil); err != nil {
+				b.Fatal(err)
+			}
+		}
+		for _, fetch := range []bool{false, true} {
+			b.Run(fmt.Sprintf("keys=%d/fetch=%v", keys, fetch), func(b *testing.B) {
+				for i := 0; i < b.N; i += batch {
+					t := (i / batch) % tables
+					entry = Begin(entry[:0])
+					SetCount(entry, batch)
+					for j := range batch {
+						k := int(uint32(i+j)*2654435761) % (keys / tables)
+						entry = fill(k*tables+t, entry)
+					}
+					index[t]++
+					a.Prefetches = fetch
+					if err := a.Apply(all[t], index[t], entry, nil); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestEachKey_NamesTheKeysOfAnEntryInOrder(t *testing.T) {
+	e := AppendPut(BeginSession(nil, Session{Seq: 1}), []byte("a"), []byte("1"), PutOp{ExpireAt: 5})
+	e = AppendDelete(e, []byte("b"), DeleteOp{})
+	e = AppendClock(e)
+	SetCount(e, 3)
+	var keys []string
+	if err := theTable.EachKey(e, func(key []byte) { keys = append(keys, string(key)) }); err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(keys); got != "[a b]" {
+		t.Error(got)
+	}
+	if err := theTable.EachKey(e[:len(e)-5], func([]byte) {}); err == nil {
+		t.Error("an entry that is cut off is taken")
+	}
+}
