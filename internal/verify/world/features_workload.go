@@ -90,7 +90,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.OrphanAcross:       "-nodes 3 -partitions 3 -clients 3 -faults links -features pipelines",
 	mutant.AfterNoScript:      small + "-faults none -features pipelines",
 	mutant.HalvedBatch:        small + "-faults none -features batches",
-	mutant.SharedVersion:      small + "-faults none -features watches",
+	mutant.SharedVersion:      small + "-faults none -features pipelines",
 	mutant.SkippingScan:       small + "-faults none -features scans",
 	mutant.LocalExpiry:        small + "-faults clocks -features expiry",
 	mutant.StaleBackup:        small + "-faults none -features backups",

@@ -82,7 +82,22 @@ func (l *pipelines) run(ctx context.Context) {
 	}
 	reader := l.w.newUser(featurePipelines, 4).speakRedis(clientPort)
 	all.Go(func() { reader.repeat(ctx, func(ctx context.Context) { l.measure(ctx, reader) }) })
+	writer := l.w.newUser(featurePipelines, 5)
+	all.Go(func() { writer.repeat(ctx, writer.putAtOnce) })
 	all.Wait()
+}
+
+// putAtOnce sends native writes to one key together. They could share a log entry, but no version.
+func (u *user) putAtOnce(ctx context.Context) {
+	var versions [2]uint64 // 0 after an error
+	var all sync.WaitGroup
+	for i := range versions {
+		all.Go(func() { versions[i], _ = u.client.Put(ctx, "contended", nil) })
+	}
+	all.Wait()
+	if versions[0] != 0 && versions[0] == versions[1] {
+		u.w.fail("two writes to one key have both got the version %d", versions[0])
+	}
 }
 
 // measure sends several reads of the length of one list. No reply may be older than an earlier one, or
