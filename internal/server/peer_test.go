@@ -20,7 +20,8 @@ import (
 // leads what, when writes are committed and when reads have leave is up to the test.
 type peer struct {
 	*node.Node
-	transferring atomic.Bool // it has given up its leaderships, and still takes writes
+	transferring atomic.Bool  // it has given up its leaderships, and still takes writes
+	samples      atomic.Int64 // requests that were reported for automatic splits
 
 	name      string // its identity; "": the inner node's
 	mu        sync.Mutex
@@ -324,6 +325,12 @@ func (p *peer) levels() (asked []askedRead) {
 func clustered(t testing.TB, o harnessOptions) (*harness, *peer) {
 	o.peer = newPeer()
 	return newHarness(t, o), o.peer
+}
+
+// Sharding returns nil, so the engine reports every request.
+func (p *peer) Sharding() *node.Sharding {
+	p.samples.Add(1)
+	return nil
 }
 
 // input gives the session input and returns what is ready, without waiting.

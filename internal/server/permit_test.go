@@ -131,6 +131,41 @@ func TestPermit_CoversNoReadBehindAWrite(t *testing.T) {
 	}
 }
 
+// Otherwise a write between the permit and the subscription would be neither read nor announced.
+func TestPermit_CoversNoReadBehindASubscription(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connect()
+	c.input("HELLO 3\r\n")
+	get := "GET " + h.keyIn(0)
+	c.input(pipelineOf(get, "SUBSCRIBE changes", get))
+	p.wantPermits(t, 0)
+	p.grant(0, nil)
+	c.bring()
+	p.wantPermits(t, 0)
+}
+
+func TestPermit_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connect()
+	c.input(pipelineOf("GET " + h.keyIn(0)))
+	p.grant(0, nil)
+	if got, n := c.ready(), p.samples.Load(); got != "$-1\r\n" || n != 1 {
+		t.Errorf("%q, counted %d times", got, n)
+	}
+}
+
+// The client may have read a write at a follower that the leader has not applied yet.
+func TestPermit_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	h.connect().input("CONFIG SET read-consistency session\r\n")
+	c := h.connectNative()
+	c.ses.State.FromNode = true
+	c.ses.Input(frameOf(1, wire.OpGet, 0, []byte(h.keyIn(0))))
+	if asked := p.levels(); !slices.Equal(asked, []askedRead{{0, wire.Lease, 0}}) {
+		t.Errorf("asked for %v, want a lease", asked)
+	}
+}
+
 func TestPermit_FailureReachesEachReadOfItsPartition(t *testing.T) {
 	elsewhere := &node.NotLeaderError{Addr: "10.0.0.2:7000"}
 	for name, fail := range map[string]func(p *peer){

@@ -51,6 +51,7 @@ func subscribeHandler(kind pubsub.Kind) handler {
 			}
 			client.Confirm(s.out, spec.Name, kind, name)
 		}
+		s.conn.State.Input++ // later reads must see the writes whose messages the client has missed
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
 	}
