@@ -30,16 +30,16 @@ type overlay struct {
 
 	// mu is taken after the original's stripe. A reader holds it while it reads the original.
 	mu    sync.Mutex
-	pages map[int]*[overlayPage]byte // by number; guarded by mu
+	pages map[int]*[PageBytes]byte // by number; guarded by mu
 }
 
 const (
 	// longBlob is the length above which a blob is shared instead of copied. Its block can be pinned.
 	longBlob = maxSpan
-	// overlayPage is small, because BF.ADD changes a bit in each of many pages.
-	overlayPage = 256
-	// overlayPageBytes is the memory of a page, with its place in the map.
-	overlayPageBytes = overlayPage + 32
+	// PageBytes is the unit in which an overlay copies. It is small, because BF.ADD changes a bit in each of many pages.
+	PageBytes = 256
+	// pageMemory is the memory of a page, with its place in the map.
+	pageMemory = PageBytes + 32
 )
 
 // newOverlay returns an overlay of a Long entry of s, which is locked. Its pages count for the table of s,
@@ -73,6 +73,21 @@ func (o *overlay) stopSharing() {
 	}
 }
 
+// limitSharing is called before a writer changes so many bytes of a block. Each sharer would copy them. If
+// that needs more memory than one copy of the whole blob, all stop sharing, and the writer makes that copy.
+func (s *shard) limitSharing(ref uint32, changes int) {
+	copied := 0
+	for _, o := range s.sharers[ref] {
+		o.mu.Lock()
+		copied += len(o.pages)*pageMemory + changes
+		o.mu.Unlock()
+		if copied > len(o.original) {
+			delete(s.sharers, ref)
+			return
+		}
+	}
+}
+
 // close ends the overlay. The original's stripe is not locked, unless newOverlay has got none.
 func (o *overlay) close() {
 	if s := o.stripe; s != nil {
@@ -93,20 +108,20 @@ func (o *overlay) release() {
 
 func (o *overlay) count(pages int) {
 	for _, m := range o.counters {
-		m.add(int64(pages) * overlayPageBytes)
+		m.add(int64(pages) * pageMemory)
 	}
 }
 
 // page returns the overlay's own copy of a page. The caller holds mu.
-func (o *overlay) page(number int) *[overlayPage]byte {
+func (o *overlay) page(number int) *[PageBytes]byte {
 	page := o.pages[number]
 	if page != nil {
 		return page
 	}
-	page = new([overlayPage]byte)
-	copy(page[:], o.original[min(number*overlayPage, len(o.original)):])
+	page = new([PageBytes]byte)
+	copy(page[:], o.original[min(number*PageBytes, len(o.original)):])
 	if o.pages == nil {
-		o.pages = map[int]*[overlayPage]byte{}
+		o.pages = map[int]*[PageBytes]byte{}
 	}
 	o.pages[number] = page
 	o.count(1)
@@ -117,8 +132,8 @@ func (o *overlay) page(number int) *[overlayPage]byte {
 func (o *overlay) keep(from, to int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for at := from; at < min(to, len(o.original)); at += overlayPage - at%overlayPage {
-		o.page(at / overlayPage)
+	for at := from; at < min(to, len(o.original)); at += PageBytes - at%PageBytes {
+		o.page(at / PageBytes)
 	}
 }
 
@@ -126,7 +141,7 @@ func (o *overlay) write(at int, part []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(part) > 0 {
-		n := copy(o.page(at / overlayPage)[at%overlayPage:], part)
+		n := copy(o.page(at / PageBytes)[at%PageBytes:], part)
 		part = part[n:]
 		at += n
 	}
@@ -134,10 +149,10 @@ func (o *overlay) write(at int, part []byte) {
 
 // partAt returns the bytes from a place on, as far as they lie together. The caller holds mu.
 func (o *overlay) partAt(at int) []byte {
-	rest := overlayPage - at%overlayPage
-	switch page := o.pages[at/overlayPage]; {
+	rest := PageBytes - at%PageBytes
+	switch page := o.pages[at/PageBytes]; {
 	case page != nil:
-		return page[at%overlayPage:]
+		return page[at%PageBytes:]
 	case at >= len(o.original):
 		return make([]byte, rest)
 	case len(o.pages) == 0:

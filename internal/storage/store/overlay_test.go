@@ -135,3 +135,33 @@ func TestOverlay_AsksBeforeItCopiesALongPart(t *testing.T) {
 		}
 	})
 }
+
+func TestOverlay_ManyReadersNeedAboutOneCopyOfWhatAWriterChanges(t *testing.T) {
+	const length = 1 << 20
+	for _, partBytes := range []int{1, length / 4} {
+		mem := NewMemory(0)
+		table := New(Options{Memory: mem, Stripes: 1})
+		readers := make([]*Pinned, 20)
+		withKey(table, "k", func(s *Stripe, h uint64, key []byte) {
+			s.Put(h, key, make([]byte, length), Meta{})
+			var e Entry
+			s.Find(h, key, &e)
+			for i := range readers {
+				readers[i] = s.Pin(&e, nil)
+			}
+			for at := 0; at < length; at += partBytes + PageBytes {
+				s.WriteAt(h, key, at, bytes.Repeat([]byte{1}, partBytes), Meta{})
+			}
+		})
+		if mem.Used() > 4*length {
+			t.Errorf("writes of %d bytes: %d bytes are used for a value of %d", partBytes, mem.Used(), length)
+		}
+		for _, reader := range readers {
+			if !bytes.Equal(reader.Blob().Read(0, length), make([]byte, length)) {
+				t.Errorf("a reader sees a later write of %d bytes", partBytes)
+			}
+			reader.Release()
+		}
+		table.Close()
+	}
+}

@@ -108,7 +108,7 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 		s.Append(h, key, value[:min(length, 2*longBlob)], m)
 	case 4:
 		if was.found {
-			s.Edit(h, key, length, m).Write(0, value)
+			s.Edit(h, key, length, len(value), m).Write(0, value)
 		}
 	default:
 		s.WriteAt(h, key, rng.IntN(len(was.value)+10), value[:min(length, 500)], m)
@@ -163,8 +163,8 @@ func TestUndo_KeepsOnlyTheOverwrittenPagesOfALongBlob(t *testing.T) {
 			s.Put(h, key, make([]byte, 1<<20), m)
 			var u Undo
 			saved := u.Save(s, h, key)
-			s.Edit(h, key, 0, m).Write(5000, []byte{1})
-			if !saved || u.Bytes() != len(key)+overlayPageBytes {
+			s.Edit(h, key, 0, PageBytes, m).Write(5000, []byte{1})
+			if !saved || u.Bytes() != len(key)+pageMemory {
 				t.Errorf("kind %d: saved is %v, and the log has %d bytes", m.Kind, saved, u.Bytes())
 			}
 			u.Keep()

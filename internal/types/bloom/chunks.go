@@ -132,7 +132,7 @@ func doLoadChunk(c *command.Call) {
 	case len(chunk) > to-from:
 		c.W.Errorf("ERR", "invalid chunk - Too big for current filter")
 	default:
-		c.EditBlob(c.Args[1], 0).Write(from, chunk)
+		c.EditBlob(c.Args[1], 0, len(chunk)).Write(from, chunk)
 		c.W.OK()
 	}
 }

@@ -73,7 +73,7 @@ func extend(c *command.Call, length int, layers []descriptor) filter {
 	for i := range layers {
 		end += descriptorBytes + int(layers[i].bytes)
 	}
-	f := filter{c.EditBlob(c.Args[1], end)}
+	f := filter{c.EditBlob(c.Args[1], end, store.PageBytes)}
 	for i := range layers {
 		f.Write(length, layers[i].append(nil))
 		length += descriptorBytes + int(layers[i].bytes)
@@ -212,7 +212,8 @@ func (a *adder) add(item []byte) bool {
 	case a.last.room() == 0:
 		a.addLayer()
 	case !a.editable:
-		a.f, a.editable = filter{a.c.EditBlob(a.c.Args[1], 0)}, true
+		mostBits := len(a.c.Args) * int(a.last.hashes)
+		a.f, a.editable = filter{a.c.EditBlob(a.c.Args[1], 0, mostBits*store.PageBytes)}, true
 	}
 	a.f.add(&a.last, h)
 	a.c.W.Bool(true)
