@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -229,6 +230,24 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 		return s.Unbounded(args)
 	}
 	return s.Flags&FlagFast == 0 && s.Wait == nil
+}
+
+// NeedsOwnRecord reports whether a write with Do must not share a record of the history with other requests.
+// A standby replays a record as one transaction of limited size. These writes can need any amount of that:
+//
+//   - RENAME, LMOVE and SORT STORE take a value from one key to another.
+//   - SPOP with a count and VEGA INSTALL are recorded by their results.
+func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
+	switch {
+	case s.Kind != KindWrite:
+		return false
+	case s.Flags&FlagNoMulti != 0:
+		return true
+	case s.OneKey():
+		return s.NeedsLimits(args) && slices.Contains(s.Tips, "nondeterministic_output")
+	}
+	keys := s.KeysOf(args)
+	return keys.Len() > 1
 }
 
 // IsLongRead reports whether a command is a read whose work can exceed that of its arguments and its

@@ -167,9 +167,8 @@ func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte
 		command.SetProto(part.Entry, w.replies.Proto)
 		if spec.Kind == command.KindWrite && spec.NeedsLimits(args) {
 			s.needsLimits, s.mayGrow = true, true
-			// The history may record the whole result of a command such as SORT STORE.
-			s.alone = s.alone || spec.Growth != nil && !spec.OneKey()
 		}
+		s.alone = s.alone || spec.NeedsOwnRecord(args)
 	}
 	s.items = append(s.items, index)
 	return nil

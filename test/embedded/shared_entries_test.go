@@ -73,6 +73,28 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 	})
 }
 
+// A standby replays a record as one transaction, which could not hold the values of many such commands.
+func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		c := dialRESP3(t, cluster.RedisClusterAddrs()[leaderOf(t, cluster, "k")])
+		c.expect("RPUSH {k}a x", "1")
+		for _, write := range [][2]string{
+			{"RENAME {k}a {k}a", "OK"}, {"RPOPLPUSH {k}a {k}a", "x"}, {"SORT {k}a ALPHA STORE {k}b", "1"},
+		} {
+			entries := countEntries(t, db, func() {
+				c.expect(write[0]+"\r\n"+write[0], write[1])
+				c.next(write[1])
+			})
+			if entries < 2 {
+				t.Errorf("two times %s have shared an entry", write[0])
+			}
+		}
+	})
+}
+
 // sendFrames sends native requests at once, and returns their replies by ID.
 func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Response {
 	t.Helper()

@@ -22,6 +22,9 @@ import (
 const (
 	// maxMembers limits a shared entry, because readers of its keys wait until all of it is applied.
 	maxMembers = 256
+	// maxSlowMembers limits those with command.HasLimits. Each may work up to its limit, and no member is
+	// answered before the last one is applied.
+	maxSlowMembers = 32
 	// memberOverhead is the most that a shared entry needs for a member, beside its bytes.
 	memberOverhead = command.HeaderBytes/2 + 3
 )
@@ -48,7 +51,7 @@ func (r *Raft) countMembers(queue []proposal) int {
 	// A pipeline is a stream, or a chain of writes that name their predecessors.
 	pipelineOfKey := map[uint64]any{}
 	pipelineOfWrite := map[sessionWrite]any{}
-	size := 0
+	size, slow := 0, 0
 	for n, p := range queue {
 		w, ok := p.w.(StreamWaiter)
 		if !ok || p.early || command.StepsBack(p.entry) || command.Stamp(p.entry) != command.Stamp(queue[0].entry) {
@@ -56,7 +59,10 @@ func (r *Raft) countMembers(queue []proposal) int {
 		}
 		sharesEntry, sharesVersion := w.MayShare()
 		size += memberOverhead + len(p.entry)
-		if !sharesEntry || size > r.host.o.SharedBytes {
+		if command.HasLimits(p.entry) {
+			slow++
+		}
+		if !sharesEntry || slow > maxSlowMembers || size > r.host.o.SharedBytes {
 			return n
 		}
 		pipeline := w.Stream()

@@ -100,6 +100,17 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 	}
 }
 
+func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
+	g := newSharing(t)
+	for i := range maxSlowMembers + 2 {
+		entry := command.AppendLimits(g.entry(fmt.Sprint("incr:k", i)), command.Limits{Work: 1000})
+		g.h.Propose(testGroup, entry, &streamed{}, false)
+	}
+	if got := g.commit(); !slices.Equal(got, []int{maxSlowMembers, 2}) {
+		t.Errorf("the entries have %v members", got)
+	}
+}
+
 // outcomeText describes what a waiter was told.
 func outcomeText(w *streamed) string {
 	switch {
