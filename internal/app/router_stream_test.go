@@ -313,3 +313,22 @@ func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 		c.reply()
 	}
 }
+
+// The reply of a script has no log index, so only the leader is certain to have its writes.
+func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
+	f := newFakeCluster(t)
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		reply.Body = []byte(":1\r\n")
+		if !req.Writes() {
+			reply.Flags, reply.Index = wire.ReplyReceipt|wire.ReplyIndex, 7
+			reply.Body = fmt.Appendf(nil, "+%s\r\n", req.Consistency.Name())
+		}
+		return true, nil
+	}
+	c := startRouter(t, f).dial()
+	c.ask("VEGA CONSISTENCY session", "OK")
+	c.ask("GET k", "linearizable")
+	c.ask("GET k", "session")
+	c.ask("EVAL return(1) 1 k", "1")
+	c.ask("GET k", "linearizable")
+}

@@ -189,6 +189,13 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 			if err != nil {
 				t.Fatalf("a transaction: %v", err)
 			}
+			_, err = c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
+				p.Eval(t.Context(), "return 1", []string{"{lane}a"})
+				return p.Exists(t.Context(), "{lane}slow").Err()
+			})
+			if err != nil {
+				t.Fatalf("a read of its key behind another script: %v", err)
+			}
 		}
 		// If the others had waited for the script, it would have been ended for that.
 		suite.EventuallySucceeds(t, func() error {

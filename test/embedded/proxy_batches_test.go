@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/bubble"
 	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
@@ -165,5 +166,107 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 		expect(first, wire.OK)
 		expect(second, wire.OK)
 		expect(second, wire.OK)
+	})
+}
+
+// A standby stores no replies, like a cluster with a full disk.
+func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		c := dialRESP3(t, cluster.Addrs()[0], "SET a 1")
+		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		if _, err := proxy.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
+			t.Fatal(err)
+		}
+		const get = `EVAL_RO "return redis.call('GET', KEYS[1])" 1 a`
+		for _, addr := range cluster.Addrs() {
+			c = dialRESP3(t, addr)
+			c.expectPipeline(get, "1", "GET a", "1", get, "1", "SET a 2", "READONLY", "GET a", "1")
+		}
+
+		read, reply := readInStream(0), wire.Response{}
+		if err := proxy.ForwardAgain(t.Context(), 0, &read, &reply); err != nil || string(reply.Body) != "$1\r\n1\r\n" {
+			t.Errorf("a repeated read: %v, %q, %v", reply.Status, reply.Body, err)
+		}
+	})
+}
+
+// readInStream returns GET a as a proxy sends it behind a script.
+func readInStream(flags uint8) wire.Request {
+	read := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandJob | flags, Flags: wire.FlagSession, Sequence: 1}
+	binary.BigEndian.PutUint64(read.Session[:], uint64(time.Now().UnixMilli()))
+	read.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("GET a")))
+	return read
+}
+
+// A proxy repeats the read if its reply was lost in a failover.
+func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, spreadPartitions)
+		value := strings.Repeat("x", 5000)
+		dialRESP3(t, cluster.Addrs()[0], "SET a "+value)
+		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		partition := ring.Even(spreadPartitions).Of([]byte("a"))
+		for _, flags := range []uint8{0, wire.CommandAcross} {
+			read := readInStream(flags)
+			read.Session[8] = flags
+			for attempt := range 2 {
+				var reply wire.Response
+				err := proxy.ForwardAgain(t.Context(), partition, &read, &reply)
+				if err != nil || !strings.Contains(string(reply.Body), value) {
+					t.Errorf("flags %d, attempt %d: %v, %.80q, %v", flags, attempt+1, reply.Status, reply.Body, err)
+				}
+			}
+		}
+	})
+}
+
+func TestPipeline_LocalReadBehindAScriptNeedsNoLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 1)
+		c := dialRESP3(t, cluster.Addrs()[0], "SET a 1", "VEGA CONSISTENCY local")
+		soon(t, "1", func() string { return c.ask("GET a") })
+		here := dialRESP3(t, cluster.RedisClusterAddrs()[0], "READONLY", "VEGA CONSISTENCY local")
+		soon(t, "1", func() string { return here.ask("GET a") })
+		for _, i := range []int{2, 1} {
+			if err := cluster.Stop(t.Context(), i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.conn.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 b` + "\r\nGET a")
+		if script, read := c.conn.Receive(), wordsOf(c.conn.Receive()); script[0] != '-' || read != "1" {
+			t.Errorf("%q, then %q", script, read)
+		}
+	})
+}
+
+func TestPipeline_OfScriptsOnManyPartitionsReportsEachMiss(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, spreadPartitions)
+		dialRESP3(t, cluster.Addrs()[0], "CONFIG SET notify-keyspace-events Em")
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			listener := dialRESP3(t, addr)
+			listener.conn.Send("SUBSCRIBE __keyevent@0__:keymiss")
+			listener.until("subscribe __keyevent@0__:keymiss 1")
+			var steps []string
+			missing := map[string]bool{}
+			for p := range spreadPartitions {
+				key := keyInPartition("miss", p)
+				steps = append(steps, "EVAL return(1) 1 "+key, "1", "GET "+key, "nil")
+				missing["message __keyevent@0__:keymiss "+key] = true
+			}
+			dialRESP3(t, addr).expectPipeline(steps...)
+			for len(missing) > 0 {
+				push := listener.conn.Receive()
+				if strings.HasPrefix(push, "lost: ") {
+					t.Fatalf("%s: no %v", addr, missing)
+				}
+				delete(missing, wordsOf(push))
+			}
+		}
 	})
 }

@@ -253,11 +253,7 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 // answerFrom answers a job with the reply that a partition has stored, if it has executed the job before.
 // It refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
 func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
-	id := j.key
-	if slices.ContainsFunc(earlier, j.follows) {
-		id.After = 0
-	}
-	r, isNew := e.Node.Outcome(p, id)
+	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
 		return false
 	}

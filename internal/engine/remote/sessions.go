@@ -59,6 +59,7 @@ func (v *View) LookUp(lookups []Lookup) error {
 		for _, l := range asked[partition] {
 			l.New, l.HasRoom = in.Bool(), in.Bool()
 			l.Result = command.Result{Status: wire.Status(in.Number()), Bytes: in.Bytes()}
+			l.Result.Kind = command.ResultKind(in.Number())
 		}
 	})
 }
@@ -82,6 +83,7 @@ func (s *Service) lookUpSessions(
 		out.Bool(l.HasRoom)
 		out.Number(uint64(l.Result.Status))
 		out.Bytes(l.Result.Bytes)
+		out.Number(uint64(l.Result.Kind))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -104,6 +105,7 @@ func (c *Conn) join(r *request.Request, to *route) {
 		o.joined = 0
 	case o.joined == maxJoined, slices.ContainsFunc(r.Commands, differsInJob):
 	case reads && c.window.Largest > command.SmallReplyBytes: // no request could follow its reply
+	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
 	default:
 		o.joined++
 		to.scope, to.joins = allPartitions, true

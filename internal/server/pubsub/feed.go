@@ -131,11 +131,17 @@ func (fs *feeds) close() {
 	}
 }
 
-// add records an event in the feed of its key's partition.
+// add records an event in the feed of its key's partition. Relays poll only leaders, so a miss of the
+// coordinator in another partition goes into the feed of partition 0, which it leads.
 func (fs *feeds) add(e *wire.Event) {
-	if fs.active.Load() > 0 {
-		fs.record(&fs.all[fs.node.PartitionOf(e.Key)], e)
+	if fs.active.Load() == 0 {
+		return
 	}
+	partition := fs.node.PartitionOf(e.Key)
+	if e.Class == classMiss && !fs.node.Leads(partition) {
+		partition = 0
+	}
+	fs.record(&fs.all[partition], e)
 }
 
 func (fs *feeds) addToAll(e *wire.Event) {

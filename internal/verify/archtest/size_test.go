@@ -26,7 +26,7 @@ var ceilings = map[string]int{
 	"internal/base":     32_450,
 	"internal/cluster":  102_750,
 	"internal/command":  42_800,
-	"internal/engine":   91_700,
+	"internal/engine":   91_800,
 	"internal/history":  7_400,
 	"internal/node":     118_250,
 	"internal/protocol": 42_150,
