@@ -37,7 +37,7 @@ var ceilings = map[string]int{
 	"internal/storage":  87_750,
 	"internal/tools":    122_300,
 	"internal/types":    106_050,
-	"internal/verify":   129_350,
+	"internal/verify":   129_400,
 	"packaging":         50,
 	"scripts":           950,
 	"test":              13_650,

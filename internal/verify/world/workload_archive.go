@@ -138,6 +138,13 @@ func (l *archives) sample() {
 	until, unusable := l.usableUntil()
 	trusted = trusted && unusable == nil
 	c, verified, err := l.restore("")
+	if err != nil && trusted {
+		// A node that does not answer delays the status by seconds, and a full disk may cause a gap meanwhile.
+		// So the status is false only if the restore fails both before and after it.
+		until, unusable = l.usableUntil()
+		trusted = unusable == nil
+		c, verified, err = l.restore("")
+	}
 	if err != nil && (verified || trusted || errors.Is(err, archive.ErrFork)) {
 		l.w.fail("the archive cannot be restored (verified: %t, usable by its status: %t): %v", verified, trusted, err)
 	}
