@@ -98,9 +98,10 @@ func (l *secondSite) sample(ctx context.Context) {
 	if status == nil {
 		return
 	}
-	state, keys := checker.State{}, l.w.workloads.serial.txns.Keys()
+	state := checker.State{}
 	_, err := backup.Scan(ctx, l.target, backup.Options{}, func(e backup.Entry) error {
-		if !slices.Contains(keys, string(e.Key)) {
+		// The scan may wait for seconds before it fixes its moment, and the workload begins new keys meanwhile.
+		if !slices.Contains(l.w.workloads.serial.txns.Keys(), string(e.Key)) {
 			return nil
 		}
 		return state.Add(e)
