@@ -174,14 +174,14 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
-		c := dialRESP3(t, cluster.Addrs()[0], "SET a 1")
+		dialRESP3(t, cluster.Addrs()[0], "SET a 1")
 		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		if _, err := proxy.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
 			t.Fatal(err)
 		}
 		const get = `EVAL_RO "return redis.call('GET', KEYS[1])" 1 a`
 		for _, addr := range cluster.Addrs() {
-			c = dialRESP3(t, addr)
+			c := dialRESP3(t, addr)
 			c.expectPipeline(get, "1", "GET a", "1", get, "1", "SET a 2", "READONLY", "GET a", "1")
 		}
 
