@@ -1,7 +1,9 @@
 package embedded
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"regexp"
@@ -281,60 +283,84 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 	})
 }
 
+// withSlowScriptLog makes each redis.log take a millisecond. So a script can be slow in a bubble, whose clock
+// stands still during a loop that only computes.
+func withSlowScriptLog(c *vegadb.Config) { c.Logger = slog.New(slowScriptLog{}) }
+
+type slowScriptLog struct{}
+
+func (slowScriptLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
+func (l slowScriptLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l slowScriptLog) WithGroup(string) slog.Handler      { return l }
+
+func (slowScriptLog) Handle(_ context.Context, r slog.Record) error {
+	if strings.HasPrefix(r.Message, "a script says") {
+		time.Sleep(time.Millisecond)
+	}
+	return nil
+}
+
 func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 2)
-	ended := make(chan error, 1)
-	go func() {
-		const endless = `redis.call('SET', KEYS[1], 1) redis.call('SET', KEYS[2], 1) while true do end`
-		ended <- c.proxy.Eval(ctx, endless, []string{c.tag(0) + "a", c.tag(1) + "a"}).Err()
-	}()
-	for began := time.Now(); ; {
-		if err := c.proxy.MSet(ctx, c.tag(0)+"b", 1, c.tag(1)+"b", 1).Err(); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2, withSlowScriptLog)
+		ended := make(chan error, 1)
+		go func() {
+			const endless = `redis.call('SET', KEYS[1], 1) redis.call('SET', KEYS[2], 1)
+				while true do redis.log(redis.LOG_WARNING, 'working') end`
+			ended <- c.proxy.Eval(ctx, endless, []string{c.tag(0) + "a", c.tag(1) + "a"}).Err()
+		}()
+		for began := time.Now(); ; {
+			if err := c.proxy.MSet(ctx, c.tag(0)+"b", 1, c.tag(1)+"b", 1).Err(); err != nil {
+				t.Fatal(err)
+			}
+			if time.Since(began) > 300*time.Millisecond && c.proxy.ScriptKill(ctx).Err() == nil {
+				break // so the script was running during the last MSET
+			}
+			if len(ended) > 0 {
+				t.Fatalf("the other requests have waited for the end of the script: %v", <-ended)
+			}
 		}
-		if time.Since(began) > 300*time.Millisecond && c.proxy.ScriptKill(ctx).Err() == nil {
-			break // so the script was running during the last MSET
+		if err := <-ended; err == nil || c.proxy.Exists(ctx, c.tag(0)+"a", c.tag(1)+"a").Val() != 0 {
+			t.Errorf("the killed script has written: %v", err)
 		}
-		if len(ended) > 0 {
-			t.Fatalf("the other requests have waited for the end of the script: %v", <-ended)
-		}
-	}
-	if err := <-ended; err == nil || c.proxy.Exists(ctx, c.tag(0)+"a", c.tag(1)+"a").Val() != 0 {
-		t.Errorf("the killed script has written: %v", err)
-	}
+	})
 }
 
 func TestAcrossPartitions_WritesToAnUndeclaredKeyStarveNoSlowScript(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	c := startSharded(t, 2)
-	hot := c.tag(1) + "hot"
-	var writers sync.WaitGroup
-	var stop atomic.Bool
-	var added atomic.Int64
-	for range 3 {
-		writers.Go(func() {
-			for !stop.Load() && c.proxy.Incr(ctx, hot).Err() == nil {
-				added.Add(1)
-			}
-		})
-	}
-	const slow = `local n = tonumber(redis.call('GET', ARGV[1]) or 0)
-		for i = 1, 600000 do end
-		redis.call('SET', ARGV[1], n + 1000000)
-		return redis.call('INCR', KEYS[1])`
-	for range 3 {
-		if err := c.proxy.Eval(ctx, slow, []string{c.tag(0)}, hot).Err(); err != nil {
-			t.Error(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2, withSlowScriptLog)
+		hot := c.tag(1) + "hot"
+		var writers sync.WaitGroup
+		var stop atomic.Bool
+		var added atomic.Int64
+		for range 3 {
+			writers.Go(func() {
+				for !stop.Load() && c.proxy.Incr(ctx, hot).Err() == nil {
+					added.Add(1)
+				}
+			})
 		}
-	}
-	stop.Store(true)
-	writers.Wait()
-	if n, _ := c.proxy.Get(ctx, hot).Int64(); n != 3_000_000+added.Load() {
-		t.Errorf("the counter is %d after 3 scripts and %d increments", n, added.Load())
-	}
+		const slow = `local n = tonumber(redis.call('GET', ARGV[1]) or 0)
+			for i = 1, 50 do redis.log(redis.LOG_WARNING, 'working') end
+			redis.call('SET', ARGV[1], n + 1000000)
+			return redis.call('INCR', KEYS[1])`
+		for range 3 {
+			if err := c.proxy.Eval(ctx, slow, []string{c.tag(0)}, hot).Err(); err != nil {
+				t.Error(err)
+			}
+		}
+		stop.Store(true)
+		writers.Wait()
+		if n, _ := c.proxy.Get(ctx, hot).Int64(); n != 3_000_000+added.Load() {
+			t.Errorf("the counter is %d after 3 scripts and %d increments", n, added.Load())
+		}
+	})
 }
 
 func TestAcrossPartitions_AScriptWithoutKeysGoesOnAfterAWriteAboveTheMemoryLimit(t *testing.T) {
