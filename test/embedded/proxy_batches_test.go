@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -73,11 +75,14 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 				counter.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('second', `+
 					`function(keys) return redis.call('INCR', keys[2]) end)"`, "l")
 				for port, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
-					for name, kind := range kinds {
+					// A port connects to another node when a request first needs it. A stream that finds
+					// no connection is sent again in short pieces, each with a commit of its own.
+					commitsOf(cluster, dialRESP3(t, addr), partitions)
+					for _, name := range slices.Sorted(maps.Keys(kinds)) {
 						var steps []string
 						prefix := fmt.Sprint(port, strings.NewReplacer(" ", "", ",", "").Replace(name))
 						for i := range 100 {
-							for _, text := range kind {
+							for _, text := range kinds[name] {
 								steps = append(steps, strings.NewReplacer("#", strconv.Itoa(i+1), "@", prefix).Replace(text))
 							}
 						}
@@ -90,7 +95,8 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 						if partitions > 1 { // and perhaps the FENCE of a new coordinator, or the entry of a new leader
 							entries -= partitions
 						}
-						if batches+max(entries, 0) > 10 {
+						entries = max(entries, 0) // a batch need not write to every partition
+						if batches+entries > 10 {
 							t.Errorf("port %d, %s: %d batches and %d other entries", port, name, batches, entries)
 						}
 					}
