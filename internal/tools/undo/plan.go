@@ -227,7 +227,8 @@ func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (la
 		batch := &t.Parts[0].Batch
 		for _, member := range batch.Members {
 			isMember := func(part history.Part) bool { return part.Partition == member.Partition }
-			if !slices.ContainsFunc(t.Parts, isMember) {
+			// A part is also missing if it had no ops and is no longer kept. An empty base cannot have it.
+			if !slices.ContainsFunc(t.Parts, isMember) && p.bases[member.Partition].Index > 0 {
 				late = append(late, member.Partition)
 				continue
 			}

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
-// records is a Source with one record at each index, whose time is given. nil is a gap.
+// records is a Source with one record at each index, whose time is given. nil is a gap. A batch without members
+// stands for a part that had no ops and is no longer kept.
 type records struct {
 	Source
 	all [][]*history.Record
@@ -22,6 +23,10 @@ func (s records) Read(_ context.Context, partition int, after uint64) (history.P
 			return page, &history.GapError{Partition: partition, After: after}
 		}
 		page.Last++
+		if batch := all[after].Batch; batch.ID != (history.BatchID{}) && batch.Members == nil {
+			page.Passed = batch.ID
+			return page, nil
+		}
 		page.Records = []history.Record{*all[after]}
 		page.Records[0].Index = page.Last
 	}
@@ -57,6 +62,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"the same after the clock was set back": {2,
 			[][]*history.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
 			[]history.Base{base(0, 3, 19, none)}, none, "0:0,1:0"},
+		"a partition without a base has only read in a later batch": {2,
+			[][]*history.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, history.Batch{ID: id})}},
+			[]history.Base{base(0, 1, 1, none)}, id, "0:1,1:1"},
 		"a gap long after the target": {2,
 			[][]*history.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
 			[]history.Base{base(0, 1, 1, none)}, none, "0:1,1:1"},
