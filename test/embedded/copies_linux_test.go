@@ -206,8 +206,8 @@ func numbersUpTo(n int) (numbers []int) {
 	return numbers
 }
 
-// bytesSpent returns the sum of what the process has allocated on the Go heap, which includes the messages
-// of the simulated network, the new memory of tables, and what it has written to files.
+// bytesSpent returns the sum of three counts of this process: the bytes allocated on the Go heap (including
+// the simulated network's messages), the new memory of tables, and the bytes written to files.
 func bytesSpent(t *testing.T) int64 {
 	var heap runtime.MemStats
 	runtime.ReadMemStats(&heap)

@@ -17,7 +17,7 @@ import (
 //	leader:   "I lead in term 7. The commit index is 123, and my clock shows 12:00:00.250."
 //
 // The questions travel in the host's read rounds (rounds.go), so a node asks each leader once for all
-// groups. Any doubt ends in a refusal, and the caller then forwards the read to the leader.
+// groups. If a condition does not hold, the read is refused, and the caller forwards it to the leader.
 //
 // docs/decisions/0091 has the full argument.
 
