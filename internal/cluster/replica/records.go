@@ -11,7 +11,7 @@ var le = binary.LittleEndian
 
 // The types of log records. They are part of the log's format: a number never changes its meaning. The
 // first three are entries of a group's log and have an index. The others describe the replica and have
-// index 0.
+// index 0, except RecordReset.
 const (
 	// RecordEntry is an entry with a command: encoded by package command, or by package meta for group 0.
 	RecordEntry uint8 = 1
@@ -88,12 +88,14 @@ func decodeHardState(rec *wal.Record) (HardState, error) {
 // the term of the record.
 const resetBytes = 8
 
-// ResetRecord returns the record of an installed snapshot with this index and term.
+// ResetRecord returns the record of an installed snapshot with this index and term. The record has the
+// snapshot's index, so that the log knows that it replaces the entries from there on.
 func ResetRecord(group uint32, index, term uint64) wal.Record {
 	return wal.Record{
 		Group:   group,
 		Type:    RecordReset,
 		Term:    term,
+		Index:   index,
 		Payload: le.AppendUint64(nil, index),
 	}
 }

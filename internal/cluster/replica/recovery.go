@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -68,6 +69,9 @@ type Recovery struct {
 	last     uint64 // index of the newest entry
 	seen     uint64 // highest index since the base, for MustReach
 	gap      error  // error of the first record that does not fit; matches ErrGap
+	// lateStart is the gap of a Raft log that begins after the snapshot's index. It ends if a later record
+	// replaces those entries: the log may be truncated in the middle of replaced entries.
+	lateStart error
 	// tail has the entries from returned+1 to last.
 	tail []Entry
 }
@@ -136,14 +140,13 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
 			r.last, rec.Index)
 	case rec.Index > r.last+1:
-		return false, r.gapError(
-			"%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
-			r.source(), r.last, rec.Index, advice)
+		return false, r.missingBefore(rec.Index)
 	case !r.raft && rec.Index <= r.last:
 		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
 			r.last, rec.Index)
 	}
 	r.seen = max(r.seen, rec.Index)
+	r.lateStart = nil
 	if !r.raft {
 		r.last, r.returned = rec.Index, rec.Index
 		return true, nil
@@ -155,11 +158,26 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	return false, nil
 }
 
+// missingBefore handles an entry whose predecessor is missing.
+func (r *Recovery) missingBefore(index uint64) error {
+	if r.lateStart != nil {
+		return nil
+	}
+	err := r.gapError("%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
+		r.source(), r.last, index, advice)
+	if r.raft && r.last == r.base.Index {
+		r.lateStart = err
+		return nil
+	}
+	return err
+}
+
 // covered handles an entry that the snapshot includes. Such an entry overwrote all entries after it when it
 // was written.
 func (r *Recovery) covered(rec *wal.Record) error {
 	r.tail, r.last = r.tail[:0], r.returned
 	r.termAtBase, r.diverged = 0, false
+	r.lateStart = nil
 	if rec.Index == r.base.Index {
 		r.termAtBase = rec.Term
 	}
@@ -198,7 +216,7 @@ func (r *Recovery) state(rec *wal.Record) error {
 // NeedsParent reports whether the group begins with rec, a RecordFork. Then the caller must give the
 // replica the parent's state at the split before it calls Add, or call SetMissingParent.
 func (r *Recovery) NeedsParent(rec *wal.Record) bool {
-	return rec.Type == RecordFork && r.gap == nil && r.last == 0 && r.hard.Replica == 0
+	return rec.Type == RecordFork && r.Gap() == nil && r.last == 0 && r.hard.Replica == 0
 }
 
 // SetMissingParent records that the parent's snapshot and log do not lead to the split. That is a gap.
@@ -236,6 +254,7 @@ func (r *Recovery) reset(rec *wal.Record) error {
 	r.tail = r.tail[:0]
 	r.last = r.returned
 	r.termAtBase, r.diverged = 0, false
+	r.lateStart = nil
 	return nil
 }
 
@@ -277,8 +296,8 @@ func (r *Recovery) Next() *Entry {
 
 // Finish is called after the last record. The error matches ErrGap or ErrStateLost.
 func (r *Recovery) Finish() error {
-	if r.gap != nil {
-		return r.gap
+	if err := r.Gap(); err != nil {
+		return err
 	}
 	// The snapshot may belong to a removed replica. Any other snapshot is newer than the replica's first
 	// hard state, and the log keeps a hard state as long as the replica exists.
@@ -305,7 +324,7 @@ func (r *Recovery) Finish() error {
 func (r *Recovery) Group() uint32 { return r.group }
 
 // Gap returns the error of the first record that does not fit, or nil. Finish returns the same error.
-func (r *Recovery) Gap() error { return r.gap }
+func (r *Recovery) Gap() error { return cmp.Or(r.lateStart, r.gap) }
 
 // Sideloads returns the ops of a record that lend or take sideloaded values.
 func Sideloads(rec *wal.Record) []command.Sideload {

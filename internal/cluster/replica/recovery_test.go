@@ -148,6 +148,21 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			recs:    join(run(1, 8, 9, 10, 11), run(2, 11), one(state(1, 2, 10))),
 			applied: "10@1", tail: "11@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
+		"the log begins among entries that a new leader has replaced": {
+			base:    Base{Index: 9, Term: 2, Raft: true},
+			recs:    join(run(1, 12, 13), run(2, 8, 9, 10), one(state(1, 2, 10))),
+			applied: "10@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
+		},
+		"the log begins among entries that a snapshot has replaced": {
+			base: Base{Index: 9, Term: 2, Raft: true},
+			recs: join(run(1, 12, 13), one(ResetRecord(1, 9, 2)), one(state(1, 2, 9))),
+			hard: HardState{Replica: 1, Term: 2, Commit: 9},
+		},
+		"the log begins late, and the replacement does too": {
+			base: Base{Index: 9, Term: 1, Raft: true},
+			recs: join(run(1, 12, 13), run(2, 11), one(state(1, 2, 9))),
+			gap:  "reaches index 9 and the log goes on at 12",
+		},
 		"a snapshot that came replaces what was there": {
 			base: Base{Index: 50, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(state(3, 4, 50)), run(4, 51, 52)),

@@ -22,15 +22,15 @@ const (
 
 // segment is one file of the log. The comment of each field names the lock of Log that guards it.
 type segment struct {
-	identity              // immutable
-	name     string       // path; immutable
-	capacity int64        // bytes of the file, all of them allocated; immutable
-	f        vfs.File     // nil once the segment needs no more writing; guarded by mu
-	zeroed   int64        // from this offset on, the blocks are reserved but not yet written; guarded by mu
-	firstSeq uint64       // number of its first batch written, 0 if none; guarded by mu
-	lastSeq  uint64       // number of its newest batch written; guarded by mu
-	lastPos  uint64       // position of the last Append in that batch; guarded by mu
-	indexes  groupIndexes // highest index of each group in it; guarded by indexMu
+	identity             // immutable
+	name     string      // path; immutable
+	capacity int64       // bytes of the file, all of them allocated; immutable
+	f        vfs.File    // nil once the segment needs no more writing; guarded by mu
+	zeroed   int64       // from this offset on, the blocks are reserved but not yet written; guarded by mu
+	firstSeq uint64      // number of its first batch written, 0 if none; guarded by mu
+	lastSeq  uint64      // number of its newest batch written; guarded by mu
+	lastPos  uint64      // position of the last Append in that batch; guarded by mu
+	indexes  indexRanges // guarded by indexMu
 }
 
 func segmentName(dir string, number uint64) string {
@@ -107,7 +107,29 @@ func writeZeros(f vfs.File, from, to int64, zeros []byte) error {
 	return nil
 }
 
-// groupIndexes holds the highest index of each group. Group numbers are usually small and dense, so they
+// indexRanges describes the records of each group in one segment. Records with index 0 do not count.
+//
+// A group's index can go back: a new Raft leader replaces the entries that an earlier one could not commit.
+// A record replaces all earlier records of its group with the same or a higher index.
+type indexRanges struct {
+	last      groupIndexes // index of the group's last record
+	lowest    groupIndexes // lowest index of the group's records
+	lowestSeq uint64       // number of the last batch that has changed lowest
+}
+
+// add notes a record of the batch with the number seq.
+func (r *indexRanges) add(group uint32, index, seq uint64) {
+	if index == 0 {
+		return
+	}
+	r.last.set(group, index)
+	if lowest := r.lowest.get(group); lowest == 0 || index < lowest {
+		r.lowest.set(group, index)
+		r.lowestSeq = seq
+	}
+}
+
+// groupIndexes holds an index for each group; 0 means none. Group numbers are usually small and dense, so they
 // index a slice; large numbers go to a map.
 type groupIndexes struct {
 	dense  []uint64
@@ -116,26 +138,18 @@ type groupIndexes struct {
 
 const denseGroups = 1 << 10
 
-// raise makes the group's index at least index.
-func (g *groupIndexes) raise(group uint32, index uint64) {
+func (g *groupIndexes) set(group uint32, index uint64) {
 	if group >= denseGroups {
 		if g.sparse == nil {
 			g.sparse = map[uint32]uint64{}
 		}
-		g.sparse[group] = max(g.sparse[group], index)
+		g.sparse[group] = index
 		return
 	}
 	for int(group) >= len(g.dense) {
 		g.dense = append(g.dense, 0)
 	}
-	g.dense[group] = max(g.dense[group], index)
-}
-
-func (g *groupIndexes) drop(group uint32) {
-	delete(g.sparse, group)
-	if int(group) < len(g.dense) {
-		g.dense[group] = 0
-	}
+	g.dense[group] = index
 }
 
 func (g *groupIndexes) get(group uint32) uint64 {

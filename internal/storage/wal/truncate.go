@@ -3,6 +3,7 @@ package wal
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -14,7 +15,7 @@ import (
 func (l *Log) SetFloor(group uint32, index uint64) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	l.floors.raise(group, index)
+	l.floors.set(group, max(l.floors.get(group), index))
 }
 
 // Forget removes the indexes and the floor of a group whose replica has been removed from this node, so
@@ -26,21 +27,35 @@ func (l *Log) Forget(group uint32) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	for _, s := range segments {
-		s.indexes.drop(group)
+		s.indexes.last.set(group, 0)
+		s.indexes.lowest.set(group, 0)
 	}
-	l.floors.drop(group)
+	l.floors.set(group, 0)
 }
 
-// Laggards returns the groups, ascending, that prevent the removal of the oldest segment: their newest
-// record in it is above their floor. It returns none if there is no full segment.
+// Laggards returns the groups, ascending, that prevent the removal of the oldest segment: their last
+// record in it is above their floor, and has not been replaced. It returns none if there is no full segment.
+//
+// Example: the oldest segment ends with entry 273, and a new leader has replaced the entries from 220 on.
+// A floor of 220 then releases the segment. An idle group might never reach 273 again.
 func (l *Log) Laggards() []uint32 {
 	s := l.oldest()
 	if s == nil {
 		return nil
 	}
+	l.mu.Lock()
+	later, synced := slices.Clone(l.segments[1:]), l.syncedSeq
+	l.mu.Unlock()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	return s.indexes.above(&l.floors)
+	return slices.DeleteFunc(s.indexes.last.above(&l.floors), func(group uint32) bool {
+		// Only a durable replacement counts. Other replaced records may stay in the next segment, and
+		// recovery must find the reason why they do not follow the snapshot.
+		return slices.ContainsFunc(later, func(next *segment) bool {
+			lowest := next.indexes.lowest.get(group)
+			return lowest > 0 && lowest <= l.floors.get(group) && next.indexes.lowestSeq <= synced
+		})
+	})
 }
 
 // oldest returns the oldest segment if only its records could prevent its removal, that is, if the next

@@ -124,6 +124,42 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	mustClose(t, l)
 }
 
+// A former leader has entries up to 60. The new leader replaces them from 20 on, and the group stays at 21.
+func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		m := vfs.NewMem()
+		l, _ := mustOpen(t, small(m, Never))
+		for i := range 60 {
+			mustAppend(t, l, rec(1, uint64(i+1), 1000))
+			mustSync(t, l)
+		}
+		l.SetFloor(1, 21)
+		if _, err := l.Truncate(); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.Flush(mustAppend(t, l, rec(1, 20, 10), rec(1, 21, 10))); err != nil {
+			t.Fatal(err)
+		}
+		if got := l.Laggards(); !slices.Equal(got, []uint32{1}) {
+			t.Fatalf("laggards %v before the replacement is durable", got)
+		}
+		mustSync(t, l)
+		if restart {
+			mustClose(t, l)
+			l, _ = mustOpen(t, small(m, Never))
+			l.SetFloor(1, 19)
+			if got := l.Laggards(); !slices.Equal(got, []uint32{1}) {
+				t.Fatalf("laggards %v with a floor below the replacement", got)
+			}
+			l.SetFloor(1, 21)
+		}
+		if n, err := l.Truncate(); n < 2 || err != nil || len(l.Laggards()) > 0 {
+			t.Errorf("restart %v: truncated %d segments, %v; laggards %v", restart, n, err, l.Laggards())
+		}
+		mustClose(t, l)
+	}
+}
+
 func TestGroupIndexes_AreAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var g, floors groupIndexes
@@ -132,11 +168,11 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 		for range rapid.IntRange(0, 40).Draw(t, "n") {
 			n, i := group.Draw(t, "group"), rapid.Uint64Range(1, 9).Draw(t, "index")
 			if rapid.Bool().Draw(t, "floor") {
-				floors.raise(n, i)
-				floorModel[n] = max(floorModel[n], i)
+				floors.set(n, i)
+				floorModel[n] = i
 			} else {
-				g.raise(n, i)
-				model[n] = max(model[n], i)
+				g.set(n, i)
+				model[n] = i
 			}
 		}
 		var want []uint32

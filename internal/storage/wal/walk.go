@@ -42,7 +42,7 @@ type found struct {
 	records  uint64
 	firstSeq uint64 // 0 if it has no usable batch
 	lastSeq  uint64
-	indexes  groupIndexes
+	indexes  indexRanges
 	rest     rest // bytes after end; known for the last kept segment and all later ones
 }
 
@@ -166,7 +166,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 		if b == nil || c.seq != w.next && !afterTruncation {
 			return nil
 		}
-		if err := s.add(b[:c.bytes], visit); err != nil {
+		if err := s.add(b[:c.bytes], c.seq, visit); err != nil {
 			return err
 		}
 		if s.batches == 0 {
@@ -182,14 +182,14 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 }
 
 // add calls visit with the records of a verified batch.
-func (s *found) add(records []byte, visit func(Record) error) error {
+func (s *found) add(records []byte, seq uint64, visit func(Record) error) error {
 	for len(records) > 0 {
 		r, size := decodeRecord(records)
 		if err := visit(r); err != nil {
 			return fmt.Errorf("replay of log segment %s, batch at offset %d, group %d, index %d: %w",
 				s.name, s.end, r.Group, r.Index, err)
 		}
-		s.indexes.raise(r.Group, r.Index)
+		s.indexes.add(r.Group, r.Index, seq)
 		s.records++
 		records = records[size:]
 	}

@@ -243,7 +243,7 @@ func (l *Log) writeBatch(b *batch) error {
 	}
 	l.count.batches.Add(1)
 	l.count.writtenBytes.Add(uint64(len(b.buf)))
-	l.index(b.seg, b.buf[:records])
+	l.index(b.seg, seq, b.buf[:records])
 
 	l.mu.Lock()
 	rolled := l.wrote(b, seq, records)
@@ -288,13 +288,13 @@ func (l *Log) wrote(b *batch, seq uint64, records int64) (first bool) {
 	return first
 }
 
-// index records which groups the segment contains, and their highest index.
-func (l *Log) index(s *segment, records []byte) {
+// index records which groups the segment contains, and their indexes.
+func (l *Log) index(s *segment, seq uint64, records []byte) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	for len(records) > 0 {
 		group, index := le.Uint32(records[4:]), le.Uint64(records[16:])
-		s.indexes.raise(group, index)
+		s.indexes.add(group, index, seq)
 		records = records[recordSize(int(le.Uint32(records))):]
 	}
 }
