@@ -34,6 +34,9 @@ type Config struct {
 	// Scale replaces the drawn faults by joins, the loss of a zone and drains, and measures the idle
 	// cluster. The defaults are then 100 nodes, ten partitions for each, and transactions across them.
 	Scale bool
+	// Clusters is the number of equal clusters that are idle in this process while Scale measures. Above 1, the
+	// run ends after the measurement. Ten clusters of 10 nodes need the processor's caches as much as one of 100.
+	Clusters int
 
 	// CPU returns the processor time of the process, for [Idle]. Scale needs it.
 	CPU func() time.Duration `json:"-"`
@@ -60,6 +63,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
 	fs.BoolVar(&c.Scale, "scale", c.Scale,
 		"a large cluster (default: 100 nodes) through joins, the loss of a zone and drains, and its idle cost")
+	fs.IntVar(&c.Clusters, "clusters", c.Clusters, "with -scale: measure only the idle cost, of this many equal clusters")
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
 }
 
@@ -90,6 +94,7 @@ func (c Config) withDefaults() Config {
 		c.Nodes = cmp.Or(c.Nodes, 100)
 		c.Partitions = cmp.Or(c.Partitions, 10*c.Nodes)
 		c.Keys = cmp.Or(c.Keys, 64)
+		c.Clusters = max(c.Clusters, 1)
 		c.Faults = "none"
 		c.Features = cmp.Or(c.Features, featureSerial+","+featureAcross)
 	}

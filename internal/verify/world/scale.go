@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
@@ -30,9 +31,16 @@ func (w *World) scale() {
 	if !w.timed("birth", w.startAll) {
 		return
 	}
+	for range w.cfg.Clusters - 1 {
+		other := w.secondWorld(w.cfg.Nodes, w.cfg.Partitions)
+		replica.TheWitness = nil // it cannot tell the groups of different clusters apart
+		if !other.startAll() {
+			return
+		}
+	}
 	w.phase("idle")
 	w.measureIdle()
-	if !w.serves() {
+	if w.cfg.Clusters > 1 || !w.serves() {
 		return
 	}
 	load, stop := context.WithCancel(context.Background())
@@ -103,7 +111,7 @@ func (w *World) measureIdle() {
 	runtime.GC() // otherwise chance decides whether the measurement has a collection of all nodes' memory
 	before := w.cfg.CPU()
 	time.Sleep(idleFor)
-	idle.CPUMs = share * (w.cfg.CPU() - before).Seconds() * 1000
+	idle.CPUMs = share * (w.cfg.CPU() - before).Seconds() * 1000 / float64(w.cfg.Clusters)
 	w.net.Tap(nil)
 	idle.Peers = float64(len(pairs)) / float64(len(w.machines))
 	for _, messages := range byNode {
