@@ -29,7 +29,7 @@ RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/n
        ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
-SIMULATED = ./internal/verify/world/... ./internal/verify/seeded ./internal/verify/lab/... ./internal/cluster/replica ./internal/cluster/raftloop
+SIMULATED = ./sim/... ./lab/... ./internal/cluster/replica ./internal/cluster/raftloop
 
 .DEFAULT_GOAL := help
 
@@ -52,7 +52,7 @@ lint: ## gofmt, vet, staticcheck, and a build for other systems
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
-	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/verify/world$$')
+	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
 	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
 	cd bench && $(GO) run $(STATICCHECK) ./...
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
@@ -63,7 +63,7 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 	$(GO) test -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
 	$(GO) -C bench test ./...
 	$(GO) -C examples/opentelemetry test ./...
-	$(GO) test -tags simulator ./internal/verify/seeded ./internal/verify/world/... ./internal/verify/lab/...
+	$(GO) test -tags simulator ./sim/seeded ./sim/runner ./lab/...
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
 
 .PHONY: check-all
@@ -81,7 +81,7 @@ test-race: ## the packages with most concurrency under the race detector (needs 
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
-	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./internal/verify/clustertest -run '$(RUN)'
+	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./testkit/clustertest -run '$(RUN)'
 	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
@@ -118,7 +118,7 @@ $(REDIS_7)/bin/redis-server:
 
 .PHONY: test-redis
 test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: in a cluster; micromamba)
-	REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./internal/verify/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)'
+	REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)'
 	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'
 
 $(OLD_SERVERS)/node:
@@ -131,7 +131,7 @@ $(SEAWEED)/bin/weed:
 test-migrate: $(OLD_SERVERS)/node ## VegaDB exchanges KEYS keys with real servers of Redis and Valkey (OLD), follows them while connections break, and replaces them (CHECKS, SEED; micromamba, npm)
 	for s in $(OLD); do test -d $(OLD_SERVERS)/$$s || micromamba create -y -q -p $(OLD_SERVERS)/$$s -c conda-forge $$s || exit 1; done
 	MIGRATE_SERVERS=$$(for s in $(OLD); do printf %s: $(OLD_SERVERS)/$$s/bin/$${s%%=*}; done) \
-	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(GO) test -count=1 -timeout 0 -tags redis -v ./internal/verify/differential \
+	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential \
 		-run 'Follow|Switch|Files|EveryKeyMoves' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
 
 .PHONY: test-s3
@@ -164,16 +164,16 @@ programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on Veg
 
 .PHONY: sim
 sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS processes; a failure prints how to replay it
-	$(GO) run ./internal/verify/world/cmd $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
+	$(GO) run ./sim $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
 
 # Not in the list, because it takes minutes and up to 14 GiB: see docs/scaling.md.
 .PHONY: sim-scale
 sim-scale:
-	$(GO) test -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./internal/verify/world/runner
+	$(GO) test -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
 
 .PHONY: mutants
 mutants: ## known bugs put into the product, one by one: what notices each, and after how many seeds (ARGS="-only NAME" or "-update-docs")
-	$(GO) run -tags mutants ./internal/verify/mutants $(ARGS)
+	$(GO) run -tags mutants ./sim/mutants $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for TIME each (TIME=30s)

@@ -2,7 +2,7 @@
 
 package client
 
-// firstNode lets a scenario of internal/verify/world choose the node for the first attempt of a call,
+// firstNode lets a scenario of sim/world choose the node for the first attempt of a call,
 // as an outdated topology would.
 func (c *Client) firstNode(routed *node) *node {
 	if o, ok := c.opts.Observer.(interface{ FirstAddress() string }); ok {

@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
-	"github.com/prakashpandey/vegadb/internal/verify/traffic"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/testkit/traffic"
 )
 
 // awaitArchive waits until the archive has all writes so far, and returns the time of the call.

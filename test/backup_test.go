@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // vegaClient runs vega-client against a cluster.

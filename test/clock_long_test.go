@@ -9,8 +9,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
-	"github.com/prakashpandey/vegadb/internal/verify/faultfs"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/faultfs"
 )
 
 func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // three is the cluster of most tests.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 func TestPowerCut_ClusterWhosePowerIsCutKeepsItsPromises(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
-	"github.com/prakashpandey/vegadb/internal/verify/faultfs"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/faultfs"
 )
 
 // What makes disks and clocks fail is in no server that is released; one that was built for tests says so.

@@ -23,9 +23,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
-	"github.com/prakashpandey/vegadb/internal/verify/traffic"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/testkit/traffic"
 )
 
 // sites are a cluster under load and its standby.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
 
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/verify/faultfs"
+	"github.com/prakashpandey/vegadb/testkit/faultfs"
 )
 
 // enterWorld gives the node a disk and a clock into which a test can inject faults. Only builds for tests

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 var returnOld = command.DeleteOp{Flags: command.ReturnOld}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/verify/property"
+	"github.com/prakashpandey/vegadb/testkit/property"
 	"pgregory.net/rapid"
 )
 

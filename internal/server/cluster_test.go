@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
-	"github.com/prakashpandey/vegadb/internal/verify/property"
+	"github.com/prakashpandey/vegadb/testkit/property"
 )
 
 func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // pipedLane is a connection to a leader whose commits the test decides. Its keys are in one partition.

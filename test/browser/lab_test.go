@@ -12,11 +12,11 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/lab/experiments"
-	"github.com/prakashpandey/vegadb/internal/verify/lab/labtest"
-	"github.com/prakashpandey/vegadb/internal/verify/lab/site"
-	"github.com/prakashpandey/vegadb/internal/verify/world"
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/lab/experiments"
+	"github.com/prakashpandey/vegadb/lab/labtest"
+	"github.com/prakashpandey/vegadb/lab/site"
+	"github.com/prakashpandey/vegadb/sim/world"
 )
 
 // source is the module that the laboratory is built from, seen from this package.
@@ -107,7 +107,7 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 	}
 }
 
-// The simulator has not arrived, for example because cmd/lab still builds it.
+// The simulator has not arrived, for example because lab/serve still builds it.
 func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // unit is the part of a systemd service that decides how its process runs.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
 )
 
 // aspect is one thing that is compared.

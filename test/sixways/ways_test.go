@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

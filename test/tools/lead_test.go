@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
-	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
-	"github.com/prakashpandey/vegadb/internal/verify/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -29,7 +29,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
-	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // callTimeout is longer than a failover.

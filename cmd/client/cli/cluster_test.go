@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
 
 func TestStatus_ShowsAWholeCluster(t *testing.T) {

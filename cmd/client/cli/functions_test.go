@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/verify/bubble"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
 
 func TestFunctions_MoveWithSnapshotFiles(t *testing.T) {

@@ -4,7 +4,7 @@ package exchange
 
 import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
-// Witness sees the frames of all nodes in a simulation: see internal/verify/world. It must not wait.
+// Witness sees the frames of all nodes in a simulation: see sim/world. It must not wait.
 type Witness interface {
 	Sends(to ring.NodeID, f Frame)
 	Receives(from ring.NodeID, f Frame)

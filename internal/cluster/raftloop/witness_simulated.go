@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Witness sees the Drivers of all nodes in a simulation: see internal/verify/world. It must not
+// Witness sees the Drivers of all nodes in a simulation: see sim/world. It must not
 // change anything, and must not wait.
 type Witness interface {
 	Sends(to ring.NodeID, messages []byte)

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Witness sees what the groups of all nodes in a simulation apply: see internal/verify/world.
+// Witness sees what the groups of all nodes in a simulation apply: see sim/world.
 type Witness interface {
 	// Applies is called before a group applies an entry to t. The result gets the results of the
 	// entry, and passes them on to sink if that is not nil.

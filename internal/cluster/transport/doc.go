@@ -122,7 +122,7 @@
 //     to every member. A call may be sent earlier if its caller can go on without it: an older node
 //     answers it with an error. A new command, option or type is a new message, too: a node halts
 //     at an entry that it cannot apply.
-//  3. Record the messages: go test ./internal/verify/archtest -run MessagesBetweenNodes
+//  3. Record the messages: go test ./test/archtest -run MessagesBetweenNodes
 //     -update-messages. That test fails while the messages have changed and the version has not.
 //  4. Upgrade a cluster from the commit before: make test-upgrade.
 //

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // patience is for what must happen in the end; nothing waits so long unless it fails.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {

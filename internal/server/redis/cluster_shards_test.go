@@ -6,7 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/verify/property"
+	"github.com/prakashpandey/vegadb/testkit/property"
 	"pgregory.net/rapid"
 )
 

@@ -3,7 +3,7 @@ package history
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 var simSeeds = suite.Size(20, 60)

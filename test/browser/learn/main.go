@@ -21,16 +21,16 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/prakashpandey/vegadb/internal/base/theme"
-	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/lab/experiments"
-	"github.com/prakashpandey/vegadb/internal/verify/lab/site"
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/lab/experiments"
+	"github.com/prakashpandey/vegadb/lab/site"
 )
 
 // The module's directory, seen from the module of the browser tests, and what is written in it.
 const (
 	source   = "../.."
 	pages    = "docs/learn"
-	recorded = "internal/verify/lab/experiments/recorded.json"
+	recorded = "lab/experiments/recorded.json"
 )
 
 func main() {

@@ -1,0 +1,97 @@
+package experiments
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// root is the module's directory.
+const root = "../.."
+
+// What an experiment names exists: functions, pages, and the tests that notice its bugs.
+func TestTexts_WhatTheTextsNameIsThere(t *testing.T) {
+	has := func(pattern, text string) bool {
+		files, _ := filepath.Glob(filepath.Join(root, pattern))
+		for _, name := range files {
+			if b, err := os.ReadFile(name); err == nil && strings.Contains(string(b), text) {
+				return true
+			}
+		}
+		return false
+	}
+	for i, e := range All() {
+		if e.Number != i+1 {
+			t.Fatalf("experiment %d is at place %d", e.Number, i+1)
+		}
+		for _, s := range e.Code {
+			name := s.Func[strings.LastIndex(s.Func, ".")+1:]
+			if !has(s.File, " "+name+"(") && !has(s.File, ") "+name+"(") && !has(s.File, "type "+name+" ") && !has(s.File, "\t"+name+" ") {
+				t.Errorf("experiment %d: %s has no %s", e.Number, s.File, s.Func)
+			}
+		}
+		for _, l := range e.Read {
+			page, _, _ := strings.Cut(l.To, "#")
+			if !strings.Contains(page, "://") && !has(page, "") {
+				t.Errorf("experiment %d: there is no %s", e.Number, page)
+			}
+		}
+		for _, b := range e.Paper().Break {
+			if _, known := mutant.Named(b.Bug); !known || !has(b.Package+"/*_test.go", "func "+b.Test+"(") {
+				t.Errorf("experiment %d: %+v is not there", e.Number, b)
+			}
+		}
+	}
+}
+
+// A reader must know what the first run assumes, and which row is the product.
+func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
+	for _, e := range All() {
+		if !slices.Contains(e.Options, e.Answer) {
+			t.Errorf("experiment %d: the answer %q is no option", e.Number, e.Answer)
+		}
+		if e.Tags != nil && (len(e.Tags) != len(e.Rows) || !slices.Contains(e.Tags, Product)) {
+			t.Fatalf("experiment %d: the tags are %q", e.Number, e.Tags)
+		}
+		for row := range e.Rows {
+			tag, o := Product, e.Order(row, 0)
+			if e.Tags != nil {
+				tag = e.Tags[row]
+			}
+			if (o.Bug != "") != (tag == Unsafe) || tag == Product && o.Fsync != "" && o.Fsync != "always" {
+				t.Errorf("experiment %d: row %d has the tag %q, the bug %q and fsync %q",
+					e.Number, row, tag, o.Bug, o.Fsync)
+			}
+			if row == 0 && tag != Product && !strings.HasPrefix(e.Suppose, "Suppose") {
+				t.Errorf("experiment %d does not say that its first run is %q", e.Number, tag)
+			}
+		}
+	}
+}
+
+// The browser plays the recording, so docs/learn tells the same run. A change of the product does
+// not fail this test; a change of an experiment does, until `go -C test/browser run ./learn` has run.
+func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
+	recorded := Recorded()
+	for _, e := range All() {
+		t.Run(e.Slug, func(t *testing.T) {
+			r := recorded[e.Slug]
+			if !reflect.DeepEqual(r.Order, e.Order(0, 0)) {
+				t.Fatal("the recording is of another order: run `go -C test/browser run ./learn`")
+			}
+			checkCell(t, e, 0, 0, run{r.Story, r.Order})
+			want, err := e.Page(r.Story)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if page, err := os.ReadFile(filepath.Join(root, "docs/learn", e.Slug+".md")); string(page) != want {
+				t.Errorf("the page in docs/learn differs (%v): run `go -C test/browser run ./learn`", err)
+			}
+		})
+	}
+}

@@ -1,0 +1,296 @@
+package experiments
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/lab"
+)
+
+// claims maps words of an experiment's findings to the fact that they state. A claim is checked in
+// each cell whose title or text has its words.
+type claims map[string]func(r run) bool
+
+const (
+	milk    = "milk #1"
+	preVote = "would you vote for me?"
+)
+
+func atOnce(r run) bool       { return r.lastRead().Ms < 10 }
+func afterTimeout(r run) bool { return r.lastRead().Ms >= 400 }
+func asksMajority(r run) bool { return r.sent(1, anyone, "still leader?", since(100)) }
+func undisturbed(r run) bool  { return r.longestMs() < 100 && r.leads(1, always) }
+func unknown(r run) bool      { return r.Answers[0].Value == "unknown" }
+func noSnapshot(r run) bool   { return !r.marked(2, "snap", always) }
+func onlyToNew(r run) bool    { return len(r.arrows(anyone, r.Nodes, "", always)) == len(r.Arrows) }
+
+func even(r run) bool {
+	shares := r.shares(r.Nodes, end)
+	return slices.Max(shares)-slices.Min(shares) <= 1
+}
+
+// leads reports whether a node is the only leader for a whole period.
+func (r run) leads(node int, p period) bool {
+	return r.leader(p.from) == node && !slices.ContainsFunc(r.States, func(s lab.State) bool {
+		return p.has(s.At) && (s.Role == "leader") != (s.Node == node)
+	})
+}
+
+// onDisks returns how many disks had Ana's note when she got her answer.
+func onDisks(r run) int {
+	return len(r.marks(anyone, "disk", until(r.marks(ana, "reply", always)[0].At)))
+}
+
+// gone reports whether no card shows Ana's note at the end.
+func gone(r run) bool {
+	return !slices.ContainsFunc([]int{1, 2, 3}, func(node int) bool { return r.card(node, end).Value == "milk" })
+}
+
+func asksNode2InVain(r run) bool {
+	return r.sent(anyone, 2, "status?", always) && !r.arrived(2, anyone, "home", since(400)) && afterTimeout(r)
+}
+
+// findings has the claims of each experiment.
+var findings = map[int]claims{
+	1: {
+		"two of three nodes had the note on disk": func(r run) bool { return onDisks(r) >= 2 },
+		"Two of three had it":                     func(r run) bool { return onDisks(r) == 2 },
+		"One of them leads now":                   func(r run) bool { return r.logs(r.leader(end), milk, 60) },
+		"The old leader is back as a follower":    func(r run) bool { return r.card(1, end).Role == "follower" },
+		"finds the note in its own log":           func(r run) bool { return r.logs(1, milk, 2000) },
+		"Node 3 had not seen the note, and so it could not win": func(r run) bool {
+			return !r.logs(3, milk, 60) && !r.marked(3, "leads", always)
+		},
+		"The third copy is made later": func(r run) bool { return !r.logs(3, milk, 60) && r.logs(3, milk, end) },
+		"on one disk only":             func(r run) bool { return len(r.marks(anyone, "disk", always)) == 1 },
+		"it showed **unknown**":        unknown,
+		"in the old leader's log, but never **committed**": func(r run) bool {
+			return r.logs(1, milk, 60) && !r.marked(anyone, "commit", always)
+		},
+		"the old one is made the same": func(r run) bool { return len(r.card(1, end).Log) == 0 },
+	},
+	2: {
+		"at once":              atOnce,
+		"It shows what it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
+		"was told “done”":      func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
+		"Node 2 last heard from the leader 0.3 seconds ago": func(r run) bool {
+			return !r.arrived(1, 2, "", since(100)) && asksNode2InVain(r)
+		},
+		"Ben has never seen “away”":            func(r run) bool { return !r.answered("Ben", "get", "away") },
+		"Node 2 is behind that and does not":   asksNode2InVain,
+		"without a question":                   func(r run) bool { return !asksMajority(r) },
+		"Only the leader can know it":          func(r run) bool { return r.arrived(1, ben, "away", always) },
+		"leader asks a majority first":         asksMajority,
+		"price is one more trip between nodes": asksMajority,
+	},
+	3: {
+		"all three had it in memory": func(r run) bool {
+			return len(r.marks(anyone, "entry", until(1100))) == 3 && !r.marked(anyone, "disk", always)
+		},
+		"Still gone":                gone,
+		"Gone":                      gone,
+		"the note was on the disks": func(r run) bool { return len(r.marks(anyone, "disk", until(3100))) >= 2 },
+		"after two disks had":       func(r run) bool { return onDisks(r) >= 2 },
+		"“done” means on disk":      func(r run) bool { return onDisks(r) >= 2 },
+	},
+	4: {
+		"Node 1 gives no price": func(r run) bool { return !r.arrived(1, ben, "10", since(100)) },
+		"and nobody answered": func(r run) bool {
+			return asksMajority(r) && !r.arrived(anyone, 1, "yes", since(100))
+		},
+		"the new leader": func(r run) bool {
+			return r.leader(end) > 1 && r.arrived(r.leader(end), ben, r.Found, always)
+		},
+		"after a long wait":     afterTimeout,
+		"had changed the price": func(r run) bool { return r.marked(ben, "reply", period{100, 2400}) },
+		"The lease had run out": func(r run) bool { return !atOnce(r) && !r.arrived(1, ben, "10", since(100)) },
+		"does not have to ask":  atOnce,
+		"Ana had been told that the price is 12": func(r run) bool {
+			return r.marked(ana, "reply", period{2400, 2500}) && r.lastRead().Old
+		},
+	},
+	5: {
+		"One tap, two likes":              func(r run) bool { return len(r.marks(1, "value", always)) == 2 },
+		"The first request never arrived": func(r run) bool { return r.lost(ana, 1, "+1 #1", always) },
+		"carries the same number":         func(r run) bool { return len(r.arrows(ana, 1, "+1 #1", always)) == 2 },
+		"changes nothing":                 func(r run) bool { return r.marked(1, "same", always) },
+		"The number was new":              func(r run) bool { return !r.marked(1, "same", always) },
+		"can only say: **unknown**":       unknown,
+	},
+	6: {
+		"Ana has to wait":        func(r run) bool { return r.longestMs() > 500 },
+		"node 2 had begun a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
+		"it had to stop leading": func(r run) bool { return r.leads(1, until(2099)) && !r.leads(1, always) },
+		"Nobody notices":         undisturbed,
+		"It was back before": func(r run) bool {
+			return !r.sent(2, anyone, preVote, always) && r.card(2, end).Term == r.card(2, 0).Term
+		},
+		"and nobody answered": func(r run) bool {
+			return r.sent(2, anyone, preVote, always) && !r.sent(anyone, 2, "yes", always)
+		},
+		"no new term, and came back as a follower": func(r run) bool {
+			return r.card(2, end).Term == r.card(2, 0).Term && r.card(2, end).Role == "follower"
+		},
+	},
+	7: {
+		"Node 1, until the cable is repaired": func(r run) bool {
+			return r.leads(1, until(2099)) && !r.leads(1, always)
+		},
+		"Then Ana has to wait": func(r run) bool { return r.longestMs() > 500 },
+		"gave node 2 no vote":  func(r run) bool { return !r.sent(3, 2, "yes", until(2100)) },
+		"its **term** up":      func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
+		"Node 1, all the time": undisturbed,
+		"Followers do not talk to each other": func(r run) bool {
+			return !r.sent(2, 3, "", always) && !r.sent(3, 2, "", always)
+		},
+		"Node 2 asked node 3":      func(r run) bool { return r.arrived(2, 3, preVote, always) },
+		"and ignored the question": func(r run) bool { return !r.sent(3, 2, "", until(2100)) },
+	},
+	8: {
+		"said “done” ten times": func(r run) bool {
+			return r.marked(ana, "reply", period{1500, 1700}) && r.card(4, 2000).Value == "13"
+		},
+		"chose a leader of their own": func(r run) bool {
+			return r.marked(2, "leads", period{1100, 3500}) || r.marked(3, "leads", period{1100, 3500})
+		},
+		"node 2 noticed": func(r run) bool { return r.marked(2, "down", always) },
+		"The ten notes are still on node 4": func(r run) bool {
+			return r.card(4, end).Value == "13" && r.card(4, end).Role != "leader"
+		},
+		"without a common node": func(r run) bool { return strings.Contains(r.Verdict.Broken[0], "in common") },
+		"Ana had to wait":       func(r run) bool { return r.longestMs() > 1000 },
+		"not say “done”": func(r run) bool {
+			return r.card(4, 3500).Value == "3" && r.card(2, 3500).Value == "3"
+		},
+		"nobody had to wait": func(r run) bool { return r.longestMs() < 100 },
+	},
+	9: {
+		"node 2 had written a **snapshot**": func(r run) bool { return !noSnapshot(r) },
+		"All of them":                       noSnapshot,
+		"there was no snapshot yet":         noSnapshot,
+		"more snapshots":                    func(r run) bool { return len(r.marks(2, "snap", always)) > 1 },
+		"long enough for a snapshot":        func(r run) bool { return !noSnapshot(r) },
+	},
+	10: {
+		"Node 2 does not even start": func(r run) bool {
+			return r.leads(1, always) && r.card(2, end).Role == "down"
+		},
+		"Ben's app asks one of them":        func(r run) bool { return !r.arrived(2, ben, "", always) },
+		"two people can see different":      func(r run) bool { return r.card(2, end).Value != r.card(1, end).Value },
+		"The leader answered, and its copy": func(r run) bool { return r.arrived(1, ben, "eggs: 12", always) },
+		"the copies differ":                 func(r run) bool { return r.card(2, end).Value == "eggs: 13" },
+	},
+	11: {
+		"to the new node":                     onlyToNew,
+		"Nothing moves between the old nodes": onlyToNew,
+		"uneven":                              func(r run) bool { return !even(r) },
+		"the shares are even":                 even,
+		"two or three each":                   even,
+		"one partition from each of the others": func(r run) bool {
+			return r.sent(1, 4, "", always) && r.sent(2, 4, "", always) && r.sent(3, 4, "", always)
+		},
+		"needs only two. The other six": func(r run) bool { return len(r.arrows(anyone, 5, "", always)) == 2 },
+	},
+	12: {
+		"he had the lock": func(r run) bool { return r.answered("Ben", "lock", "done") },
+		"executed both changes": func(r run) bool {
+			return r.answered("Ben", "put", "done") && r.answered("Ana", "put", "done")
+		},
+		"Ben did not get the lock": func(r run) bool { return r.answered("Ben", "lock", "refused") },
+		"and nothing is lost":      func(r run) bool { return !r.answered("Ben", "put", "done") },
+		"app is told “refused”":    func(r run) bool { return r.answered("Ana", "swap", "refused") },
+	},
+	13: {
+		"ne partition had carried out its half": func(r run) bool { return r.card(2, 35).Value == "70" && r.locked(3, 35) },
+		"must have voted yes":                   bothVoted,
+		"Both partitions had voted yes":         bothVoted,
+		"Until then, checking stays locked": func(r run) bool {
+			return r.locked(3, 35) && !r.marked(3, "value", until(300)) && !r.locked(3, end)
+		},
+		"Node 3 had never seen the transfer": func(r run) bool { return !r.arrived(anyone, 3, "PREPARE", always) },
+		"nobody can have been told":          unknown,
+		"Ana was told “done”":                func(r run) bool { return r.answered("Ana", "transfer", "done") },
+	},
+}
+
+// answers derives the right guess from the first run, where it is not simply Story.Found.
+var answers = map[int]func(r run) string{
+	1:  noteIsThere,
+	3:  noteIsThere,
+	4:  func(r run) string { return choose(r.arrived(1, ben, r.Found, since(100)), r.Found, "none") },
+	6:  func(r run) string { return choose(undisturbed(r), "nobody", "Ana, too") },
+	7:  func(r run) string { return choose(r.leads(1, until(2099)), "node 1", "") },
+	9:  func(r run) string { return choose(number(r.Found) > 0 && number(r.Found) < 150, "some", "") },
+	11: func(r run) string { return choose(number(r.Found) >= 2 && number(r.Found) <= 4, "2 to 4", "") },
+	12: func(r run) string { return strings.TrimSuffix(r.Found, " text") },
+}
+
+func noteIsThere(r run) string { return choose(r.Found == "milk", "yes", "no") }
+
+func choose(first bool, a, b string) string {
+	if first {
+		return a
+	}
+	return b
+}
+
+// claimsOf returns the words of the claims that a finding makes.
+func claimsOf(e *Experiment, f Finding) (made []string) {
+	for words := range findings[e.Number] {
+		if strings.Contains(f.Title+" "+f.Text, words) {
+			made = append(made, words)
+		}
+	}
+	return made
+}
+
+// checkCell compares everything that the page says in a cell with the cell's run.
+func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
+	const least, most = 4, 22 // sentences that are good to read; a second election adds some
+	want := e.Findings[row][col]
+	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < least || len(r.Steps) > most {
+		t.Errorf("%q, %+v in %d sentences; the text is for %q, legal: %v in %d to %d",
+			r.Found, r.Verdict, len(r.Steps), want.Found, want.Legal, least, most)
+	}
+	for _, words := range claimsOf(e, want) {
+		if !findings[e.Number][words](r) {
+			t.Errorf("the finding says %q, and the run does not show it", words)
+		}
+	}
+	answer := r.Found
+	if derive := answers[e.Number]; derive != nil {
+		answer = derive(r)
+	}
+	if row+col == 0 && answer != e.Answer {
+		t.Errorf("the run answers the question with %q, the page calls %q right", answer, e.Answer)
+	}
+	checkSentences(t, r)
+	checkPicture(t, r)
+	if t.Failed() || testing.Verbose() {
+		t.Logf("the story of seed %d:", r.order.Seed)
+		for _, st := range r.Steps {
+			t.Logf("%9.3f %-4s %s [%s]", st.At, st.Tone, st.Text, st.Code)
+		}
+	}
+}
+
+// A text that changes must not lose its check unnoticed.
+func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
+	for _, e := range All() {
+		var made []string
+		for _, f := range slices.Concat(e.Findings...) {
+			words := claimsOf(e, f)
+			if len(words) == 0 {
+				t.Errorf("experiment %d: nothing checks %q", e.Number, fmt.Sprint(f.Title, " ", f.Text))
+			}
+			made = append(made, words...)
+		}
+		for words := range findings[e.Number] {
+			if !slices.Contains(made, words) {
+				t.Errorf("experiment %d: no finding says %q", e.Number, words)
+			}
+		}
+	}
+}

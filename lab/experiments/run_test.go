@@ -1,0 +1,142 @@
+package experiments
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// run answers questions about the facts of a story: its cards, arrows, marks and answers. It never
+// looks at the sentences, because the tests compare those with the facts.
+type run struct {
+	*lab.Story
+	order *lab.Order
+}
+
+const (
+	instant = .002 // ms; a story moves events by less than this to give them an order
+	end     = math.MaxFloat64
+	anyone  = 0
+	ana     = world.FirstClient
+	ben     = ana + 1
+)
+
+// period is a time in ms, with both ends.
+type period struct{ from, to float64 }
+
+var always = period{0, end}
+
+func around(at float64) period { return period{at - instant, at + instant} }
+func until(at float64) period  { return period{0, at + instant} }
+func since(at float64) period  { return period{at - instant, end} }
+
+func (p period) has(at float64) bool { return p.from <= at && at <= p.to }
+
+// place returns the lane of a node's number or of a person's name.
+func (r run) place(name string) int {
+	if i := slices.Index(r.People, name); i >= 0 {
+		return ana + i
+	}
+	return number(name)
+}
+
+func number(text string) int {
+	n, _ := strconv.Atoi(text)
+	return n
+}
+
+// card returns the state of a node at a time.
+func (r run) card(node int, at float64) (card lab.State) {
+	for _, s := range r.States {
+		if s.Node == node && (card.Node == 0 || s.At <= at+instant) {
+			card = s
+		}
+	}
+	return card
+}
+
+// leader returns the node that leads in the newest term at a time; 0: none.
+func (r run) leader(at float64) int {
+	var best lab.State
+	for node := 1; node <= r.Nodes; node++ {
+		if c := r.card(node, at); c.Role == "leader" && c.Term > best.Term {
+			best = c
+		}
+	}
+	return best.Node
+}
+
+// arrows returns the messages with a text that left in a period. "" is any text.
+func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
+	return slices.DeleteFunc(slices.Clone(r.Arrows), func(a *lab.Arrow) bool {
+		return from != anyone && a.From != from || to != anyone && a.To != to ||
+			text != "" && a.Text != text || !p.has(a.Left)
+	})
+}
+
+func (r run) sent(from, to int, text string, p period) bool {
+	return len(r.arrows(from, to, text, p)) > 0
+}
+
+func (r run) arrived(from, to int, text string, p period) bool {
+	return slices.ContainsFunc(r.arrows(from, to, text, p), func(a *lab.Arrow) bool { return !a.Lost })
+}
+
+func (r run) lost(from, to int, text string, p period) bool {
+	return slices.ContainsFunc(r.arrows(from, to, text, p), func(a *lab.Arrow) bool { return a.Lost })
+}
+
+// marks returns the marks of a kind in a period.
+func (r run) marks(place int, kind string, p period) []lab.Mark {
+	return slices.DeleteFunc(slices.Clone(r.Marks), func(m lab.Mark) bool {
+		return place != anyone && m.Place != place || m.Kind != kind || !p.has(m.At)
+	})
+}
+
+func (r run) marked(place int, kind string, p period) bool { return len(r.marks(place, kind, p)) > 0 }
+
+// told reports whether a person's card gets a result at a time.
+func (r run) told(person int, text string, at float64) bool {
+	return slices.ContainsFunc(append(r.marks(person, "reply", around(at)), r.marks(person, "odd", around(at))...),
+		func(m lab.Mark) bool { return m.Text == text })
+}
+
+// lastRead returns the outcome of the last get.
+func (r run) lastRead() (read lab.Answer) {
+	for _, a := range r.Answers {
+		if a.Do == "get" {
+			read = a
+		}
+	}
+	return read
+}
+
+// answered reports whether a person's operation had an outcome.
+func (r run) answered(who, do, value string) bool {
+	return slices.ContainsFunc(r.Answers, func(a lab.Answer) bool {
+		return a.Who == who && a.Do == do && a.Value == value
+	})
+}
+
+func (r run) longestMs() (ms float64) {
+	for _, a := range r.Answers {
+		ms = max(ms, a.Ms)
+	}
+	return ms
+}
+
+// logs reports whether the card of a node shows an entry at a time.
+func (r run) logs(node int, text string, at float64) bool {
+	return slices.ContainsFunc(r.card(node, at).Log, func(c lab.Cell) bool { return c.Text == text })
+}
+
+// shares returns the numbers of partitions on the cards of the first nodes.
+func (r run) shares(nodes int, at float64) (shares []int) {
+	for node := 1; node <= nodes; node++ {
+		shares = append(shares, number(r.card(node, at).Value))
+	}
+	return shares
+}

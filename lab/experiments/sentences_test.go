@@ -1,0 +1,377 @@
+package experiments
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/lab"
+)
+
+// said is a sentence of a story, with the groups that a pattern has found in it.
+type said struct {
+	run
+	at     float64
+	groups []string
+}
+
+// who returns the lane that a group names.
+func (s said) who(group int) int     { return s.place(s.groups[group]) }
+func (s said) now() period           { return around(s.at) }
+func (s said) node() lab.State       { return s.card(s.who(1), s.at) }
+func (s said) nodeBefore() lab.State { return s.card(s.who(1), s.at-2*instant) }
+func (s said) term(group int) uint64 { return uint64(number(s.groups[group])) }
+
+// waited reports whether an answer took a number of seconds or ms, rounded as in the sentence.
+func (s said) waited(ms float64, figure, unit string) bool {
+	n, _ := strconv.ParseFloat(figure, 64)
+	if unit == "ms" {
+		return math.Abs(ms-n) <= .5
+	}
+	return math.Abs(ms-n*1000) <= 50
+}
+
+func begins(what string) func(said) bool {
+	return func(s said) bool {
+		return slices.ContainsFunc(s.Spans, func(f *lab.Span) bool {
+			return f.What == what && s.now().has(f.From) && (s.who(1) == anyone || f.Place == s.who(1))
+		})
+	}
+}
+
+func ends(what string) func(said) bool {
+	return func(s said) bool {
+		return slices.ContainsFunc(s.Spans, func(f *lab.Span) bool {
+			return f.What == what && s.now().has(f.To) && (s.who(1) == anyone || f.Place == s.who(1))
+		})
+	}
+}
+
+// explains is for a sentence that states nothing about the run.
+func explains(said) bool { return true }
+
+// meanings has the fact behind each sentence of the experiments' stories. The patterns match whole
+// sentences without Markdown.
+var meanings = map[string]func(s said) bool{
+	// Faults.
+	`The power of node (\d) fails`: func(s said) bool { return begins("power")(s) && s.node().Role == "down" },
+	`The power of (all) nodes fails`: func(s said) bool {
+		return begins("power")(s) && s.card(1, s.at).Role == "down" && s.card(s.Nodes, s.at).Role == "down"
+	},
+	`Node (\d) and node \d do not hear each other any more`:  begins("link"),
+	`Node (\d) and node \d hear each other again`:            ends("link"),
+	`Node (\d) is cut off from the other nodes`:              begins("isolate"),
+	`Node (\d) hears the other nodes again`:                  ends("isolate"),
+	`Node (\d) stands still, .*`:                             begins("pause"),
+	`Node (\d) goes on as if nothing had happened`:           ends("pause"),
+	`Node (\d) is stopped for a moment`:                      begins("flip"),
+	`The network breaks, .*what node (\d) answers .*`:        begins("replies"),
+	`The network breaks, .*what clients ask node (\d) .*`:    begins("requests"),
+	`The network splits: node (\d) and node \d hear only .*`: begins("split"),
+	`The network is (repaired): .*`:                          ends("split"),
+	`(Ana) closes her laptop, .*`:                            begins("aside"),
+
+	// Clients.
+	`(Ana|Ben) (saves|opens|sets|wants|taps|looks|writes|reads|also notes|moves) .*`: func(s said) bool {
+		return s.marked(s.who(1), "call", period{s.at - 400, s.at + instant})
+	},
+	`(?:The app asks|\w+'s app asks(?: another node:)?|\w+'s app sends the request again, to) node (\d)(.*)`: func(s said) bool {
+		leads, newest := s.node().Role == "leader", s.leader(s.at) == s.who(1)
+		switch rest := s.groups[2]; {
+		case strings.HasPrefix(rest, ", the leader") && !newest,
+			strings.HasPrefix(rest, ", the old leader") && (!leads || newest):
+			return false
+		}
+		return s.sent(anyone, s.who(1), "", s.now())
+	},
+	`The request has a number: (#\d+)`: func(s said) bool {
+		return slices.ContainsFunc(s.arrows(anyone, anyone, "", s.now()),
+			func(a *lab.Arrow) bool { return strings.HasSuffix(a.Text, s.groups[1]) })
+	},
+	`The request is lost on the way`: func(s said) bool { return s.lost(ana, anyone, "", s.now()) },
+	`Node (\d) never hears of it`:    func(s said) bool { return !s.arrived(ana, s.who(1), "", s.now()) },
+	`The answer “(.*)” gets lost`:    func(s said) bool { return s.lost(anyone, anyone, s.groups[1], s.now()) },
+	`The cluster has done it, and (\w+) does not know`: func(s said) bool {
+		return s.marked(anyone, "commit", period{s.at - 1, s.at}) && s.lost(anyone, s.who(1), "", s.now())
+	},
+	`(Ana|Ben)'s app (?:cannot tell|has waited for 0.4 seconds)`: func(s said) bool {
+		return s.marked(s.who(1), "timeout", s.now())
+	},
+	`Node (\d) (?:does not answer|has not answered for 0.4 seconds: .*)`: func(s said) bool {
+		recently := period{s.at - 400, s.at}
+		return !s.arrived(s.who(1), ana, "", recently) && !s.arrived(s.who(1), ben, "", recently)
+	},
+	`Node (\d) does not lead, or cannot prove that it does`: func(s said) bool {
+		return s.arrived(s.who(1), anyone, "not me", s.now())
+	},
+	`The app stops, and tells (\w+) the truth: (unknown)`: wasTold,
+	`(\w+)'s app (?:has its answer|is told): (.*)`:        wasTold,
+	`(\w+) sees (.*?)(?:: an old value)?`: func(s said) bool {
+		return wasTold(s) && (!strings.HasSuffix(s.groups[0], "an old value") || s.written(s.groups[2]))
+	},
+	`What was saved is missing`:       func(s said) bool { return s.answered("Ana", "put", "done") },
+	`Nobody has ever written that`:    func(s said) bool { return !s.written(s.lastRead().Value) },
+	`(\w+) has the lock`:              func(s said) bool { return s.answered(s.groups[1], "lock", "done") },
+	`(\w+) does not get the lock: .*`: func(s said) bool { return s.answered(s.groups[1], "lock", "refused") },
+	`(\w+) waits, and waits`: func(s said) bool {
+		return s.answered(s.groups[1], "get", "no answer") || s.answered(s.groups[1], "incr", "no answer")
+	},
+	`All (\d+) are done`: func(s said) bool {
+		return len(s.Answers) >= number(s.groups[1]) && !s.answered("Ana", "incr", "unknown")
+	},
+	`The longest that Ana had to wait for an answer was ([\d.]+) (m?s)`: func(s said) bool {
+		return slices.ContainsFunc(s.Answers, func(a lab.Answer) bool { return s.waited(a.Ms, s.groups[1], s.groups[2]) })
+	},
+	`Ana had to wait ([\d.]+) seconds for this one answer`: func(s said) bool {
+		return slices.ContainsFunc(s.Answers, func(a lab.Answer) bool { return s.waited(a.Ms, s.groups[1], "s") })
+	},
+
+	// Replication.
+	`Node (\d) writes “(.*)” at the end of its log, .*`: func(s said) bool {
+		return s.node().Role == "leader" && s.logs(s.who(1), s.groups[2], s.at)
+	},
+	`Two of three nodes have it (on disk|in memory)`: func(s said) bool {
+		kind := map[string]string{"on disk": "disk", "in memory": "entry"}[s.groups[1]]
+		return len(s.marks(anyone, kind, period{s.at - 10, s.at + instant})) >= 2
+	},
+	`That is a majority: the change is committed`: func(s said) bool {
+		return s.marked(s.leader(s.at), "commit", s.now())
+	},
+	`Node (\d) carries (?:it out|out a change that was in its log before it led): \w+ = (.*)`: func(s said) bool {
+		return s.node().Value == s.groups[2] && s.nodeBefore().Value != s.groups[2]
+	},
+	`It (?:changes nothing, and )?sends the (?:same )?answer(?: again)?`: func(s said) bool {
+		return s.sent(s.leader(s.at), ana, "", period{s.at, s.at + 1})
+	},
+	`Node (\d) has #\d+ in its list of completed requests`: func(s said) bool {
+		return s.node().Value == s.nodeBefore().Value
+	},
+	`Before it answers, node (\d) asks the others whether it still leads: .*`: func(s said) bool {
+		return s.node().Role == "leader" && s.sent(s.who(1), anyone, "still leader?", s.now())
+	},
+	`Node (\d) gets the (\d+) changes that it has missed`: func(s said) bool {
+		return number(s.card(s.who(1), end).Value)-number(s.nodeBefore().Value) >= number(s.groups[2])
+	},
+
+	// Elections.
+	`Node (\d) has heard no leader for a while`: func(s said) bool {
+		return s.sent(s.who(1), anyone, "", s.now()) && s.nodeBefore().Role != "leader"
+	},
+	`Before it disturbs anybody, it asks: (would you vote for me\?)`: func(s said) bool {
+		return s.sent(anyone, anyone, s.groups[1], s.now())
+	},
+	`Enough others would vote for it`: func(s said) bool {
+		return s.arrived(anyone, anyone, "yes", period{s.at - 100, s.at})
+	},
+	`It begins term (\d+), and asks for votes`: func(s said) bool {
+		return s.sent(anyone, anyone, "vote for me in term "+s.groups[1], s.now())
+	},
+	`Node (\d) has not won, and begins term (\d+)`: func(s said) bool {
+		return s.nodeBefore().Role != "leader" && s.sent(s.who(1), anyone, "vote for me in term "+s.groups[2], s.now())
+	},
+	`Each further attempt raises its term again`: explains,
+	`Node (\d) has the votes of a majority`: func(s said) bool {
+		return s.arrived(anyone, s.who(1), "yes", until(s.at))
+	},
+	`It leads from now on, in term (\d+)`: func(s said) bool {
+		return s.card(s.leader(s.at), s.at).Term == s.term(1)
+	},
+	`Node (\d) hears of a newer term, (\d+), and stops leading`: func(s said) bool {
+		return s.stepsDown() && s.node().Term == s.term(2)
+	},
+	`Node (\d) has not heard a majority for a while`: said.stepsDown,
+	`Node (\d) learns that it is not in the list .*`: said.stepsDown,
+
+	// Transactions.
+	`Node (\d) is the coordinator`: func(s said) bool { return s.node().About == "coordinator" },
+	`It runs the transfer on copies, and sends each partition its half: PREPARE`: func(s said) bool {
+		return s.sent(1, 2, "PREPARE", s.now()) && s.sent(1, 3, "PREPARE", s.now())
+	},
+	`The (PREPARE|FINISH) for node (\d) gets lost`: func(s said) bool { return s.lost(1, s.who(2), s.groups[1], s.now()) },
+	`Node (\d) has PREPARE in its log`:             func(s said) bool { return s.logs(s.who(1), "PREPARE", s.at) },
+	`It locks (\w+), changes nothing yet, and votes yes`: func(s said) bool {
+		node := accountNode[s.groups[1]]
+		return s.locked(node, s.at) && s.card(node, s.at).Value == s.card(node, 0).Value && s.sent(node, 1, "yes", s.now())
+	},
+	`Both partitions have voted yes, so the transfer is committed`: func(s said) bool { return bothVoted(s.run) },
+	`Node (\d) sends FINISH to both`: func(s said) bool {
+		return s.sent(s.who(1), 2, "FINISH", s.now()) && s.sent(s.who(1), 3, "FINISH", s.now())
+	},
+	`Node (\d) (carries out|drops) its half, and unlocks: (\w+) = (\d+)`: func(s said) bool {
+		changed := s.node().Value != s.nodeBefore().Value
+		return s.who(1) == accountNode[s.groups[3]] && s.node().Value == s.groups[4] &&
+			changed == (s.groups[2] == "carries out") && !s.locked(s.who(1), s.at)
+	},
+	`Node (\d) has won the election in partition 0, so it is the new coordinator`: func(s said) bool {
+		return s.marked(s.who(1), "leads", s.now()) && strings.HasPrefix(s.node().About, "coordinator")
+	},
+	`It asks each partition what has happened there: FENCE`: func(s said) bool {
+		return len(s.marks(anyone, "asked", since(s.at))) == 2 && s.sent(s.leader(s.at), anyone, "FENCE", since(s.at))
+	},
+	`Node (\d) refuses the old coordinator from now on`: func(s said) bool { return s.logs(s.who(1), "FENCE", s.at) },
+	`Its answer for (\w+): (.*)`: func(s said) bool {
+		node, coordinator := accountNode[s.groups[1]], s.leader(s.at)
+		changed := s.card(node, s.at).Value != s.card(node, 0).Value
+		return s.groups[2] == choose(s.locked(node, s.at), "prepared", choose(changed, "carried out", "never seen")) &&
+			(node == coordinator || s.sent(node, coordinator, s.groups[2], s.now()))
+	},
+	`The new coordinator has decided: (commit|abort)`: func(s said) bool {
+		node := s.marks(anyone, "value", s.now())[0].Place
+		return (s.card(node, s.at).Value != s.card(node, 0).Value) == (s.groups[1] == "commit")
+	},
+
+	// Members.
+	`The operator removes node (3) from the cluster`: func(s said) bool { return s.node().Role != "spare" },
+	`The new node becomes a learner: .*`:             func(s said) bool { return !s.marked(4, "leads", until(s.at)) },
+	`(From one moment to the next, nodes 1, 2 and 4 decide, .*|The change begins)`: func(s said) bool {
+		return s.marked(4, "leads", s.now()) && (s.order.Bug == "") == (s.groups[1] == "The change begins")
+	},
+	`From now on nodes 1, 2 and 4 decide`: func(s said) bool { return s.marked(3, "odd", until(s.at)) },
+
+	// Starts and snapshots.
+	`Node (\d) starts(?: again|, too)`: func(s said) bool {
+		return s.marked(s.who(1), "start", period{s.at - 100, s.at + 100})
+	},
+	`It loads (its newest snapshot|the snapshot with which the cluster began), and then reads \d+ entr(?:y|ies) from its log`: func(s said) bool {
+		starts := s.marks(anyone, "start", until(s.at))
+		return s.marked(starts[len(starts)-1].Place, "snap", until(s.at)) == (s.groups[1] == "its newest snapshot")
+	},
+	`Node (\d) writes a snapshot.*`: func(s said) bool { return s.marked(s.who(1), "snap", s.now()) },
+	`Node (\d) (?:does not start|notices that something is very wrong, and stops)`: func(s said) bool {
+		return s.marked(s.who(1), "down", s.now()) && s.card(s.who(1), end).Role == "down"
+	},
+
+	// Placement.
+	`A hash puts each key into one of (\d+) partitions`: func(s said) bool {
+		return len(s.Ring.Owners) == number(s.groups[1])
+	},
+	`Each node has four points on the ring, .*`: func(s said) bool { return len(s.Ring.Points) == 4*s.Nodes },
+	`A partition belongs to the next point, clockwise`: func(s said) bool {
+		for i, owner := range s.Ring.Owners {
+			if s.clockwise(i, s.Nodes-1) != owner {
+				return false
+			}
+		}
+		return true
+	},
+	`It brings four points of its own, and takes the partitions that lie just before them`: func(s said) bool {
+		for i := range s.Ring.Owners {
+			if s.sent(anyone, s.Nodes, fmt.Sprint("partition ", i+1), always) != (s.clockwise(i, s.Nodes) == s.Nodes) {
+				return false
+			}
+		}
+		return true
+	},
+	`The nodes take turns: .*`: func(s said) bool { return s.Ring.Owners[0] == 1 && s.Ring.Owners[1] == 2 },
+	`The nodes hold (.*)`: func(s said) bool {
+		list := strings.NewReplacer(",", "", " and", "").Replace(s.groups[1])
+		return "["+list+"]" == fmt.Sprint(s.shares(len(strings.Fields(list)), s.at))
+	},
+	`Node (\d) joins`: func(s said) bool { return s.who(1) == s.Nodes && s.now().has(s.Ring.JoinMs) },
+	`It takes partitions from the nodes that have the most, until the shares are even`: func(s said) bool {
+		return even(s.run)
+	},
+	`Partition (\d+) moves from node (\d) to node (\d), with all its keys`: func(s said) bool {
+		return s.Ring.Owners[number(s.groups[1])-1] == s.who(2) &&
+			s.sent(s.who(2), s.who(3), "partition "+s.groups[1], s.now())
+	},
+	`Done: (\d+) of 12 partitions moved`: func(s said) bool { return len(s.Arrows) == number(s.groups[1]) },
+
+	// These continue a sentence that is checked above.
+	`Clients still reach it|Meanwhile one bit .*|Her app stands still .*|0.4 seconds of silence`:         explains,
+	`Was the request lost, or the answer\?|It refuses to answer|There is no answer|It stops leading: .*`: explains,
+	`Until it is complete, .*|The change is complete|Its message: .*|Its memory is empty`:                explains,
+	`What it knew is on its disk|It does not need the log .*|Each node does that when .*`:                explains,
+	`VegaDB begins with a ring .*|Now one more node takes turns, .*`:                                     explains,
+}
+
+// accountNode has the leader of each account's partition.
+var accountNode = map[string]int{"savings": 2, "checking": 3}
+
+func (r run) locked(node int, at float64) bool {
+	return strings.HasSuffix(r.card(node, at).About, "locked")
+}
+
+func bothVoted(r run) bool {
+	return r.arrived(2, 1, "yes", until(35)) && r.arrived(3, 1, "yes", until(35))
+}
+
+func wasTold(s said) bool { return s.told(s.who(1), s.groups[2], s.at) }
+
+func (s said) stepsDown() bool { return s.nodeBefore().Role == "leader" && s.node().Role != "leader" }
+
+// written reports whether a client writes a value in the scenario.
+func (r run) written(value string) bool {
+	for _, st := range slices.Concat(r.order.Scenario.Clients...) {
+		if st.Value == value {
+			return true
+		}
+	}
+	return false
+}
+
+// clockwise returns the node of the point after a partition, among the first nodes.
+func (r run) clockwise(partition, nodes int) (node int) {
+	nearest := 1.
+	for _, p := range r.Ring.Points {
+		if away := math.Mod(p.At-float64(partition)/float64(len(r.Ring.Owners))+1, 1); p.Node <= nodes && away < nearest {
+			node, nearest = p.Node, away
+		}
+	}
+	return node
+}
+
+var patterns = func() map[string]*regexp.Regexp {
+	all := map[string]*regexp.Regexp{}
+	for p := range meanings {
+		all[p] = regexp.MustCompile("^(?:" + p + ")$")
+	}
+	return all
+}()
+
+var sentenceEnd = regexp.MustCompile(`(\?) |\.(?: |$)`)
+
+// sentences splits a text, and removes its Markdown and its full stops.
+func sentences(text string) []string {
+	text = strings.NewReplacer("**", "", "`", "").Replace(text)
+	return strings.Split(strings.TrimSpace(sentenceEnd.ReplaceAllString(text, "$1\n")), "\n")
+}
+
+// checkSentences compares each sentence with the facts. A sentence without a meaning is an error,
+// so that a new one gets its check.
+func checkSentences(t *testing.T, r run) {
+	for _, step := range r.Steps {
+		for _, text := range sentences(step.Text) {
+			known := false
+			for p, holds := range meanings {
+				groups := patterns[p].FindStringSubmatch(text)
+				known = known || groups != nil
+				if groups != nil && !holds(said{r, step.At, groups}) {
+					t.Errorf("at %.3f ms, the run does not show %q", step.At, text)
+				}
+			}
+			if !known {
+				t.Errorf("nothing checks the sentence %q", text)
+			}
+		}
+	}
+}
+
+// checkPicture looks for cards and arrows that contradict each other.
+func checkPicture(t *testing.T, r run) {
+	for _, a := range r.arrows(anyone, anyone, "still leader?", always) {
+		if r.card(a.From, a.Left).Role != "leader" {
+			t.Errorf("at %.3f ms, node %d asks whether it still leads, and is no leader", a.Left, a.From)
+		}
+	}
+	for _, c := range r.States {
+		// A new node gets its values without their entries.
+		if r.Ring == nil && r.order.Spares == 0 && c.About == "" && c.Value != r.order.Nothing && len(c.Log) == 0 && c.Snapshot == 0 {
+			t.Errorf("at %.3f ms, node %d shows %q above an empty log", c.At, c.Node, c.Value)
+		}
+	}
+}

@@ -1,0 +1,124 @@
+//go:build simulator || long
+
+package lab_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/lab/labtest"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+var simulator labtest.Runner
+
+func TestMain(m *testing.M) {
+	defer simulator.Remove()
+	m.Run()
+}
+
+func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
+	a, b := simulator.Run(t, click()), simulator.Run(t, click())
+	if !reflect.DeepEqual(a, b) {
+		t.Error("two runs of one order differ")
+	}
+}
+
+// What links rely on: a change at a moment leaves everything before it as it was.
+func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
+	later := click()
+	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
+	a, b := simulator.Run(t, click()), simulator.Run(t, later)
+	for i, step := range a.Steps {
+		if step.At < 1000 && step != b.Steps[i] {
+			t.Fatalf("step %d was %+v and is %+v", i, step, b.Steps[i])
+		}
+	}
+	if a.Hash == b.Hash {
+		t.Error("the fault has changed nothing at all")
+	}
+}
+
+func TestStory_TellsOfALostAnswer(t *testing.T) {
+	s := simulator.Run(t, click())
+	var text strings.Builder
+	for _, step := range s.Steps {
+		text.WriteString(step.Text + "\n")
+	}
+	for _, want := range []string{"The answer “1” gets lost", "**Ana's app cannot tell.**", "with the **same number**, #1", "Ana sees **1**"} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("nothing says %q in\n%s", want, &text)
+		}
+	}
+	if !s.Verdict.Legal || s.Found != "1" || s.Leader != 1 {
+		t.Errorf("%+v, found %q, leader %d", s.Verdict, s.Found, s.Leader)
+	}
+}
+
+// A follower often sends the same acknowledgement twice, and the arrows of the two must not be mixed up.
+func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
+	for o := click(); o.Seed < 17; o.Seed++ {
+		s := simulator.Run(t, o)
+		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
+		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.Came <= commit.At }) {
+			t.Errorf("seed %d: no acknowledgement has arrived at %v ms", o.Seed, commit.At)
+		}
+	}
+}
+
+// A reader follows one key: nothing else is told, and it is still the same run.
+func TestStory_FollowsOneKey(t *testing.T) {
+	o := click()
+	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
+	all := simulator.Run(t, o)
+	o.Key, o.Only = "weather", true
+	one := simulator.Run(t, o)
+	if all.Hash != one.Hash || !slices.Equal(one.Keys, []string{"likes", "weather"}) {
+		t.Errorf("hashes %s and %s, keys %v", all.Hash, one.Hash, one.Keys)
+	}
+	text := func(s *lab.Story) string { return fmt.Sprintf("%+v %+v %+v", s.Steps, s.Marks, s.States) }
+	if !strings.Contains(text(all), "likes") || strings.Contains(text(one), "likes") || strings.Contains(text(one), "+1") || !strings.Contains(text(one), "weather = rain") {
+		t.Errorf("the story of one key:\n%s", text(one))
+	}
+}
+
+// Only a value that an acknowledged write has replaced is old.
+func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
+	o := click()
+	o.Scenario.NoRetry, o.Scenario.Faults[0].AtMs = true, 100
+	o.Scenario.Clients = [][]world.Step{{
+		{AtMs: 20, Do: "put", Key: "likes", Value: "1"}, {AtMs: 40, Do: "delete", Key: "likes"},
+		{AtMs: 60, Do: "get", Key: "likes"},
+		{AtMs: 120, Do: "put", Key: "likes", Value: "2"}, {AtMs: 1000, Do: "get", Key: "likes"},
+	}}
+	var got []string
+	for _, a := range simulator.Run(t, o).Answers {
+		if got = append(got, a.Value); a.Old || a.Foreign {
+			t.Errorf("%+v", a)
+		}
+	}
+	if want := []string{"done", "done", "nothing", "unknown", "2"}; !slices.Equal(got, want) {
+		t.Errorf("the answers are %q, want %q", got, want)
+	}
+}
+
+// Free play offers these sizes and faults.
+func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
+	for _, nodes := range []int{1, 5} {
+		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
+			o := click()
+			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
+			s, values := simulator.Run(t, o), make([]string, nodes)
+			for _, st := range s.States {
+				values[st.Node-1] = st.Value
+			}
+			if !s.Verdict.Legal || s.Found != "1" || !slices.Equal(values, slices.Repeat([]string{"1"}, nodes)) {
+				t.Errorf("%s: %+v, Ana sees %q, the nodes show %q", what, s.Verdict, s.Found, values)
+			}
+		}
+	}
+}

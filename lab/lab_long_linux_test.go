@@ -1,0 +1,26 @@
+//go:build long
+
+package lab_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/sim/runner"
+)
+
+// The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
+func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
+	p, err := runner.Build(t.Context(), "mutants")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Remove()
+	for seed := uint64(1); seed <= 3; seed++ {
+		want := fmt.Sprintf("%016x", p.Run(t.Context(), seed, "-safety-ms=1000").Figures.Hash)
+		if s := simulator.Run(t, &lab.Order{Flags: fmt.Sprint("-safety-ms=1000 -seed=", seed)}); s.Hash != want || len(s.Steps) == 0 {
+			t.Errorf("seed %d: %d steps of the run %s, want %s", seed, len(s.Steps), s.Hash, want)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package labtest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/sim/seeded"
+)
+
+// Runner is the laboratory's simulator. The first run builds it.
+type Runner struct {
+	once sync.Once
+	dir  string
+	err  error
+}
+
+func (r *Runner) program() string { return filepath.Join(r.dir, "runner") }
+
+func (r *Runner) build() {
+	r.dir, r.err = os.MkdirTemp("", "vegadb-lab-")
+	if r.err == nil {
+		r.err = seeded.Build(context.Background(), r.program(), lab.RunnerPackage, "mutants")
+	}
+}
+
+// Run executes an order. An error ends the test.
+func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
+	t.Helper()
+	r.once.Do(r.build)
+	if r.err != nil {
+		t.Fatal(r.err)
+	}
+	order, err := json.Marshal(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var report bytes.Buffer
+	cmd := seeded.Command(ctx, 0, r.program(), string(order))
+	cmd.Stderr = &report
+	story := new(lab.Story)
+	text, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(text, story)
+	}
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", order, err, &report)
+	}
+	return story
+}
+
+// Remove removes the program.
+func (r *Runner) Remove() { os.RemoveAll(r.dir) }

@@ -1,0 +1,59 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// onMembers handles a new configuration.
+func (t *narrator) onMembers(m world.Members) {
+	if m.Group != t.group {
+		return
+	}
+	old := t.members
+	t.members = m
+	for i := 1; i <= t.story.Nodes; i++ {
+		switch now, was := slices.Contains(m.Voters, i), slices.Contains(old.Voters, i); {
+		case now && !was:
+			t.markAt(0, i, "leads", "has a vote", false)
+		case was && !now:
+			t.markAt(0, i, "odd", "no vote", false)
+		}
+	}
+	const code = "reconfig.Mover.Drive"
+	switch voters, before := listed(m.Voters), listed(old.Voters); {
+	case len(m.Outgoing) > 0:
+		t.step("odd", code,
+			"The change begins. Until it is complete, "+
+				"each decision needs **two majorities**: one of %s, and one of %s.",
+			before, voters)
+	case len(old.Outgoing) > 0:
+		t.step("good", code, "The change is complete. From now on **%s** decide.", voters)
+	case before != voters:
+		t.step("bad", code, "From one moment to the next, **%s** decide, and no longer %s.", voters, before)
+		t.leap = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common",
+			voters, before)
+	case len(m.Learners) > len(old.Learners):
+		t.step("", code, "The new node becomes a **learner**: it gets a copy of everything, and has no vote yet.")
+	}
+}
+
+// listed names nodes: "nodes 1, 2 and 3".
+func listed(nodes []int) string {
+	if len(nodes) < 2 {
+		return "node " + enumerate(nodes)
+	}
+	return "nodes " + enumerate(nodes)
+}
+
+// enumerate lists numbers: "1, 2 and 3".
+func enumerate(numbers []int) string {
+	words := strings.Fields(strings.Trim(fmt.Sprint(numbers), "[]"))
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
+}

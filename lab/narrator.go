@@ -1,0 +1,231 @@
+package lab
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// narrator writes a story from the events of a run.
+type narrator struct {
+	order *Order
+	story *Story
+
+	began   time.Duration // when the story begins
+	now     float64       // ms since then
+	visible bool          // the story includes the current time
+	ended   bool
+
+	people  []*person
+	nodes   []*nodeView
+	texts   map[world.Write]string // text of each write's log entry
+	tags    map[world.Write]int    // short numbers for the idempotency keys
+	values  map[string]*values     // by key
+	lost    map[[2]int]string      // text of the last important message from one node to another, if it got lost
+	changes []world.Applied        // of Order.Key, as the first node has applied them
+	group   uint32                 // Raft group that the story describes: that of Order.Key
+	snapped bool                   // snapshots were explained
+	members world.Members          // the present configuration
+	leap    string                 // describes a change of the voters without a joint configuration
+
+	accounts []*account      // of the scenario
+	transfer txn.ID          // of the last PREPARE
+	told     map[string]bool // sentences about them, to avoid repetitions
+
+	// number of clients that repeat an operation many times; the story omits these messages
+	bulk int
+}
+
+func newNarrator(o *Order, r *world.Result) *narrator {
+	t := &narrator{
+		order: o,
+		group: 1,
+		story: &Story{
+			Key:     o.Key,
+			Only:    o.Only,
+			Keys:    []string{},
+			Arrows:  []*Arrow{},
+			Marks:   []Mark{},
+			Spans:   []*Span{},
+			Steps:   []Step{},
+			Answers: []Answer{},
+		},
+		texts:  map[world.Write]string{},
+		tags:   map[world.Write]int{},
+		values: map[string]*values{},
+		told:   map[string]bool{},
+		lost:   map[[2]int]string{},
+	}
+	t.story.FromMs, t.story.Nodes = float64(o.FromMs), r.Config.Nodes
+	if sc := r.Config.Scenario; sc != nil {
+		t.story.Nodes += sc.Spares
+		for _, a := range sc.Accounts {
+			t.accounts = append(t.accounts, &account{Account: a, knows: knowsNothing})
+		}
+	}
+	t.survey(r.Events)
+	t.person(firstPerson + r.Config.Clients - 1)
+	t.now = t.ms(0)
+	for i := range t.story.Nodes {
+		t.nodes = append(t.nodes, &nodeView{at: i + 1, role: "down", texts: map[uint64]string{}})
+		t.addState(t.nodes[i])
+	}
+	return t
+}
+
+// survey finds the beginning of the story, its nodes and its group. A run that has failed during
+// the birth of its cluster is told from its start.
+func (t *narrator) survey(events []world.Event) {
+	for _, e := range events {
+		if e.Place < firstPerson {
+			t.story.Nodes = max(t.story.Nodes, e.Place)
+		}
+		switch what := e.What.(type) {
+		case world.Phase:
+			if what == "scenario" || what == "safety" {
+				t.began = e.At
+			}
+		case world.Applied:
+			if what.Key != "" && what.Key == t.order.Key {
+				t.group = what.Group
+			}
+		}
+	}
+}
+
+const firstPerson = world.FirstClient
+
+// ms converts a time of the run to one of the story.
+func (t *narrator) ms(at time.Duration) float64 {
+	return float64(at-t.began) / float64(time.Millisecond)
+}
+
+// step adds a sentence.
+func (t *narrator) step(tone, code, format string, args ...any) {
+	t.stepAt(0, tone, code, format, args...)
+}
+
+// stepAt adds a sentence. us moves it by some µs, to order events that have the same time.
+func (t *narrator) stepAt(us float64, tone, code, format string, args ...any) {
+	if t.visible {
+		t.story.Steps = append(t.story.Steps, Step{
+			At:   t.now + us/1000,
+			Text: capital(fmt.Sprintf(format, args...)),
+			Tone: tone,
+			Code: code,
+		})
+	}
+}
+
+// detail adds a sentence about replication. Brief stories omit them.
+func (t *narrator) detail(us float64, tone, code, format string, args ...any) {
+	if !t.order.Brief {
+		t.stepAt(us, tone, code, format, args...)
+	}
+}
+
+func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) {
+	if t.visible {
+		t.story.Marks = append(t.story.Marks, Mark{
+			At:    t.now + us/1000,
+			Place: place,
+			Kind:  kind,
+			Text:  text,
+			Minor: minor,
+		})
+	}
+}
+
+func capital(s string) string {
+	if s == "" {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}
+
+func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
+
+// tell adds an event to the story.
+func (t *narrator) tell(e *world.Event) {
+	t.now = t.ms(e.At)
+	t.visible = t.now >= t.story.FromMs
+	t.addLateStates()
+	switch {
+	case e.Place >= firstPerson:
+		t.tellOfPerson(t.person(e.Place), e.What)
+	case e.Place > 0:
+		t.tellOfNode(t.nodes[e.Place-1], e.What)
+	case e.What == world.Phase("end"):
+		t.tellWaiting()
+		t.ended = true
+	}
+}
+
+func (t *narrator) tellOfPerson(p *person, what any) {
+	switch e := what.(type) {
+	case world.Call:
+		t.onCall(p, e)
+	case *world.Request:
+		t.onRequest(p, e)
+	case world.Timeout:
+		t.onTimeout(p, int(e))
+	case world.Return:
+		t.onReturn(p, e)
+	}
+}
+
+func (t *narrator) tellOfNode(n *nodeView, what any) {
+	switch e := what.(type) {
+	case world.Fault:
+		t.onFault(n.at, e)
+	case world.Process:
+		t.onProcess(n, e.Up)
+	case world.Ready:
+		t.onAlone(n)
+	case world.Fatal:
+		t.onFatal(n, e)
+	case world.Snapshot:
+		t.onSnapshot(n, uint64(e))
+	case world.Replica:
+		t.onReplica(n, e)
+		t.onAccountReplica(n, e)
+	case *world.Exchange:
+		t.onExchange(n, e)
+	case world.Participated:
+		t.onParticipated(n, e)
+	case world.Appended:
+		t.onAppended(n, e)
+	case world.Applied:
+		t.onApplied(n, e)
+	case world.Members:
+		t.onMembers(e)
+	case *world.Frame:
+		t.onFrame(n, e)
+	case *world.Response:
+		t.onResponse(n, e)
+	}
+}
+
+// arrow returns the arrow of a message that leaves now. It arrives 0.5 µs early, before the marks
+// of its effects.
+func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
+	return &Arrow{
+		From: from,
+		To:   m.To,
+		Left: t.now,
+		Came: max(t.now, t.ms(m.Arrived)-.0005),
+		Kind: kind,
+		Lost: m.Arrived == 0,
+	}
+}
+
+// send adds an arrow to the story, with its text.
+func (t *narrator) send(a *Arrow, text string, minor bool) {
+	a.Text, a.Minor = text, minor
+	if t.visible && (t.bulk == 0 || !minor) {
+		t.story.Arrows = append(t.story.Arrows, a)
+	}
+}

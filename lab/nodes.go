@@ -1,0 +1,312 @@
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// nodeView is the last known state of a node.
+type nodeView struct {
+	at        int
+	role      string
+	state     world.Replica
+	value     string
+	texts     map[uint64]string // text of each log entry, by index; "" if it is not from a client
+	change    world.Applied     // the last one of Order.Key
+	applied   uint64            // last index that this process has applied
+	saved     uint64            // last index that it has reported to the leader
+	round     uint64            // its last ReadIndex round for a client's read
+	seeks     string            // phase of its election: "pre", "vote", or "again" for a later vote; "": none
+	seeksIn   uint64            // the term of that election
+	yields    uint64            // term of the leader that it has handed over to
+	inherited uint64            // end of its log when it became the leader
+	succeeds  uint64            // term that it leads by a leader transfer
+	snapshot  uint64            // index of its newest snapshot; 0: none since the story began
+	replayed  int               // log entries that the last start replayed
+	starting  bool
+	shown     State // the last state that was added
+	late      bool  // a newer one was not
+	starts    int
+}
+
+// bulkStateMs is the minimum time between two states of a node while a client repeats an operation many times.
+const bulkStateMs = 100
+
+// missedEntries is the minimum number of entries in one message that shows that a follower was away.
+const missedEntries = 10
+
+// onAppended handles new entries in a node's log.
+func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
+	leads, changes := n.state.Leads, 0
+	for _, e := range entries {
+		if e.Group != t.group {
+			continue
+		}
+		text := t.texts[e.Write]
+		n.texts[e.Index] = text
+		if text == "" {
+			continue
+		}
+		changes++
+		if t.bulk > 0 {
+			continue
+		}
+		t.markAt(0, n.at, "entry", when(leads, text), false)
+		if leads {
+			log := "its log, a file on its disk"
+			if t.commitsInMemory() {
+				log = "its log, without waiting for the disk"
+			}
+			t.detail(0, "", "replica.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
+				nodeName(n.at), text, log)
+		}
+	}
+	if !leads && changes >= missedEntries {
+		t.detail(0, "good", "replica.Host.Receive", "%s gets the %d changes that it has missed.",
+			nodeName(n.at), changes)
+	}
+}
+
+func when(is bool, text string) string {
+	return choose(is, text, "")
+}
+
+// onApplied notes the effect of an entry. The node's next state shows it.
+func (t *narrator) onApplied(n *nodeView, e world.Applied) {
+	if e.Group != t.group {
+		return
+	}
+	if n.starting && e.Key != "" {
+		n.replayed++
+	}
+	if e.Key != "" && e.Key == t.order.Key {
+		n.change = e
+		if len(t.changes) == 0 || e.Index > t.changes[len(t.changes)-1].Index {
+			t.changes = append(t.changes, e)
+		}
+	}
+	n.texts[e.Index], n.applied = t.texts[e.Write], e.Index
+	if !n.starting {
+		t.onAlone(n)
+	}
+}
+
+// onAlone updates the state of a single node. It writes without Raft, so the run has no events of its replica.
+func (t *narrator) onAlone(n *nodeView) {
+	if at := max(n.applied, n.snapshot); t.story.Nodes == 1 {
+		t.onReplica(n, world.Replica{Group: t.group, Leads: true, Term: 1, Last: at, Commit: at, Applied: at})
+	}
+}
+
+// valueAt returns the value of Order.Key at a node. Changes that the node has not applied itself
+// have come with a snapshot.
+func (t *narrator) valueAt(n *nodeView) string {
+	for _, c := range slices.Backward(t.changes) {
+		if c.Index <= n.change.Index {
+			break
+		}
+		if c.Index <= n.state.Applied {
+			n.change = c
+		}
+	}
+	return when(n.state.Applied > 0, clipped(n.change.Value, valueRunes))
+}
+
+// dropLostChanges forgets the changes that a new leader does not have, for example after a power
+// cut without fsync. Their indexes go to other entries, beginning with the leader's first two:
+// the empty one, and that of its timeline.
+func (t *narrator) dropLostChanges(leader *world.Replica) {
+	if t.story.Nodes > 1 {
+		t.changes = slices.DeleteFunc(t.changes, func(c world.Applied) bool { return c.Index+1 >= leader.Last })
+	}
+}
+
+// onReplica adds everything that has changed at a node.
+func (t *narrator) onReplica(n *nodeView, now world.Replica) {
+	if now.Group != t.group {
+		return
+	}
+	t.tellRole(n, &now)
+	was, old := n.state, n.value
+	n.state, n.role = now, roleOf(&now)
+	if now.Leads && !was.Leads {
+		n.inherited = now.Last
+		t.dropLostChanges(&now)
+	}
+	n.value = t.valueAt(n)
+	if now.HasLeader {
+		n.seeks = ""
+	}
+	switch {
+	case n.starting:
+		t.tellRecovery(n)
+	case t.bulk == 0:
+		if n.writes(was.Synced, now.Synced) > 0 {
+			t.markAt(-.4, n.at, "disk", "on disk", false)
+		}
+		if now.Leads && was.Leads && t.story.Nodes > 1 && n.writes(max(was.Commit, n.inherited), now.Commit) > 0 {
+			t.tellCommit(n)
+		}
+		if now.Applied > was.Applied {
+			t.tellApply(n, old)
+		}
+	}
+	t.addState(n)
+}
+
+// writes counts the entries of clients in a part of the log.
+func (n *nodeView) writes(after, last uint64) (count int) {
+	for i := after + 1; i <= last; i++ {
+		if n.texts[i] != "" {
+			count++
+		}
+	}
+	return count
+}
+
+func roleOf(st *world.Replica) string {
+	switch {
+	case st.Term == 0:
+		return "spare"
+	case st.Leads:
+		return "leader"
+	case st.HasLeader:
+		return "follower"
+	}
+	return "seeking"
+}
+
+// addState adds the state of a node for its card. While a client repeats an operation many times,
+// some states are enough.
+func (t *narrator) addState(n *nodeView) {
+	n.late = t.visible && t.bulk > 0 && n.role == n.shown.Role &&
+		n.state.Term == n.shown.Term && t.now < n.shown.At+bulkStateMs
+	if n.late {
+		return
+	}
+	s := State{At: t.now, Node: n.at, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot}
+	s.Value = cmp.Or(n.value, t.order.Nothing)
+	if t.now < t.story.FromMs { // the initial state
+		s.At = t.story.FromMs
+		t.story.States = slices.DeleteFunc(t.story.States, func(o State) bool { return o.Node == n.at })
+	}
+	if n.role == "leader" && t.now < 0 {
+		t.story.Leader = n.at
+	}
+	for i := n.state.Last; i > 0 && len(s.Log) < 2; i-- {
+		text, known := n.texts[i]
+		if !known {
+			break
+		}
+		if text == "" {
+			continue
+		}
+		is := "written"
+		switch {
+		case i <= n.state.Commit:
+			is = "committed"
+		case i <= n.state.Synced:
+			is = "disk"
+		}
+		s.Log = append([]Cell{{text, is}}, s.Log...)
+	}
+	if t.accounts != nil {
+		t.showAccount(&s)
+	}
+	if len(t.story.States) > 0 {
+		if last := &t.story.States[len(t.story.States)-1]; last.Node == n.at && last.At == s.At {
+			*last, n.shown = s, s
+			return
+		}
+	}
+	t.story.States = append(t.story.States, s)
+	n.shown = s
+}
+
+// addLateStates adds the states that addState has put off, if their time has come.
+func (t *narrator) addLateStates() {
+	for _, n := range t.nodes {
+		if n.late {
+			t.addState(n)
+		}
+	}
+}
+
+// commitsInMemory reports whether the nodes of this run confirm an entry before it is on disk.
+func (t *narrator) commitsInMemory() bool {
+	o := t.order
+	return o.Fsync == "never" || o.Fsync == "everysec" || o.Bug == "early-ack" || o.Bug == "skipped-fsync"
+}
+
+// tellCommit adds the commit of a client's entry at the leader.
+func (t *narrator) tellCommit(n *nodeView) {
+	t.markAt(-.3, n.at, "commit", "committed", false)
+	where := "on disk"
+	if t.commitsInMemory() {
+		where = "in memory"
+	}
+	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.",
+		capital(count(len(t.members.Voters)/2+1)), count(len(t.members.Voters)), where)
+}
+
+func count(n int) string {
+	if n < 8 {
+		return []string{"no", "one", "two", "three", "four", "five", "six", "seven"}[n]
+	}
+	return fmt.Sprint(n)
+}
+
+// tellApply adds the effect of a committed entry.
+func (t *narrator) tellApply(n *nodeView, old string) {
+	text := n.texts[n.state.Applied]
+	if text == "" {
+		return
+	}
+	leads, value := n.state.Leads, n.value
+	if value == "" {
+		value = t.nothing()
+	}
+	if n.value != old {
+		t.markAt(-.2, n.at, "value", t.order.Key+" = "+value, !leads)
+		switch {
+		case leads && n.change.Index <= n.inherited:
+			t.detail(-.2, "", "replica.Group.Apply",
+				"%s carries out a change that was in its log before it led: **%s = %s**.",
+				nodeName(n.at), t.order.Key, value)
+		case leads:
+			t.detail(-.2, "", "replica.Group.Apply", "%s carries it out: **%s = %s**.%s",
+				nodeName(n.at), t.order.Key, value, when(t.awaited(n), " It sends the answer."))
+		}
+		return
+	}
+	if _, number, ok := strings.Cut(text, " #"); ok && t.repeated(n, text) {
+		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
+		if leads {
+			t.stepAt(-.2, "good", "replica.Sessions.begin",
+				"%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.",
+				nodeName(n.at), number)
+		}
+	}
+}
+
+// awaited reports whether a client waits at a node for the last change that the node has applied.
+func (t *narrator) awaited(n *nodeView) bool {
+	return slices.ContainsFunc(t.people, func(p *person) bool {
+		return p.waits && p.request != nil && p.asked == n.at && p.request.Write == n.change.Write
+	})
+}
+
+// repeated reports whether the log contains the entry more than once.
+func (t *narrator) repeated(n *nodeView, text string) bool {
+	times := 0
+	for i := uint64(1); i <= n.state.Applied; i++ {
+		if n.texts[i] == text {
+			times++
+		}
+	}
+	return times > 1
+}

@@ -1,0 +1,135 @@
+package lab
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// Order describes a run and how to present it. Links to the laboratory contain it as JSON.
+type Order struct {
+	Seed     uint64          `json:"seed,omitempty"`
+	Nodes    int             `json:"nodes,omitempty"`
+	Spares   int             `json:"spares,omitempty"` // nodes that may join later
+	Fsync    string          `json:"fsync,omitempty"`  // always (the default), everysec or never
+	Bug      string          `json:"bug,omitempty"`    // known bug to activate: a name from package mutant
+	Scenario *world.Scenario `json:"scenario,omitempty"`
+
+	// Flags are command line flags of the simulator, from a failed test. They replace all fields above.
+	Flags string `json:"flags,omitempty"`
+
+	// Placement compares two placements of partitions instead of simulating a cluster. It replaces
+	// all other fields.
+	Placement *Placement `json:"placement,omitempty"`
+
+	People  []string        `json:"people,omitempty"`  // names of the clients
+	Words   map[string]Verb `json:"words,omitempty"`   // texts by operation and key: "put note"
+	Key     string          `json:"key,omitempty"`     // the key whose value the node cards show
+	Only    bool            `json:"only,omitempty"`    // the story leaves out all other keys
+	Nothing string          `json:"nothing,omitempty"` // text for a key without a value; default "nothing"
+	FromMs  int64           `json:"from,omitempty"`    // the story omits everything before this time
+	Measure string          `json:"measure,omitempty"` // which result Story.Found contains: a key of measures
+	Brief   bool            `json:"brief,omitempty"`   // omit the sentences about replication
+	Asides  []Aside         `json:"asides,omitempty"`  // comments about people
+}
+
+// Aside is a comment about a person who does nothing for some time, such as "her laptop is asleep".
+// The simulator does not know it.
+type Aside struct {
+	AtMs     int64  `json:"at"`
+	ForMs    int64  `json:"for"`
+	Person   int    `json:"person"` // index in People
+	Text     string `json:"text"`   // label in the diagram
+	Sentence string `json:"sentence"`
+}
+
+// Verb contains the texts for an operation, with the placeholders {who}, {key} and {value}.
+type Verb struct {
+	Mark     string `json:"mark"`     // at the client
+	Message  string `json:"message"`  // at the arrow
+	Sentence string `json:"sentence"` // at the start
+}
+
+// Limits for an order, because a link from a stranger must not block the browser.
+const (
+	maxNodes   = 7
+	maxPeople  = 6
+	maxSteps   = 1000
+	maxFaults  = 100
+	maxEndMs   = 30_000
+	maxDrawn   = 64
+	maxFlagsMs = 60_000
+)
+
+// config returns the configuration for the simulator.
+func (o *Order) config() (c world.Config, err error) {
+	if measures[o.Measure] == nil {
+		return c, fmt.Errorf("there is no measure %q", o.Measure)
+	}
+	if o.Flags != "" {
+		return o.drawn()
+	}
+	if err := o.check(); err != nil {
+		return c, err
+	}
+	sc := *o.Scenario
+	sc.Spares, sc.Fsync = o.Spares, o.Fsync
+	c = world.Config{
+		Seed:       o.Seed,
+		Nodes:      o.Nodes,
+		Partitions: sc.Partitions(),
+		Clients:    len(sc.Clients),
+		Faults:     "none",
+		Features:   "none",
+		Mutant:     o.Bug,
+		Scenario:   &sc,
+	}
+	return c, errors.Join(c.Check(), sc.Check(o.Nodes))
+}
+
+func (o *Order) check() error {
+	s := o.Scenario
+	if s == nil {
+		return errors.New("the order has no scenario")
+	}
+	steps := 0
+	for _, list := range s.Clients {
+		for _, st := range list {
+			steps += max(st.Times, 1)
+		}
+	}
+	switch {
+	case o.Nodes < 1 || o.Spares < 0 || o.Nodes+o.Spares > maxNodes:
+		return fmt.Errorf("%d nodes and %d spares: 1 to %d are possible", o.Nodes, o.Spares, maxNodes)
+	case len(s.Clients) < 1 || len(s.Clients) > maxPeople:
+		return fmt.Errorf("%d clients: 1 to %d are possible", len(s.Clients), maxPeople)
+	case steps > maxSteps || len(s.Faults) > maxFaults:
+		return fmt.Errorf("%d operations and %d faults: at most %d and %d are possible",
+			steps, len(s.Faults), maxSteps, maxFaults)
+	case s.EndMs < 1 || s.EndMs > maxEndMs:
+		return fmt.Errorf("an end after %d ms: 1 to %d are possible", s.EndMs, maxEndMs)
+	}
+	return nil
+}
+
+// drawn returns the configuration for Flags.
+func (o *Order) drawn() (c world.Config, err error) {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	c.Bind(fs)
+	fs.Uint64Var(&c.Seed, "seed", 0, "")
+	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
+		return c, err
+	}
+	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn ||
+		max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
+		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s",
+			maxNodes, maxDrawn, maxFlagsMs, o.Flags)
+	}
+	c.Observe = true
+	return c, c.Check()
+}

@@ -1,0 +1,53 @@
+package lab_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// click is a client that adds one to a counter, whose answer gets lost.
+func click() *lab.Order {
+	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
+		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
+		Faults: []world.ScheduledFault{{AtMs: 10, ForMs: 250, What: "replies", Node: "leader"}},
+	}}
+}
+
+func TestOrder_FlipThatMissesIsNoBrokenPromise(t *testing.T) {
+	missed := func(world.Config) *world.Result {
+		return &world.Result{Broken: []string{"1.5s: node 2: " + world.NoFlip + "the text is not in the log"}}
+	}
+	if _, err := lab.Run(click(), missed); err == nil || !strings.HasSuffix(err.Error(), "not in the log") {
+		t.Error(err)
+	}
+}
+
+func TestOrder_ThatAsksForTooMuchIsRefused(t *testing.T) {
+	for name, change := range map[string]func(*lab.Order){
+		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
+		"many nodes":        func(o *lab.Order) { o.Nodes = 100 },
+		"no end":            func(o *lab.Order) { o.Scenario.EndMs = 1 << 40 },
+		"many operations":   func(o *lab.Order) { o.Scenario.Clients[0][0].Times = 1 << 30 },
+		"a fault too early": func(o *lab.Order) { o.Scenario.Faults[0].AtMs = -1 },
+		"unknown operation": func(o *lab.Order) { o.Scenario.Clients[0][0].Do = "explode" },
+		"unknown fault":     func(o *lab.Order) { o.Scenario.Faults[0].What = "gremlins" },
+		"unknown node":      func(o *lab.Order) { o.Scenario.Faults[0].Node = "9" },
+		"unknown bug":       func(o *lab.Order) { o.Bug = "gremlins" },
+		"unknown peer":      func(o *lab.Order) { o.Scenario.Faults[0].Peer = "9" },
+		"unknown policy":    func(o *lab.Order) { o.Fsync = "sometimes" },
+		"unknown measure":   func(o *lab.Order) { o.Measure = "luck" },
+		"many clients":      func(o *lab.Order) { o.Flags = "-seed=7 -clients=100000" },
+		"long runs":         func(o *lab.Order) { o.Flags = "-seed=7 -safety-ms=100000000" },
+		"unknown flags":     func(o *lab.Order) { o.Flags = "-gremlins" },
+		"a large placement": func(o *lab.Order) { o.Placement = &lab.Placement{Nodes: 3, Partitions: 1 << 30, Rule: "ring"} },
+	} {
+		o := click()
+		change(o)
+		if _, err := lab.Run(o, nil); err == nil || strings.Contains(err.Error(), "{") {
+			t.Errorf("%s: not refused in plain words: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,343 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// person is a client and its current operation.
+type person struct {
+	at      int
+	name    string
+	script  []world.Step // the next steps
+	step    world.Step   // the current step
+	verb    Verb
+	longest float64 // longest answer of the current step, in ms
+	failed  int     // repetitions of the current step without an answer
+	repeats *Span   // of the current step, if it has repetitions
+	waits   bool    // the operation has no outcome yet
+	hidden  bool    // the story leaves out the key of the operation
+	began   float64
+	ended   float64 // when the last operation ended
+	known   int     // number of acknowledged values of the key when the operation began
+	tries   int
+	request *world.Request  // the last attempt
+	asked   int             // node of the last attempt
+	told    map[string]bool // sentences about the current operation, to avoid repetitions
+	tags    map[int]bool    // numbers of the attempts of the current write
+}
+
+func (t *narrator) person(place int) *person {
+	for i := len(t.people); i <= place-firstPerson; i++ {
+		p := &person{at: firstPerson + i, name: fmt.Sprintf("client %d", i+1)}
+		if i < len(t.order.People) {
+			p.name = t.order.People[i]
+		}
+		if sc := t.order.Scenario; sc != nil {
+			p.script = sc.Script(i)
+		}
+		t.people, t.story.People = append(t.people, p), append(t.story.People, p.name)
+	}
+	return t.people[place-firstPerson]
+}
+
+// plainVerbs contains the default texts.
+var plainVerbs = map[string]Verb{
+	"get":    {"read", "{key}?", "{who} reads “{key}”."},
+	"put":    {"write", "{key} = {value}", "{who} sets “{key}” to “{value}”."},
+	"incr":   {"add 1", "{key} + 1", "{who} adds 1 to “{key}”."},
+	"delete": {"delete", "delete {key}", "{who} deletes “{key}”."},
+	"swap":   {"swap", "{key} = {value}?", "{who} sets “{key}” to “{value}”, if nobody has changed it since {who} last saw it."},
+	"do":     {"command", "{value}", "{who} sends “{value}” for “{key}”."},
+	"lock":   {"lock", "lock {key}", "{who} wants the lock “{key}”."},
+
+	"transfer": {"move {value}", "move {value}", "{who} moves {value} from the first account to the second."},
+	"balances": {"look", "both?", "{who} looks at both accounts."},
+}
+
+func (p *person) say(template string) string {
+	return strings.NewReplacer("{who}", p.name, "{key}", p.step.Key, "{value}", p.step.Value).Replace(template)
+}
+
+// writes reports whether the operation changes something.
+func (p *person) writes() bool { return !p.step.Reads() }
+
+// onCall handles the beginning of an operation.
+func (t *narrator) onCall(p *person, op world.Call) {
+	before := p.step
+	if len(p.script) > 0 {
+		p.step, p.script = p.script[0], p.script[1:]
+	} else {
+		p.step = world.Step{Do: doing(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
+	}
+	var worded bool
+	p.verb, worded = t.order.Words[p.step.Do+" "+op.Key]
+	if !worded {
+		p.verb = plainVerbs[p.step.Do]
+	}
+	if op.Key != "" && !slices.Contains(t.story.Keys, op.Key) {
+		t.story.Keys = append(t.story.Keys, op.Key)
+	}
+	if before.Times > 1 && !p.hidden && !continues(&before, &p.step) {
+		t.bulk--
+	}
+	t.called(p, history.Op(op))
+	p.hidden = t.order.Only && op.Key != t.order.Key
+	p.waits = true
+	p.began = t.now
+	p.tries = 0
+	p.asked = 0
+	p.tags = map[int]bool{}
+	p.told = map[string]bool{}
+	repeats := p.step.Times > 1
+	if p.hidden || repeats && continues(&before, &p.step) {
+		return
+	}
+	p.longest, p.failed = 0, 0
+	us := 0.
+	if p.ended == t.now {
+		us = .7 // after the mark of the last outcome
+	}
+	t.markAt(us, p.at, "call", p.say(p.verb.Mark), false)
+	if repeats {
+		t.step("", "client", "%s", p.say(p.verb.Sentence))
+		t.bulk++
+		p.repeats = &Span{From: t.now, What: "repeats", Place: p.at, Text: fmt.Sprintf("%d times", p.step.Times)}
+		if t.visible {
+			t.story.Spans = append(t.story.Spans, p.repeats)
+		}
+	}
+}
+
+// continues reports whether next is the next repetition of before.
+func continues(before, next *world.Step) bool {
+	return before.Times == next.Times && before.Key == next.Key && before.AtMs+before.EachMs == next.AtMs
+}
+
+// doing returns the name that scenarios use for a kind of operation.
+func doing(k history.Kind) string {
+	switch k {
+	case history.Increment:
+		return "incr"
+	case history.CompareAndPut:
+		return "swap"
+	}
+	return string(k)
+}
+
+// onRequest handles an attempt of a client.
+func (t *narrator) onRequest(p *person, r *world.Request) {
+	if !p.waits || r.Key != p.step.Key { // of a workload without a history
+		return
+	}
+	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.tags[r.Write] == 0 {
+		t.tags[r.Write] = len(t.tags) + 1
+	}
+	if p.hidden {
+		return
+	}
+	a, number := t.arrow(p.at, r.Message, "client"), t.tags[r.Write]
+	p.request = r
+	if r.Write.Sequence != 0 {
+		t.texts[r.Write] = entryText(r) + numbered(number)
+	}
+	t.send(a, strings.TrimSpace(p.say(p.verb.Message)+numbered(number)), t.bulk > 0 && p.tries != 1)
+	if t.bulk == 0 {
+		t.tellAttempt(p, a, number)
+	}
+	p.tries, p.asked = p.tries+1, a.To
+	p.tags[number] = true
+	if a.Lost && t.bulk == 0 {
+		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", capital(nodeName(a.To)))
+	}
+}
+
+func numbered(tag int) string {
+	if tag == 0 {
+		return ""
+	}
+	return " #" + strconv.Itoa(tag)
+}
+
+// title names a node, and adds whether it leads.
+func (t *narrator) title(n *nodeView) string {
+	newer := func(o *nodeView) bool { return o.role == "leader" && o.state.Term > n.state.Term }
+	switch {
+	case n.role != "leader":
+		return nodeName(n.at)
+	case slices.ContainsFunc(t.nodes, newer):
+		return nodeName(n.at) + ", the old leader"
+	}
+	return nodeName(n.at) + ", the leader"
+}
+
+// tellAttempt adds an attempt of a client to send its operation.
+func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
+	whom := t.title(t.nodes[a.To-1])
+	switch {
+	case p.tries == 0 && number > 0 && !t.order.Brief:
+		t.step("", "client", "%s The app asks %s. The request has a number: **#%d**.",
+			p.say(p.verb.Sentence), whom, number)
+	case p.tries == 0 && t.order.Brief:
+		t.step("", "client", "%s", p.say(p.verb.Sentence))
+	case p.tries == 0:
+		t.step("", "client", "%s The app asks %s.", p.say(p.verb.Sentence), whom)
+	case !p.writes() && a.To == p.asked:
+		t.once(p, a, "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
+	case !p.writes():
+		t.once(p, a, "retry.State.Next", "%s's app asks another node: %s.", p.name, whom)
+	case p.tags[number]:
+		t.once(p, a, "retry.State.Resend",
+			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
+	default:
+		t.once(p, a, "retry.State.Resend",
+			"%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
+	}
+}
+
+// once adds a sentence, but only once per operation. The arrows of repetitions are marked as minor.
+func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if p.told[text] || t.order.Flags != "" {
+		a.Minor = true
+		return
+	}
+	p.told[text] = true
+	t.step("", code, "%s", text)
+}
+
+// onResponse handles a node's reply to the last attempt of a client. Replies to earlier ones are left out.
+func (t *narrator) onResponse(n *nodeView, r *world.Response) {
+	if t.person(r.To).request != r.Request {
+		return
+	}
+	a, text := t.arrow(n.at, r.Message, "client"), t.responseText(r)
+	refuses := text == notMe
+	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
+	if refuses && !a.Lost && t.bulk == 0 {
+		t.once(t.person(a.To), a, "node.readState.Begin",
+			"%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
+	}
+	if !a.Lost || t.bulk > 0 {
+		return
+	}
+	if p := t.person(a.To); p.writes() && r.Status == wire.OK {
+		t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.",
+			text, p.name)
+	} else if !refuses {
+		t.stepAt(1, "bad", "", "The answer “%s” gets lost.", text)
+	}
+}
+
+// onTimeout handles a client that stops waiting for an answer.
+func (t *narrator) onTimeout(p *person, node int) {
+	p.request = nil
+	if p.hidden {
+		return
+	}
+	t.markAt(-.4, p.at, "timeout", "no answer", false)
+	if t.bulk > 0 {
+		return // the time until the answer is enough
+	}
+	if p.writes() {
+		t.stepAt(-.4, "bad", "",
+			"0.4 seconds of silence. Was the request lost, or the answer? **%s's app cannot tell.**", p.name)
+		return
+	}
+	if p.told["silence"] {
+		return
+	}
+	p.told["silence"] = true
+	if t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
+		t.stepAt(-.4, "bad", "", "%s does not answer. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
+		return
+	}
+	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.",
+		nodeName(node))
+}
+
+// tellWaiting adds the people who have no answer when the story ends.
+func (t *narrator) tellWaiting() {
+	for _, p := range t.people {
+		if p.waits && !p.hidden && t.order.Scenario != nil {
+			t.story.Answers = append(t.story.Answers, Answer{
+				Who:   p.name,
+				Do:    p.step.Do,
+				Value: "no answer",
+				Ms:    short(t.now - p.began),
+			})
+			t.markAt(0, p.at, "timeout", "no answer", false)
+			t.stepAt(0, "bad", "", "%s waits, and waits. **There is no answer.**", p.name)
+		}
+	}
+}
+
+// onReturn handles the end of an operation.
+func (t *narrator) onReturn(p *person, e world.Return) {
+	op := history.Op(e)
+	p.waits, p.ended = false, t.now
+	if p.hidden {
+		return
+	}
+	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: short(t.now - p.began)}
+	if op.Outcome == history.OK {
+		t.compare(p, op, &a)
+	} else {
+		a.Value = string(op.Outcome)
+		p.failed++
+	}
+	t.story.Answers = append(t.story.Answers, a)
+	p.longest = max(p.longest, a.Ms)
+	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
+		p.repeats.To = t.now
+		t.markAt(1.1, p.at, "reply", a.Value, false)
+		done := "All"
+		if p.failed > 0 {
+			done = fmt.Sprint(p.step.Times-p.failed, " of")
+		}
+		t.stepAt(1, "", "", "%s %d are done. The longest that %s had to wait for an answer was **%s**.",
+			done, p.step.Times, p.name, seconds(p.longest))
+	}
+	if t.bulk == 0 || a.Ms > 300 {
+		t.tellOutcome(p, a)
+	}
+}
+
+// tellOutcome adds the outcome of an operation.
+func (t *narrator) tellOutcome(p *person, a Answer) {
+	kind := "reply"
+	if a.Old || a.Foreign || a.Value == "unknown" || a.Value == "failed" || a.Value == "refused" {
+		kind = "odd"
+	}
+	t.markAt(.6, p.at, kind, a.Value, false)
+	switch {
+	case a.Value == "unknown":
+		t.stepAt(.5, "odd", "client.ErrUnknownOutcome", "The app stops, and tells %s the truth: **unknown**.", p.name)
+	case a.Value == "failed":
+		t.stepAt(.5, "odd", "client", "The app gives up, and tells %s: **no answer**.", p.name)
+	case a.Do == "lock" && a.Value == "refused":
+		t.stepAt(.5, "odd", "", "%s **does not get the lock**: somebody has it.", p.name)
+	case a.Do == "lock":
+		t.stepAt(.5, "", "", "%s **has the lock**.", p.name)
+	case a.Value == "refused":
+		t.stepAt(.5, "odd", "command.PutOp", "%s's app is told: **refused**.", p.name)
+	case t.bulk > 0:
+		t.stepAt(.5, "odd", "", "%s had to wait **%.1f seconds** for this one answer.", p.name, a.Ms/1000)
+	case a.Foreign:
+		t.stepAt(.5, "bad", "", "%s sees **%s**. Nobody has ever written that.", p.name, a.Value)
+	case a.Old && a.Value == t.nothing():
+		t.stepAt(.5, "bad", "", "%s sees **%s**. What was saved is missing.", p.name, a.Value)
+	case a.Old:
+		t.stepAt(.5, "odd", "", "%s sees **%s**: an old value.", p.name, a.Value)
+	case p.writes():
+		t.stepAt(.5, "", "", "%s's app has its answer: **%s**.", p.name, a.Value)
+	default:
+		t.stepAt(.5, "", "", "%s sees **%s**.", p.name, a.Value)
+	}
+}

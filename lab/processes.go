@@ -1,0 +1,106 @@
+package lab
+
+import (
+	"strings"
+
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// onProcess handles the start and the end of a process.
+func (t *narrator) onProcess(n *nodeView, up bool) {
+	n.starting, n.seeks = up, ""
+	if up {
+		n.replayed = 0
+		n.applied = 0
+		n.saved = 0
+		n.starts++
+		if n.starts == 1 {
+			n.role = "spare"
+		}
+		t.markAt(0, n.at, "start", "starts", false)
+	} else {
+		n.state = world.Replica{Last: n.state.Synced, Synced: n.state.Synced} // the rest was in memory
+		n.role = "down"
+		n.value = ""
+		n.change = world.Applied{}
+		t.endLinkFaults(n)
+	}
+	t.addState(n)
+}
+
+// onFatal handles a node that ends itself.
+func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
+	why := gist(e.Text)
+	if e.Starting {
+		t.markAt(0, n.at, "down", "does not start", false)
+		t.step("good", "node.Load", "%s does not start. Its message: `%s`", nodeName(n.at), why)
+		return
+	}
+	t.markAt(0, n.at, "down", "ends", false)
+	t.step("odd", "replica.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
+		nodeName(n.at), why)
+}
+
+// gist returns the first sentence of an error, without the context before it and the advice after it.
+func gist(err string) string {
+	for _, end := range []string{"\n", ". ", ": was ", "`"} {
+		err, _, _ = strings.Cut(err, end)
+	}
+	parts := strings.Split(err, ": ")
+	return strings.Join(parts[max(0, len(parts)-3):], ": ")
+}
+
+// onSnapshot handles a new snapshot.
+func (t *narrator) onSnapshot(n *nodeView, index uint64) {
+	if t.now < 0 { // the cluster begins with it
+		return
+	}
+	t.markAt(0, n.at, "snap", "snapshot", false)
+	switch {
+	case t.order.Brief || n.snapshot > 0:
+	case t.snapped:
+		t.step("", "node.truncator.Round",
+			"%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
+	default:
+		t.snapped = true
+		t.step("", "node.truncator.Round",
+			"%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.",
+			nodeName(n.at))
+	}
+	n.snapshot = index
+	t.addState(n)
+}
+
+// togetherMs is the time within which the starts of several nodes share a step.
+const togetherMs = 100
+
+// tellRecovery adds what a node has read during its start.
+func (t *narrator) tellRecovery(n *nodeView) {
+	n.starting = false
+	if n.starts == 1 {
+		return
+	}
+	// The node has read them, and applies them when it hears of their commit.
+	n.replayed += n.writes(n.state.Applied, n.state.Last)
+	steps := t.story.Steps
+	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
+		steps[len(steps)-1].Text += " " + capital(nodeName(n.at)) + " starts, too."
+		return
+	}
+	from := "the snapshot with which the cluster began"
+	if n.snapshot > 0 {
+		from = "its newest **snapshot**"
+	}
+	entries := "entries"
+	if n.replayed == 1 {
+		entries = "entry"
+	}
+	if t.bulk > 0 { // there is room for the details
+		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", nodeName(n.at))
+		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.",
+			from, n.replayed, entries)
+		return
+	}
+	t.step("", "replay.Group", "%s starts again. It loads %s, and then reads **%d** %s from its log.",
+		nodeName(n.at), from, n.replayed, entries)
+}

@@ -1,0 +1,169 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// onFrame handles messages between two nodes.
+func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
+	a := t.arrow(n.at, f.Message, "raft")
+	text := ""
+	minor := true
+	ours := false
+	_ = replica.DecodeMessages(f.Data, func(m *replica.Message) {
+		ours = ours || t.concerns(a, m)
+		said, matters := t.describe(a, m)
+		if matters || text == "" {
+			text, minor = said, minor && !matters
+		}
+	})
+	if way := [2]int{a.From, a.To}; ours && !minor { // a message that gets lost again and again is drawn once
+		minor, t.lost[way] = a.Lost && t.lost[way] == text, when(a.Lost, text)
+	}
+	if ours && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
+		t.send(a, text, minor)
+	}
+}
+
+// concerns reports whether a message belongs to the group of the story. The leader of the meta
+// group has ReadIndex rounds too, and may be a follower here.
+func (t *narrator) concerns(a *Arrow, m *replica.Message) bool {
+	switch {
+	case m.Round == nil:
+		return m.Group == t.group
+	case m.Round.Answer:
+		return t.nodes[a.To-1].round == m.Round.Seq
+	}
+	return t.nodes[a.From-1].state.Leads && t.reader(a.From) != nil
+}
+
+// reader returns a person whose read waits at a node, or nil.
+func (t *narrator) reader(node int) *person {
+	for _, p := range t.people {
+		if p.asked == node && p.waits && !p.writes() && !p.hidden {
+			return p
+		}
+	}
+	return nil
+}
+
+// describe returns a text for a message between nodes, and whether the message is important for the story.
+func (t *narrator) describe(a *Arrow, m *replica.Message) (text string, matters bool) {
+	r, from := m.Raft, t.nodes[a.From-1]
+	switch {
+	case !t.concerns(a, m):
+		return "", false
+	case m.Round != nil && m.Round.Answer:
+		return "yes", true
+	case m.Round != nil:
+		from.round = m.Round.Seq
+		t.tellReadIndex(a)
+		return "still leader?", true
+	}
+	switch r.GetType() {
+	case raftpb.MsgApp:
+		if e := r.GetEntries(); len(e) > 0 {
+			text := from.texts[e[len(e)-1].GetIndex()]
+			return text, text != "" && t.bulk == 0
+		}
+	case raftpb.MsgAppResp:
+		if i := r.GetIndex(); !r.GetReject() && i > from.saved {
+			from.saved = i
+			return "saved", from.texts[i] != "" && t.bulk == 0
+		}
+	case raftpb.MsgPreVote:
+		t.tellElection(from, "pre", r.GetTerm())
+		return "would you vote for me?", true
+	case raftpb.MsgVote:
+		if len(r.GetContext()) == 0 { // not a leader transfer
+			t.tellElection(from, "vote", r.GetTerm())
+		}
+		return fmt.Sprintf("vote for me in term %d", r.GetTerm()), true
+	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
+		if r.GetReject() {
+			return "no", true
+		}
+		return "yes", true
+	case raftpb.MsgTimeoutNow:
+		if from.yields <= r.GetTerm() {
+			t.step("", "reconfig.Mover.Drive", "%s **hands over** the leadership to %s.",
+				nodeName(a.From), nodeName(a.To))
+		}
+		from.yields, t.nodes[a.To-1].succeeds = r.GetTerm()+1, r.GetTerm()+1
+		return "take over", true
+	}
+	return "", false
+}
+
+// tellReadIndex adds that a leader asks a majority before it answers a read, once for each read.
+func (t *narrator) tellReadIndex(a *Arrow) {
+	p := t.reader(a.From)
+	if t.bulk > 0 || p.told["still leads"] { // the next node does the same
+		return
+	}
+	p.told["still leads"] = true
+	t.detail(0, "", "replica.Host.Read",
+		"Before it answers, %s asks the others whether it **still leads**: an old leader could show an old value.",
+		nodeName(a.From))
+}
+
+// wouldVote is the sentence for a pre-vote.
+const wouldVote = "%s has heard no leader for a while. Before it disturbs anybody, it asks: **would** you vote for me?"
+
+// tellElection adds an election, but only the first two of several failed ones.
+func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
+	before, termBefore := n.seeks, n.seeksIn
+	n.seeksIn = term
+	if before == "vote" && how == "vote" && term > termBefore {
+		n.seeks = "again"
+		t.detail(0, "odd", "raft campaign",
+			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", nodeName(n.at), term)
+		return
+	}
+	if before == how || before == "again" && how == "vote" {
+		return
+	}
+	n.seeks = how
+	if how == "pre" {
+		t.detail(0, "odd", "raft PreVote", wouldVote, nodeName(n.at))
+		return
+	}
+	asked := ""
+	last := len(t.story.Steps) - 1
+	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, nodeName(n.at))) {
+		t.story.Steps = t.story.Steps[:last] // one sentence for both questions
+		asked = "Enough others would vote for it. "
+	}
+	t.detail(0, "odd", "raft campaign",
+		"%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", nodeName(n.at), asked, term)
+}
+
+// tellRole adds that a node becomes the leader or stops leading.
+func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
+	switch name := nodeName(n.at); {
+	case now.Leads == n.state.Leads, t.story.Nodes == 1:
+	case now.Leads:
+		t.markAt(0, n.at, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
+		if t.accounts != nil {
+			t.tellCoordinator(n)
+		} else if n.succeeds != now.Term {
+			t.step("good", "replica.Host",
+				"%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
+		}
+	case n.yields == now.Term:
+	case now.Term > n.state.Term:
+		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", name, now.Term)
+	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
+		t.step("odd", "replica.Group",
+			"%s learns that it is not in the list of nodes any more, and stops leading.", name)
+	default:
+		t.step("odd", "raft CheckQuorum",
+			"%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", name)
+	}
+}

@@ -1,0 +1,67 @@
+package lab
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// result returns the text for an outcome.
+func (t *narrator) result(op history.Op) string {
+	switch {
+	case op.Kind == history.CompareAndPut && !op.Found:
+		return "refused"
+	case op.Kind == history.Get && op.Found, op.Kind == history.Do:
+		return clipped(op.Got, valueRunes)
+	case op.Kind == history.Get:
+		return t.nothing()
+	case op.Kind == history.Increment:
+		return strconv.FormatInt(op.Sum, 10)
+	}
+	return "done"
+}
+
+// notMe is the text of a reply that sends the client elsewhere.
+const notMe = "not me"
+
+func (t *narrator) responseText(r *world.Response) string {
+	switch r.Status {
+	case wire.OK:
+		return cmp.Or(clipped(r.Value, valueRunes), "done")
+	case wire.NotFound:
+		return t.nothing()
+	case wire.NotLeader, wire.Unavailable:
+		return notMe
+	case wire.UnknownOutcome:
+		return "unknown"
+	}
+	return "refused"
+}
+
+// entryText returns the text for the log entry of a write.
+func entryText(r *world.Request) string {
+	switch r.Op {
+	case wire.OpIncrement:
+		return "+1"
+	case wire.OpDelete:
+		return "delete"
+	}
+	return clipped(cmp.Or(r.Value, r.Key), entryRunes)
+}
+
+// Maximum lengths of texts.
+const entryRunes, valueRunes = 12, 24
+
+func clipped(text string, most int) string {
+	if r := []rune(text); len(r) > most {
+		return string(r[:most-1]) + "…"
+	}
+	return text
+}
+
+func (t *narrator) nothing() string {
+	return cmp.Or(t.order.Nothing, "nothing")
+}

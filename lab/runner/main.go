@@ -1,0 +1,31 @@
+//go:build faketime
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+func main() {
+	if err := run(os.Args[len(os.Args)-1]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(order string) error {
+	var o lab.Order
+	if err := json.Unmarshal([]byte(order), &o); err != nil {
+		return fmt.Errorf("the order cannot be read: %w", err)
+	}
+	s, err := lab.Run(&o, world.Run)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(s)
+}

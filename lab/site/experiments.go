@@ -1,0 +1,79 @@
+package site
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/lab/experiments"
+)
+
+// entry is an experiment in the list of the home page.
+type entry struct {
+	Number int        `json:"number"`
+	Topic  string     `json:"topic"`
+	Title  string     `json:"title"`
+	Cells  int        `json:"cells"`
+	Sketch lab.Sketch `json:"sketch"`
+}
+
+// writeExperiments writes each experiment, its first run (null if there is no recording), and their list.
+func writeExperiments(dir string, recorded experiments.Recordings) error {
+	var list []entry
+	for _, e := range experiments.All() {
+		item := entry{Number: e.Number, Topic: e.Topic, Title: e.Title, Cells: len(e.Rows) * len(e.Cols)}
+		first := recorded[e.Slug].Story
+		if first != nil {
+			item.Sketch = first.Sketch()
+		}
+		list = append(list, item)
+		if err := errors.Join(
+			writeJSON(dir, fmt.Sprintf("experiment-%d.json", e.Number), e),
+			writeJSON(dir, fmt.Sprintf("recording-%d.json", e.Number), first),
+			copySources(dir, e),
+		); err != nil {
+			return err
+		}
+	}
+	return writeJSON(dir, "experiments.json", list)
+}
+
+// copySources copies the files that an experiment links to, so that readers see the version that runs.
+func copySources(dir string, e *experiments.Experiment) error {
+	var names []string
+	for _, s := range e.Code {
+		names = append(names, s.File)
+	}
+	for _, l := range e.Read {
+		if name, _, _ := strings.Cut(l.To, "#"); !strings.Contains(name, "://") {
+			names = append(names, name)
+		}
+	}
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, needsCheckout)
+		}
+		// The ending keeps a site inside the checkout from looking like Go packages.
+		to := filepath.Join(dir, "source", name+".txt")
+		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(to, text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func writeJSON(dir, name string, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, name), text, 0o644)
+}

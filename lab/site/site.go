@@ -1,0 +1,114 @@
+package site
+
+import (
+	"compress/gzip"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/prakashpandey/vegadb/internal/base/theme"
+	"github.com/prakashpandey/vegadb/lab"
+	"github.com/prakashpandey/vegadb/lab/experiments"
+	"github.com/prakashpandey/vegadb/sim/seeded"
+)
+
+//go:embed page
+var page embed.FS
+
+const (
+	simulatorFile = "lab.wasm.gz"
+	needsCheckout = "the laboratory is built from VegaDB's source: start it in the root of a checkout"
+)
+
+// Write builds the site from the module in the working directory, and writes it to dir. It reports
+// slow steps to progress.
+func Write(ctx context.Context, dir string, progress io.Writer) error {
+	if err := WritePage(dir, experiments.Recorded()); err != nil {
+		return err
+	}
+	return WriteSimulator(ctx, dir, progress)
+}
+
+// WritePage writes all of the site but the simulator, and compiles nothing. The page simulates the
+// first run of an experiment only if recorded lacks it.
+func WritePage(dir string, recorded experiments.Recordings) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	files, err := page.ReadDir("page")
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		text, err := page.ReadFile("page/" + file.Name())
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, file.Name()), text, 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, "theme.css"), theme.CSS, 0o644); err != nil {
+		return err
+	}
+	return writeExperiments(dir, recorded)
+}
+
+// WriteSimulator builds the simulator for browsers, and compresses it if it has changed.
+func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
+	wasm, err := cached()
+	if err != nil {
+		return err
+	}
+	packed := filepath.Join(dir, simulatorFile)
+	if _, err := os.Stat(wasm); err != nil {
+		fmt.Fprintln(progress, "building the simulator for the browser: the first time, this takes some minutes")
+	}
+	if err := seeded.BuildWasm(ctx, wasm, lab.RunnerPackage, "mutants"); err != nil {
+		return fmt.Errorf("%w\n%s", err, needsCheckout)
+	}
+	built, err := os.Stat(wasm)
+	if err != nil {
+		return err
+	}
+	if old, err := os.Stat(packed); err == nil && old.ModTime().After(built.ModTime()) {
+		return nil
+	}
+	return pack(wasm, packed)
+}
+
+// cached returns the name of the uncompressed WebAssembly. It stays in the user's cache, because
+// the Go toolchain builds it again only after a change. Each checkout has its own file.
+func cached() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	source, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	h := fnv.New64a()
+	h.Write([]byte(source))
+	return filepath.Join(cache, "vegadb-lab", fmt.Sprintf("%016x.wasm", h.Sum64())), nil
+}
+
+func pack(from, to string) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.Create(to)
+	if err != nil {
+		return err
+	}
+	z := gzip.NewWriter(out)
+	_, err = io.Copy(z, in)
+	return errors.Join(err, z.Close(), out.Close())
+}

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"time"
+
+	"github.com/prakashpandey/vegadb/sim/runner"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+// progressEvery is the number of seeds between two lines of progress: a few minutes on two cores.
+const progressEvery = 500
+
+func main() {
+	failed, err := run(os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
+	if failed {
+		os.Exit(1)
+	}
+}
+
+func run(args []string) (failed bool, err error) {
+	o, err := parse(args)
+	if err != nil {
+		return false, err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	p := &o.program
+	if p.Path == "" {
+		if p, err = runner.Build(ctx, p.Tags); err == nil {
+			defer p.Remove()
+		}
+	} else {
+		p.Path, err = filepath.Abs(p.Path)
+		if err == nil {
+			err = p.Build(ctx)
+		}
+	}
+	if err != nil {
+		return false, err
+	}
+	return runSeeds(ctx, p, o)
+}
+
+// runSeeds prints reports to the standard error, and the sums to the standard output.
+func runSeeds(ctx context.Context, p *runner.Program, o options) (failed bool, err error) {
+	fmt.Fprintf(os.Stderr, "seeds from %d on\n", o.seeds.First)
+	var total world.Figures
+	began, cpu := time.Now(), time.Duration(0)
+	for r := range p.Runs(ctx, o.seeds, o.flags...) {
+		total.Add(&r.Figures)
+		cpu += r.CPU
+		fmt.Fprint(os.Stderr, r.Report)
+		if r.Failed() && !o.keepGoing {
+			break
+		}
+		if total.Seeds%progressEvery == 0 {
+			fmt.Fprintf(os.Stderr, "%d seeds after %v, %d failed\n",
+				total.Seeds, time.Since(began).Round(time.Second), total.Failed)
+		}
+	}
+	if o.json {
+		return total.Failed > 0, json.NewEncoder(os.Stdout).Encode(total)
+	}
+	_, err = fmt.Printf("%v%-11s %v; %.3f s of a processor for each seed\n",
+		&total, "took", time.Since(began).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
+	return total.Failed > 0, err
+}

@@ -1,0 +1,14 @@
+//go:build !faketime
+
+package main
+
+import (
+	"fmt"
+	"os"
+)
+
+func main() {
+	fmt.Fprintln(os.Stderr,
+		"this program needs the seeded runtime: go run ./sim builds and runs it")
+	os.Exit(2)
+}

@@ -1,0 +1,116 @@
+//go:build simulator || long
+
+package runner
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/sim/world"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// program is built once for all tests.
+var program *Program
+
+func TestMain(m *testing.M) {
+	var err error
+	if program, err = Build(context.Background(), "mutants"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer program.Remove()
+	m.Run()
+}
+
+// pass runs the first seeds, and returns what they did.
+func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
+	t.Helper()
+	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {
+		if sum.Add(&r.Figures); r.Failed() {
+			t.Fatal(r.Report)
+		}
+	}
+	if sum.Seeds != seeds {
+		t.Fatalf("%d of %d seeds have run", sum.Seeds, seeds)
+	}
+	return sum
+}
+
+// passUntil runs seeds until each of the events has happened, which must be within the first most. The long
+// form runs all of these.
+func passUntil(t *testing.T, most int, flags string, events ...string) {
+	t.Helper()
+	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: most}, strings.Fields(flags)...) {
+		if r.Failed() {
+			t.Fatal(r.Report)
+		}
+		events = slices.DeleteFunc(events, func(event string) bool { return r.Figures.Events[event] > 0 })
+		if len(events) == 0 && !suite.Long {
+			return
+		}
+	}
+	if len(events) > 0 {
+		t.Errorf("not within %d seeds: %q", most, events)
+	}
+}
+
+func TestSeeds_Pass(t *testing.T) {
+	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+		t.Errorf("too little has happened:\n%v", &sum)
+	}
+}
+
+func TestSeeds_PassWithMembership(t *testing.T) {
+	passUntil(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses", "join", "remove", "split", "new address")
+}
+
+// With one partition, most pairs of nodes share no group.
+func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
+	const nodes = 7
+	idle := pass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
+	if idle.Peers == 0 || idle.Peers > nodes/2 {
+		t.Errorf("among %d nodes, %v", nodes, idle)
+	}
+}
+
+func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
+	passUntil(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100", "split")
+}
+
+func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
+	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
+	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
+	three := pass(t, suite.Size(1, 20), flags+"-nodes 3 -rate 200") // they need no balance
+	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
+		if three.Events["split for "+reason] == 0 {
+			t.Errorf("no split for %s:\n%v", reason, &three)
+		}
+	}
+}
+
+func TestSplit_DelaysNoRequestForLong(t *testing.T) {
+	flags := "-nodes 3 -faults none -features quiet-split -safety-ms 100"
+	passUntil(t, suite.Size(2, 20), flags, "split")
+}
+
+func TestSeeds_PassWithBackups(t *testing.T) {
+	pass(t, suite.Size(1, 2), "-features backups,queues,streams")
+}
+
+func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
+	first, again := pass(t, suite.Size(1, 3), ""), pass(t, suite.Size(1, 3), "-v")
+	if first.Hash == 0 || first.String() != again.String() {
+		t.Errorf("%v\nand then\n%v", &first, &again)
+	}
+}
+
+func TestRunner_ProcessWithoutAResultIsAFailedRun(t *testing.T) {
+	if r := program.Run(t.Context(), 7, "-no-such-flag"); !r.Failed() || r.Why() == "" || !strings.Contains(r.Report, "-seed 7 -no-such-flag") {
+		t.Errorf("%+v", r)
+	}
+}

@@ -1,0 +1,20 @@
+//go:build simulator || long
+
+package runner
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
+	passUntil(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups",
+		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
+		"serial: ok", "batches: ok", "scans completed", "watches: changes", "backups: restored",
+	)
+}
+
+func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
+	pass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
+}

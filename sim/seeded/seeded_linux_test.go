@@ -1,0 +1,187 @@
+//go:build simulator || long
+
+package seeded_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/sim/seeded"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "seeded")
+	if err != nil {
+		panic(err)
+	}
+	program = filepath.Join(dir, "program")
+	code := m.Run()
+	os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+var (
+	program string
+	build   = sync.OnceValue(func() error { return seeded.Build(context.Background(), program, "./testdata/program") })
+)
+
+// run returns what a task of testdata/program prints.
+func run(t *testing.T, seed uint64, task string, args ...string) string {
+	t.Helper()
+	if err := build(); err != nil {
+		t.Fatal(err)
+	}
+	text, err := seeded.Command(t.Context(), seed, program, append([]string{task}, args...)...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s, seed %d: %v\n%s", task, seed, err, text)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// The runs of a seed compete for the processors with each other.
+func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
+	for _, task := range []string{"everything", "memory", "surroundings", "clock", "machines"} {
+		for seed := range suite.Size[uint64](1, 3) {
+			want := run(t, seed, task)
+			t.Run(fmt.Sprint(task, seed), func(t *testing.T) {
+				for range 4 {
+					t.Run("again", func(t *testing.T) {
+						t.Parallel()
+						if got := run(t, seed, task); got != want {
+							t.Errorf("first:\n%s\nthen:\n%s", want, got)
+						}
+					})
+				}
+			})
+		}
+	}
+}
+
+func TestSeeded_SeedsDiffer(t *testing.T) {
+	for _, task := range []string{"everything", "memory", "surroundings"} {
+		seen := map[string]uint64{}
+		for seed := range suite.Size[uint64](2, 5) {
+			output := run(t, seed, task)
+			if other, ok := seen[output]; ok {
+				t.Errorf("%s with seeds %d and %d: %s", task, other, seed, output)
+			}
+			seen[output] = seed
+		}
+	}
+}
+
+// A failed run can be looked at again with more output.
+func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
+	for seed := range suite.Size[uint64](1, 5) {
+		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
+			t.Errorf("seed %d: %s; with more garbage: %s", seed, quiet, noisy)
+		}
+	}
+}
+
+// The shape of the runtime's heap of timers depends on addresses, and so on garbage collections.
+func TestSeeded_OrderOfTimersDoesNotDependOnTheirHeap(t *testing.T) {
+	if alone, mixed := run(t, 1, "timers"), run(t, 1, "timers", "mixed"); alone != mixed {
+		t.Errorf("%s; among other timers: %s", alone, mixed)
+	}
+}
+
+func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
+	if got, want := run(t, 1, "clock"), "1000h0m0s\n1000h0m0s"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSeeded_StoppedMachineStands(t *testing.T) {
+	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
+	if got := run(t, 1, "machines"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
+	run(t, 1, "clock")
+	text, err := seeded.Command(t.Context(), 1, program, "deadlock").CombinedOutput()
+	if err == nil || !strings.Contains(string(text), "all goroutines are asleep") {
+		t.Errorf("%v: %s", err, text)
+	}
+}
+
+func TestSeeded_UsersFlagsDoNotMatter(t *testing.T) {
+	want := run(t, 1, "memory")
+	t.Setenv("GOFLAGS", "-race -tags=other -buildmode=pie")
+	other := filepath.Join(t.TempDir(), "program")
+	if err := seeded.Build(t.Context(), other, "./testdata/program"); err != nil {
+		t.Fatal(err)
+	}
+	got, err := seeded.Command(t.Context(), 1, other, "memory").CombinedOutput()
+	if err != nil || strings.TrimSpace(string(got)) != want {
+		t.Errorf("%v: got %s, want %s", err, got, want)
+	}
+}
+
+func TestSeeded_AfterARestartThePastDoesNotMatter(t *testing.T) {
+	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
+		t.Errorf("%s, and after another past: %s", a, b)
+	}
+}
+
+// An older go command downloads the version that go.mod names into the module cache.
+func TestSeeded_GoMayBeInTheModuleCache(t *testing.T) {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache := t.TempDir()
+	link := filepath.Join(cache, "toolchain")
+	if err := os.Symlink(strings.TrimSpace(string(root)), link); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOMODCACHE", cache)
+	t.Setenv("GOROOT", link)
+	if err := seeded.Build(t.Context(), filepath.Join(t.TempDir(), "program"), "./testdata/program"); err != nil {
+		t.Error(err)
+	}
+}
+
+// A newer go command names a supported version if GOTOOLCHAIN asks for one.
+func TestSeeded_NewerGoSelectsASupportedVersion(t *testing.T) {
+	installed, err := exec.LookPath("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	script := fmt.Sprintf(`#!/bin/sh
+case $GOTOOLCHAIN in
+go1.26.*) GOTOOLCHAIN=%q PATH=%q exec %q "$@" ;;
+*) printf '{"GOVERSION":"go1.99","GOTOOLCHAIN":"auto"}' ;;
+esac
+`, os.Getenv("GOTOOLCHAIN"), os.Getenv("PATH"), installed)
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	t.Setenv("GOTOOLCHAIN", "auto")
+	if err := seeded.Build(t.Context(), filepath.Join(dir, "out"), "./testdata/program"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestSeeded_AnotherGoVersionIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	if err := seeded.Build(t.Context(), filepath.Join(dir, "out"), "./testdata/program"); !errors.Is(err, seeded.ErrUnsupported) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,131 @@
+// Package world simulates a whole cluster: several machines with the product's own nodes
+// ([vegadb.Launch]), and clients of package client. One seed decides everything that happens, so
+// each run can be repeated exactly.
+//
+//	go run ./sim -seed 7 -v       // one run, with the nodes' logs
+//	go run ./sim -seeds 1000      // many, one process each
+//
+// Nothing of the product is written again for the simulation. Package seeded gives the program a
+// deterministic scheduler and clock. Package simnet is the network, and vfs.Mem the disks. The
+// other parts of a machine are here:
+//
+//	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
+//	clock.go    clocks that drift and jump      damage.go    flipped bits
+//	plague.go   chooses the faults              operator.go  administers the cluster
+//	traps.go    faults at steps of a protocol   router.go    a vega-router
+//
+// # A run
+//
+//	birth      one, three or five machines form a cluster
+//	drills     in some runs, single faults under which the cluster must keep working (drills.go)
+//	safety     clients and an operator work while faults happen
+//	liveness   the faults have ended: every partition must take writes again within [Config.LivenessMs]
+//	placement  the operator removes lost nodes, and the cluster must reach its target
+//	end        the clients read every key once more, and the checkers judge all replies
+//
+// The seed draws the kinds of faults (kinds.go) and the optional parts of the run (features_*.go).
+// The flags -faults and -features set them.
+//
+// # Fault model
+//
+//	power        any machines, also all, at any write, fsync or rename. Of data without fsync, each sector is there or not
+//	kill         kill -9, which the page cache survives, and stops in order
+//	links        cut in one or both directions, slow, lossy, reset, dropping large packets; between nodes, and cuts to clients
+//	disk         EIO of any change; the process may end
+//	full         disks without space
+//	stalls       slow disks, and disks that hang
+//	pauses       a process stands still for up to 3 s
+//	long entries a replica needs up to a second for an entry (-features long-entries)
+//	clocks       up to 4 % fast or slow; wall clocks jump by up to an hour
+//	descriptors  a process can open no file and no socket
+//	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
+//
+// In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that
+// began with three or more.
+//
+// These rules hold at all times:
+//
+//  1. All replicas apply the same entry at an index of a partition, with the same results (witness.go).
+//  2. Writes, and linearizable and lease reads, are linearizable for each key. Other reads are as
+//     new as their level promises. No acknowledged write is lost, and a repeated one counts once
+//     (package history, neighbours.go).
+//  3. No node panics. A node ends only after a disk error. It refuses to start only with a damaged
+//     or full disk.
+//  4. Majorities of two consecutive configurations overlap. A replica votes only after it was a
+//     learner. Its id is used once (configurations.go).
+//     A batch across partitions is committed only if all its partitions have prepared it, and then
+//     in all of them (batches.go).
+//
+// These rules hold after the faults have ended:
+//
+//  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
+//     Every partition has the wanted number of replicas, on active nodes, in as many zones as
+//     possible. Moves and splits have ended (placement.go).
+//     With automatic splits, there are enough partitions for the nodes (autosplits.go).
+//  6. All replicas of a partition hold the same data. No batch is pending for more than 5 seconds.
+//
+// # Not in the model
+//
+//   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
+//   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
+//   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost for good.
+//   - Monotonic clocks that jump, or differ by more than leases allow.
+//   - Data races, the server's epoll loop, TLS, rights and overload. Other tests have them.
+//
+// # Workloads
+//
+// In every run, clients read and write registers and counters. The seed adds some of these features
+// (workload*.go):
+//
+//	transactions  Transact, and WATCH with MULTI, are strictly serializable. One that is rolled back writes nothing
+//	scripts       a script is atomic and takes effect once
+//	serial        EXEC, WATCH, Transact, scripts, MSET, MGET, moves and pops are strictly serializable together with
+//	              commands on single keys, and take effect once (packages checker and listappend)
+//	databases     FLUSHDB, SWAPDB, and KEYS and DBSIZE in a script, take effect in all partitions at one moment
+//	lanes         scripts that a connection sends without waiting take effect in their order, also if batches in flight fail
+//	queues        a list is linearizable, also with large elements and with pops that wait. A retried pop gets its elements.
+//	              A client that has waited during all faults wakes up
+//	sorted        a sorted set is linearizable
+//	streams       a consumer group delivers each entry once, and keeps it pending until it is acknowledged
+//	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
+//	pipelines     the writes, transactions and scripts of a connection to a client port take effect once and in
+//	              order, and none after one with an unknown outcome that has not
+//	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the present one
+//	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
+//	batches       the writes to one partition become visible together, and once
+//	scans         a scan returns each entry that exists all the time, and none that was deleted before
+//	watches       a watcher sees each change once and in order, also when it continues from a position
+//	feed          the history, replayed, tears no transaction and ends with the data of the cluster. A change feed has
+//	              each transaction once and whole. Only the loss of a disk or a node causes a gap
+//	undo          with serial, and transfers of a bank: restore points are prefixes of a serial order. They have no
+//	              later write, and lack no earlier one
+//	archive       the same holds for the archive, up to the moment that a restore or the status names, while the store
+//	              loses objects and refuses a node. It forks after a rewind, and only then
+//	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
+//	              data of the first cluster
+//	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it
+//	retention     on small disks, the oldest moment that the status promises is restored, and with enough room it is as
+//	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value
+//	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
+//	              that the policy protects. Copies count, so the keys that are left fit after a restart
+//	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged
+//	              before it began. A second cluster of another size holds the same entries after a restore with faults,
+//	              which is interrupted and repeated. No reader sees a part of a large value meanwhile, and versions rise
+//
+// # Large clusters
+//
+// With [Config.Scale], a run has other phases (scale.go, docs/scaling.md). A hundred machines in three
+// zones form a cluster, and their idle cost is measured. Then clients work while ten machines join, a
+// whole zone loses power and comes back, and twenty nodes are removed. The same rules hold.
+//
+// # Scenarios and events
+//
+// A [Scenario] lists operations and faults instead of drawing them (scenario*.go). With
+// [Config.Observe], the result has an [Event] for each message, log entry and change of a replica
+// (observe*.go); the run is the same without. Package lab draws both.
+//
+// # How to add a fault
+//
+// Write a function that strikes and heals a machine or a link, and add it to the table in
+// plague.go. Draw numbers from World.fate only. A fault that lasts must end by itself or in World.heal.
+package world

@@ -1,0 +1,188 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/sim/seeded"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// Ports of each machine.
+const (
+	clientPort  = "8342"
+	clusterPort = "8345" // of Redis Cluster
+	peerPort    = "8344"
+)
+
+// machine is a computer that runs a node, one process after the other.
+type machine struct {
+	w       *World
+	number  int
+	address string
+	disk    *disk
+	clock   *clock
+	life    *life // nil: no process is running
+
+	id          string // of the node; "": it has never started
+	withoutJoin bool   // the node starts without --join
+	joined      bool   // the node has been ready
+	joinedAt    uint64 // an epoch of the cluster from that time
+	leaving     bool   // the operator has tried to drain or remove it
+	gone        bool   // it never starts again
+}
+
+// life is a process.
+type life struct {
+	goroutines seeded.Machine
+	network    *simnet.Process
+	node       *vegadb.Node // nil: not launched yet
+	ready      bool         // the node has its data
+}
+
+func newMachine(w *World, number int) *machine {
+	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number)}
+	m.disk, m.clock = newDisk(w, number), newClock(w, number)
+	return m
+}
+
+func (m *machine) at(port string) string { return net.JoinHostPort(m.address, port) }
+
+// start starts the node, if it is not running.
+func (m *machine) start() {
+	if m.life != nil || m.gone {
+		return
+	}
+	m.w.result.Figures.Lives++
+	l := &life{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
+	m.life = l
+	m.w.workloads.logins.tryAtStart(m)
+	l.goroutines.Go(func() {
+		n, err := vegadb.Launch(m.w.stage.configure(m, m.config(l)))
+		if err != nil {
+			m.fatal(l, fmt.Errorf("start: %w", err))
+			return
+		}
+		l.node, m.id = n, n.Facts().Node.NodeID
+		if err := n.WaitReady(context.Background()); err != nil {
+			m.fatal(l, fmt.Errorf("load: %w", err))
+			return
+		}
+		l.ready = true
+		if !m.joined {
+			m.joined, m.joinedAt = true, n.Facts().Cluster.Epoch
+		}
+	})
+}
+
+// ready reports whether the node runs and has its data.
+func (m *machine) ready() bool { return m.life != nil && m.life.ready }
+
+// fatal ends a process that must not continue, and starts it again as a service manager would. A
+// node that refuses its damaged disk stays off.
+func (m *machine) fatal(l *life, err error) {
+	if m.life != l {
+		return
+	}
+	m.w.log.Warn("the process ends", "node", m.number, "err", err)
+	if m.w.stage != nil {
+		m.w.stage.fatal(m, err)
+		return
+	}
+	switch {
+	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
+	case m.disk.damaged && !l.ready:
+		m.w.happened("damaged disk refused")
+		m.gone = true
+	default:
+		m.w.fail("node %d ends: %v", m.number, err)
+		m.gone = len(m.w.present()) > 1
+	}
+	m.startSoon()
+	m.kill()
+}
+
+// startSoon starts the node again after a moment, also when the faults have ended.
+func (m *machine) startSoon() {
+	pause := m.w.short()
+	m.w.outside.Go(func() {
+		time.Sleep(pause)
+		m.start()
+	})
+}
+
+// restart stops a ready node in order, as SIGTERM does, and starts it again.
+func (m *machine) restart() {
+	l := m.life
+	if !m.ready() {
+		return
+	}
+	l.ready = false
+	l.goroutines.Go(func() {
+		ctx, cancel := timeLimit(5 * time.Second)
+		defer cancel()
+		if err := l.node.Close(ctx); err != nil {
+			m.w.log.Warn("the node has not stopped in order", "node", m.number, "err", err)
+		}
+		m.startSoon()
+		m.kill()
+	})
+}
+
+// scrap switches the machine off for good.
+func (m *machine) scrap() {
+	m.gone = true
+	m.cutPower()
+}
+
+// kill ends the process at once. What it has written stays in the page cache. Called by a goroutine
+// of the machine, it does not return.
+func (m *machine) kill() {
+	l := m.life
+	if l == nil {
+		return
+	}
+	m.life = nil
+	m.disk.leave()
+	l.network.Kill()
+	l.goroutines.Stop()
+}
+
+// cutPower ends the process, and loses what was not synced. Called by a goroutine of the machine,
+// it does not return.
+func (m *machine) cutPower() {
+	l := m.life
+	m.life = nil
+	m.disk.cutPower()
+	m.w.net.PowerOff(m.address)
+	if l != nil {
+		l.goroutines.Stop()
+	}
+}
+
+// pause stops the process for some time.
+func (m *machine) pause(d time.Duration) {
+	if m.life != nil {
+		m.life.goroutines.Stop()
+		m.w.later(d, m.resume)
+	}
+}
+
+// resume ends a pause.
+func (m *machine) resume() {
+	if m.life != nil {
+		m.life.goroutines.Resume()
+	}
+}
+
+// oldRand returns random numbers for package vfs.
+func oldRand(seed int64) *rand.Rand { return rand.New(rand.NewSource(seed)) }

@@ -1,0 +1,159 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"math"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// talk is a connection between a client and a node. The observer decodes its bytes.
+type talk struct {
+	client, node int
+	up, down     flow // to the node, and back
+	open         map[uint32]openRequest
+}
+
+type talkID struct{ client, node netip.AddrPort }
+
+// openRequest is a request without a response.
+type openRequest struct {
+	*Request
+	flags uint8
+}
+
+// flow is one direction of a talk.
+type flow struct {
+	rest             []byte // sent, and not yet a whole frame
+	foreign          bool   // it is not the native protocol
+	decoded, arrived int    // bytes
+	underWay         []underWay
+}
+
+// underWay is a message that arrives with a byte of its flow.
+type underWay struct {
+	*Message
+	end int
+}
+
+// segment is the tap of the network.
+func (o *observer) segment(s simnet.Segment) {
+	o.processes()
+	if t := o.talk(s.From, s.To); t != nil {
+		o.advance(&t.up, s, func(frame []byte) *Message { return o.request(t, frame) })
+	} else if t := o.talk(s.To, s.From); t != nil {
+		o.advance(&t.down, s, func(frame []byte) *Message { return o.response(t, frame) })
+	}
+}
+
+// talk returns the connection between two addresses, or nil if they are not of a client (10.0.1.n) and a node.
+func (o *observer) talk(client, node netip.AddrPort) *talk {
+	ip, id := client.Addr().As4(), talkID{client, node}
+	if ip[2] != 1 || int(ip[3]) > o.w.cfg.Clients || o.talks[id] != nil {
+		return o.talks[id]
+	}
+	for _, m := range o.w.machines {
+		if m.at(clientPort) == node.String() {
+			o.talks[id] = &talk{client: FirstClient + int(ip[3]) - 1, node: m.number, open: map[uint32]openRequest{}}
+		}
+	}
+	return o.talks[id]
+}
+
+// advance passes a segment to its flow. decode returns the message of a frame, or nil.
+func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) *Message) {
+	if s.Arrived {
+		for f.arrived += len(s.Data); len(f.underWay) > 0 &&
+			f.underWay[0].end <= f.arrived; f.underWay = f.underWay[1:] {
+			f.underWay[0].Arrived = o.now()
+		}
+		return
+	}
+	if f.foreign {
+		return
+	}
+	for f.rest = append(f.rest, s.Data...); ; {
+		hello := f.decoded == 0
+		frame, n, err := wire.ParseFrame(f.rest, math.MaxUint32)
+		if hello {
+			_, n, err = wire.ParseHello(f.rest)
+		}
+		f.foreign = err != nil
+		if f.foreign || n == 0 {
+			return
+		}
+		f.rest, f.decoded = f.rest[n:], f.decoded+n
+		if hello {
+			continue
+		}
+		if m := decode(frame); m != nil {
+			f.underWay = append(f.underWay, underWay{m, f.decoded})
+		}
+	}
+}
+
+func (o *observer) request(t *talk, frame []byte) *Message {
+	var q wire.Request
+	if q.Decode(frame) != nil {
+		return nil
+	}
+	ofAccounts := q.Op == wire.OpCommand && o.w.stage != nil
+	if !ofAccounts && q.Op != wire.OpGet && q.Op != wire.OpPut && q.Op != wire.OpDelete && q.Op != wire.OpIncrement {
+		return nil
+	}
+	r := &Request{
+		Message: Message{To: t.node},
+		Op:      q.Op,
+		Key:     string(wire.KeyOf(q.Op, q.OpFlags, q.Body)),
+		Write:   Write{q.Session, q.Sequence},
+	}
+	if ofAccounts {
+		r.Key = ""
+	}
+	if put := (wire.PutBody{}); q.Op == wire.OpPut && put.Decode(q.OpFlags, q.Body, new(wire.DefaultLimits())) == nil {
+		r.Value = excerpt(put.Value)
+	}
+	t.open[q.ID] = openRequest{r, q.OpFlags}
+	o.add(t.client, r)
+	if o.w.stage != nil {
+		o.w.stage.people[t.client-FirstClient].asks(r)
+	}
+	return &r.Message
+}
+
+func (o *observer) response(t *talk, frame []byte) *Message {
+	var a wire.Response
+	if a.Decode(frame) != nil || a.Kind != wire.KindReply || t.open[a.ID].Request == nil {
+		return nil
+	}
+	q := t.open[a.ID]
+	delete(t.open, a.ID)
+	r := &Response{Message: Message{To: t.client}, Request: q.Request, Status: a.Status}
+	switch {
+	case a.Status != wire.OK:
+	case q.Op == wire.OpIncrement:
+		sum, _ := wire.DecodeInt(a.Body)
+		r.Value = strconv.FormatInt(sum, 10)
+	case q.Op == wire.OpCommand:
+		if text, _ := readPlain(resp.NewReplyReader(bytes.NewReader(a.Body))); strings.HasPrefix(text, "[") {
+			r.Value = strings.ReplaceAll(strings.Trim(text, "[]"), " ", " + ")
+		}
+	case q.Op == wire.OpGet:
+		if q.flags&wire.GetMeta != 0 {
+			a.Body, _ = new(wire.EntryMeta).Decode(a.Body)
+		}
+		r.Value = excerpt(a.Body)
+	}
+	o.add(t.node, r)
+	if o.w.stage != nil {
+		o.w.stage.people[t.client-FirstClient].reply = r
+	}
+	return &r.Message
+}

@@ -1,0 +1,220 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// fault is something that can happen to a machine.
+type fault struct {
+	kind   string // one of kinds
+	name   string // for the figures
+	strike func(w *World, m *machine)
+}
+
+// faults are all faults that the seed can choose. One that lasts ends by itself.
+var faults = []fault{
+	{kindPower, "power cut", (*World).cutPower},
+	{kindPower, "power cut while writing", func(w *World, m *machine) {
+		m.disk.cut = func() { w.cutPower(m) }
+		m.disk.cutAt = 1 + w.fate.IntN(60)
+	}},
+	{kindPower, "power cut of all", func(w *World, _ *machine) {
+		for _, m := range w.present() {
+			w.cutPower(m)
+		}
+	}},
+	{kindKill, "kill", func(w *World, m *machine) {
+		w.later(w.short(), m.start)
+		m.kill()
+	}},
+	{kindKill, "restart", func(_ *World, m *machine) { m.restart() }},
+	{kindLinks, "link cut", func(w *World, m *machine) {
+		w.link(m, w.other(m), simnet.Path{Cut: true})
+	}},
+	{kindLinks, "machine cut off", func(w *World, m *machine) {
+		way := w.fate.IntN(3) // 0: both directions
+		for _, o := range w.machines {
+			if o != m {
+				w.cut(m, o, way != 1, way != 2)
+			}
+		}
+	}},
+	{kindLinks, "machines split", func(w *World, _ *machine) {
+		sides := w.fate.Uint64()
+		for i, a := range w.machines {
+			for j, b := range w.machines[:i] {
+				if sides>>i&1 != sides>>j&1 {
+					w.cut(a, b, true, true)
+				}
+			}
+		}
+	}},
+	{kindLinks, "link slow", func(w *World, m *machine) {
+		w.link(m, w.other(m), simnet.Path{
+			Latency:   w.short(),
+			Jitter:    w.short(),
+			Bandwidth: 10_000 + w.fate.Int64N(1_000_000),
+		})
+	}},
+	{kindLinks, "link lossy", func(w *World, m *machine) {
+		w.link(m, w.other(m), simnet.Path{Latency: time.Millisecond, Loss: w.fate.Float64() / 4})
+	}},
+	{kindLinks, "connections reset", func(w *World, m *machine) { w.net.Reset(m.address, w.other(m).address) }},
+	{kindLinks, "large packets dropped", func(w *World, m *machine) { w.link(m, w.other(m), blackHole) }},
+	{kindLinks, "replies lost", func(w *World, m *machine) {
+		from, to := m.address, w.anyClient()
+		w.route(from, to, simnet.Path{Cut: true})
+		w.later(w.short(), func() { w.net.Reset(from, to) })
+	}},
+	{kindLinks, "client cut off", func(w *World, m *machine) { w.route(w.anyClient(), m.address, simnet.Path{Cut: true}) }},
+	{kindDamage, "damage", func(w *World, m *machine) { w.damage(m, (*disk).anyFile) }},
+	{kindDamage, "damage of snapshots", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
+	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
+	{kindDisk, "disk about to fail", func(w *World, m *machine) {
+		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
+		m.disk.fails, m.disk.failAt = kinds[w.fate.IntN(len(kinds))], 1+w.fate.IntN(20)
+	}},
+	{kindFull, "disk full", func(w *World, m *machine) {
+		m.disk.fill(true)
+		w.later(w.long(), func() { m.disk.fill(false) })
+	}},
+	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.long()) }},
+	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
+	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.fate.IntN(2))) }},
+	{kindClocks, "clock jump", func(w *World, m *machine) {
+		m.clock.jumped = upTo(w.fate, 2*time.Hour) - time.Hour
+	}},
+}
+
+// has reports whether the run has faults of a kind.
+func (w *World) has(kind string) bool { return listed(w.cfg.Faults, kind) }
+
+// short and long draw durations of up to 0.3 s and 3 s.
+func (w *World) short() time.Duration {
+	return upTo(w.fate, 300*time.Millisecond)
+}
+func (w *World) long() time.Duration { return 10 * w.short() }
+
+// later calls do after d, unless the faults have ended by then.
+func (w *World) later(d time.Duration, do func()) {
+	w.outside.Go(func() {
+		time.Sleep(d)
+		if !w.calm {
+			do()
+		}
+	})
+}
+
+// strikes counts a fault.
+func (w *World) strikes(what string) { w.result.Figures.Faults.add(what, 1) }
+
+// plague lets one fault after another happen until ctx ends.
+func (w *World) plague(ctx context.Context) {
+	possible := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !w.has(f.kind) })
+	if len(possible) == 0 {
+		return
+	}
+	for sleepAbout(ctx, w.fate, int64(w.cfg.EveryMs)) {
+		m, f := pick(w.fate, w.present()), pick(w.fate, possible)
+		w.announce(f.name, m)
+		f.strike(w, m)
+	}
+}
+
+// heal ends all faults. Clocks keep their rates and errors.
+func (w *World) heal() {
+	w.phase("liveness")
+	w.witness.duration = nil
+	w.calm = true
+	for _, end := range w.lasting {
+		end()
+	}
+	for _, m := range w.present() {
+		m.disk.heal()
+		m.resume()
+		m.start()
+	}
+}
+
+// lasts calls end after up to 3 s, and when the faults end.
+func (w *World) lasts(end func()) {
+	w.later(w.long(), end)
+	w.lasting = append(w.lasting, end)
+}
+
+// sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
+func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
+	select {
+	case <-time.After(time.Duration(1 + rng.Int64N(2*ms*int64(time.Millisecond)))):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }
+
+func (w *World) cutPower(m *machine) {
+	w.later(w.long(), m.start)
+	m.cutPower()
+}
+
+// exhaustDescriptors lets a running node open no file and no socket for some time.
+func (w *World) exhaustDescriptors(m *machine) {
+	if l := m.life; m.ready() {
+		m.disk.shortage = true
+		l.network.SetDescriptors(1)
+		w.lasts(func() {
+			m.disk.shortage = false
+			l.network.SetDescriptors(0)
+		})
+	}
+}
+
+// other returns another machine, if there is one.
+func (w *World) other(m *machine) *machine {
+	others := w.others(m)
+	if len(others) == 0 {
+		return m
+	}
+	return pick(w.fate, others)
+}
+
+// anyClient returns the address of a client.
+func (w *World) anyClient() string { return fmt.Sprintf("10.0.1.%d", 1+w.fate.IntN(w.cfg.Clients)) }
+
+// link changes the network from one machine to another for some time.
+func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, to.address, p) }
+
+// route is link for addresses.
+func (w *World) route(from, to string, p simnet.Path) {
+	w.net.SetPath(from, to, p)
+	w.lasts(func() { w.net.SetPath(from, to, normal) })
+}
+
+// cut cuts the network between two machines for some time.
+func (w *World) cut(a, b *machine, there, back bool) {
+	if there {
+		w.link(a, b, simnet.Path{Cut: true})
+	}
+	if back {
+		w.link(b, a, simnet.Path{Cut: true})
+	}
+}
+
+// normal is a network in a data centre.
+var normal = simnet.Path{Latency: 100 * time.Microsecond, Jitter: 200 * time.Microsecond}
+
+// announce logs and counts a fault of a machine.
+func (w *World) announce(fault string, m *machine) {
+	w.log.Info("FAULT "+fault, "machine", m.number)
+	w.strikes(fault)
+}

@@ -1,0 +1,46 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/sim/seeded"
+)
+
+const (
+	routerHost    = "10.0.2.1"
+	routerAddress = routerHost + ":8350"
+)
+
+// runRouter runs a vega-router on a machine of its own until ctx ends. If the run has kills, they
+// hit the router too.
+func (w *World) runRouter(ctx context.Context) {
+	rng := w.cfg.random("router")
+	for ctx.Err() == nil {
+		settings := config.DefaultRouter()
+		settings.Cluster = strings.Join(w.addresses(clientPort), ",")
+		settings.Front.Addr, settings.Front.AdminAddr = routerAddress, ""
+		settings.Front.AllowNoAuth = true
+		goroutines, network := seeded.NewMachine(), w.net.Start(routerHost)
+		goroutines.Go(func() {
+			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
+			if _, err := app.StartRouter(o); err != nil {
+				w.fail("the router does not start: %v", err)
+			}
+		})
+		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
+			time.Sleep(beat - time.Since(w.began)%beat + upTo(rng, 5*time.Millisecond))
+			w.strikes("router killed")
+		} else {
+			<-ctx.Done()
+		}
+		network.Kill()
+		goroutines.Stop()
+	}
+}

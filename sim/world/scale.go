@@ -1,0 +1,202 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"net/netip"
+	"runtime"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+const (
+	// idleAfter is the time in which unused connections close. idleFor is the time of the measurement.
+	idleAfter = 20 * time.Second
+	idleFor   = 10 * time.Second
+	// zoneFailover is the time in which every partition must have a leader again, and every node must
+	// know it, after the loss of a zone. An election can need several attempts of 1.2 s.
+	zoneFailover = 6 * time.Second
+	// zoneDetection is the time in which every node must count the nodes of that zone as down.
+	zoneDetection = 10 * time.Second
+)
+
+// scale executes the phases of a run with [Config.Scale].
+func (w *World) scale() {
+	if !w.timed("birth", w.startAll) {
+		return
+	}
+	for range w.cfg.Clusters - 1 {
+		other := w.secondWorld(w.cfg.Nodes, w.cfg.Partitions)
+		replica.TheWitness = nil // it cannot tell the groups of different clusters apart
+		if !other.startAll() {
+			return
+		}
+	}
+	w.phase("idle")
+	w.measureIdle()
+	if w.cfg.Clusters > 1 || !w.serves() {
+		return
+	}
+	load, stop := context.WithCancel(context.Background())
+	defer stop()
+	var working sync.WaitGroup
+	w.startWorkloads(load)
+	working.Go(func() { w.work(load) })
+	if w.timed("a tenth more nodes join", w.joinTenth) && w.loseZone() && w.timed("a fifth leaves", w.removeFifth) {
+		stop()
+		working.Wait()
+		w.end()
+	}
+}
+
+// timed runs a phase and adds it to the figures. It returns false if the run has failed.
+func (w *World) timed(name string, run func() bool) bool {
+	w.phase(name)
+	began, epoch := time.Now(), w.newestEpoch()
+	ok := run()
+	figures := &w.result.Figures
+	figures.Phases = append(figures.Phases, TimedPhase{name, time.Since(began).Milliseconds(), w.newestEpoch() - epoch})
+	return ok
+}
+
+// newestEpoch returns the highest epoch that a running node knows.
+func (w *World) newestEpoch() (epoch uint64) {
+	for _, m := range w.machines {
+		if m.ready() {
+			epoch = max(epoch, m.life.node.Facts().Cluster.Epoch)
+		}
+	}
+	return epoch
+}
+
+// startAll starts the machines that are off, and waits until the cluster has settled.
+func (w *World) startAll() bool {
+	for _, m := range w.present() {
+		if m.life == nil {
+			m.start()
+		}
+	}
+	return w.ready() && w.allowMoves() && w.settles()
+}
+
+// allowMoves lets three partitions for each node move at the same time.
+func (w *World) allowMoves() bool {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000))
+	return w.eventually(ctx, "a setting", func() error { return w.operator.set("max-moves", moves) })
+}
+
+// measureIdle counts what the nodes send without clients. A message is one write to a socket.
+func (w *World) measureIdle() {
+	time.Sleep(idleAfter)
+	idle, byNode := &w.result.Figures.Idle, map[netip.Addr]float64{}
+	share := 1 / idleFor.Seconds() / float64(len(w.machines))
+	pairs := map[[2]netip.Addr]bool{}
+	w.net.Tap(func(s simnet.Segment) {
+		if !s.Arrived {
+			from := s.From.Addr()
+			byNode[from] += 1 / idleFor.Seconds()
+			idle.Messages += share
+			idle.Bytes += share * float64(len(s.Data))
+			pairs[[2]netip.Addr{from, s.To.Addr()}] = true
+		}
+	})
+	runtime.GC() // otherwise chance decides whether the measurement has a collection of all nodes' memory
+	before := w.cfg.CPU()
+	time.Sleep(idleFor)
+	idle.CPUMs = share * (w.cfg.CPU() - before).Seconds() * 1000 / float64(w.cfg.Clusters)
+	w.net.Tap(nil)
+	idle.Peers = float64(len(pairs)) / float64(len(w.machines))
+	for _, messages := range byNode {
+		idle.MostMessages = max(idle.MostMessages, messages)
+	}
+}
+
+// joinTenth starts several new nodes at the same time, and waits until they have their replicas.
+func (w *World) joinTenth() bool {
+	for range max(w.cfg.Nodes/10, 1) {
+		w.happened("join")
+		w.addMachine()
+	}
+	return w.startAll()
+}
+
+// loseZone cuts the power in the zone of the meta group's leader. The other zones must go on. Then
+// the zone comes back.
+func (w *World) loseZone() bool {
+	zone := w.machineOf(w.placed.Meta.Leader).zone()
+	var lost, left []*machine
+	for _, m := range w.present() {
+		if m.zone() == zone {
+			lost = append(lost, m)
+			m.cutPower()
+		} else {
+			left = append(left, m)
+		}
+	}
+	w.strikes("zone lost")
+	began := time.Now()
+	countsDown := func(m *machine) bool { return m.countsDown() == len(lost) }
+	failover := func() bool { return w.within(began, zoneFailover, "knows the new leaders", left, knowsLeaders) }
+	return w.timed("a zone fails, until all nodes know the new leaders", failover) &&
+		w.within(began, zoneDetection, "knows which nodes are down", left, countsDown) && w.serves() &&
+		w.timed("the zone comes back", w.startAll)
+}
+
+// within waits until something is true for all machines. The run fails if that takes too long.
+func (w *World) within(began time.Time, limit time.Duration, what string, all []*machine, ok func(*machine) bool) bool {
+	for _, m := range all {
+		for !ok(m) {
+			if time.Since(began) > limit {
+				w.fail("it takes more than %v until every node %s: node %d does not", limit, what, m.number)
+				return false
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+	return true
+}
+
+// knowsLeaders reports whether a node expects no leader on a machine that is off.
+func knowsLeaders(m *machine) bool {
+	c := m.life.node.Facts().Cluster
+	for _, member := range c.Members {
+		if other := m.w.machineOf(member.ID); member.Leads > 0 && (other == nil || other.life == nil) {
+			return false
+		}
+	}
+	return c.Partitions.WithoutLeader == 0
+}
+
+// countsDown returns how many members are down, as far as a node knows.
+func (m *machine) countsDown() (down int) {
+	for _, member := range m.life.node.Facts().Cluster.Members {
+		if member.State == wire.NodeDown {
+			down++
+		}
+	}
+	return down
+}
+
+// removeFifth removes the newest nodes at the same time, and waits until they have left.
+func (w *World) removeFifth() bool {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	stay := len(w.machines) - max(w.cfg.Nodes/5, 1)
+	for _, m := range w.machines[stay:] {
+		m.leaving = true
+		r := wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}
+		if !w.eventually(ctx, "the removal of a node", func() error { return w.operator.ask(r) }) {
+			return false
+		}
+	}
+	return w.settles() && w.within(time.Now(), zoneFailover, "knows all leaders", w.machines[:stay], knowsLeaders) &&
+		w.serves()
+}

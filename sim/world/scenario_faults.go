@@ -1,0 +1,148 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// begin begins a fault now, and schedules its end.
+func (s *stage) begin(f ScheduledFault) {
+	o := s.w.observer
+	for _, m := range s.machines(f.Node) {
+		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
+		o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer)})
+		end := s.strike(f, m)
+		o.processes()
+		if f.ForMs == 0 {
+			continue
+		}
+		time.AfterFunc(milliseconds(f.ForMs), func() {
+			o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer), Ends: true})
+			end()
+			o.processes()
+		})
+	}
+}
+
+// strike begins a fault at one machine, and returns the function that ends it.
+func (s *stage) strike(f ScheduledFault, m *machine) (end func()) {
+	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
+	switch f.What {
+	case "replies", "requests":
+		return s.cutClients(m, f.What == "requests")
+	case "link":
+		return s.separate([]*machine{m}, s.machines(f.Peer))
+	case "isolate":
+		return s.separate([]*machine{m}, s.w.machines)
+	case "split":
+		return s.separate(append([]*machine{m}, s.machines(f.Peer)...), s.w.machines)
+	case "power":
+		m.disk.mem = m.disk.mem.CutPower(nil) // nothing survives by luck
+		m.cutPower()
+		return func() {
+			s.w.net.Start(m.address) // the machine is on before its node starts
+			time.Sleep(time.Duration(m.number) * startsApart)
+			m.start()
+			for _, p := range s.people { // or else their next request would find the dead connection
+				s.w.net.Reset(p.address, m.address)
+			}
+		}
+	case "kill":
+		m.kill()
+		return m.start
+	case "flip":
+		m.kill()
+		if err := flipText(m.disk.mem, f.Text); err != nil {
+			s.w.fail("node %d: %s%v", m.number, NoFlip, err)
+		}
+		return m.start
+	case "pause":
+		m.pause(lasts)
+	case "stall":
+		m.disk.stall = time.Now().Add(lasts)
+	case "join":
+		m.start()
+	case "remove":
+		// A refusal changes nothing.
+		go func() { _ = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
+	}
+	return func() {}
+}
+
+// cutClients cuts the paths between all clients and a machine, in one direction.
+func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
+	var paths [][2]string
+	for _, p := range s.people {
+		if toMachine {
+			paths = append(paths, [2]string{p.address, m.address})
+		} else {
+			paths = append(paths, [2]string{m.address, p.address})
+		}
+	}
+	s.cut(paths, 1)
+	return func() { s.cut(paths, -1) }
+}
+
+// separate cuts the paths between some machines and others. At the end it resets their connections:
+// lost messages stay lost, and new ones do not wait for TCP's next retransmission.
+func (s *stage) separate(side, others []*machine) (end func()) {
+	var paths [][2]string
+	for _, a := range side {
+		for _, b := range others {
+			if !slices.Contains(side, b) {
+				paths = append(paths, [2]string{a.address, b.address}, [2]string{b.address, a.address})
+			}
+		}
+	}
+	s.cut(paths, 1)
+	return func() {
+		s.cut(paths, -1)
+		for _, p := range paths {
+			s.w.net.Reset(p[0], p[1])
+		}
+	}
+}
+
+// cut changes the number of faults that cut some paths.
+func (s *stage) cut(paths [][2]string, change int) {
+	for _, p := range paths {
+		s.cuts[p] += change
+		s.w.net.SetPath(p[0], p[1], simnet.Path{Latency: normal.Latency, Jitter: normal.Jitter, Cut: s.cuts[p] > 0})
+	}
+}
+
+// flipText flips the lowest bit of the last byte of a text in the log.
+func flipText(fs vfs.FS, text string) error {
+	names, err := fs.List(logDir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		f, err := fs.OpenReadWrite(path.Join(logDir, name))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		b, err := io.ReadAll(io.NewSectionReader(f, 0, unlimited))
+		if err != nil {
+			return err
+		}
+		if at := bytes.Index(b, []byte(text)); at >= 0 && text != "" {
+			at += len(text) - 1
+			_, err = f.WriteAt([]byte{b[at] ^ 1}, int64(at))
+			return errors.Join(err, f.Sync())
+		}
+	}
+	return errors.New("the text is not in the log")
+}

@@ -1,0 +1,85 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// worker is a program on a machine of its own that uses package client.
+type worker struct {
+	w       *World
+	number  int
+	network *simnet.Process
+	client  *client.Client
+	store   history.Store
+}
+
+func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
+
+// open connects to the cluster.
+func (c *worker) open(ctx context.Context) error {
+	c.network = c.w.net.Start(c.address())
+	for {
+		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(clientPort), Dial: c.network.DialContext})
+		if err == nil {
+			c.client, c.store = cl, checker.Store(cl)
+			return nil
+		}
+		if ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// serves waits until each partition takes writes.
+func (w *World) serves() bool {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	for _, c := range w.clients {
+		if c.client != nil {
+			continue
+		}
+		if err := c.open(ctx); err != nil {
+			w.fail("client %d cannot connect within %d ms: %v", c.number, w.cfg.LivenessMs, err)
+			return false
+		}
+	}
+	if err := w.writeEverywhere(ctx, w.clients[0].client, []byte("yes")); err != nil {
+		w.fail("within %d ms: %v", w.cfg.LivenessMs, err)
+		return false
+	}
+	return true
+}
+
+// work runs the clients until ctx ends.
+func (w *World) work(ctx context.Context) {
+	history.Workload{
+		Seed:      w.cfg.Seed,
+		Clients:   len(w.clients),
+		Keys:      w.cfg.Keys,
+		Pause:     w.cfg.pause(),
+		Timeout:   30 * time.Second,
+		ValueSize: 400 * int(w.cfg.Seed%8),
+		Levels: []history.Level{
+			history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local,
+		},
+	}.Run(ctx, w.rec, func(i int) history.Store { return w.clients[i].store })
+}
+
+// readAll reads every key.
+func (w *World) readAll() {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	if unread := history.ReadAll(ctx, w.rec, w.clients[0].store); unread > 0 {
+		w.fail("%d keys cannot be read", unread)
+	}
+}

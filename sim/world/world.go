@@ -1,0 +1,283 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/sim/seeded"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// World is a simulated cluster with its clients.
+type World struct {
+	cfg      Config
+	began    time.Time
+	fate     *rand.Rand // draws the faults
+	net      *simnet.Network
+	machines []*machine
+	clients  []*worker
+	rec      *history.Recorder
+	log      *slog.Logger
+	result   *Result
+	witness  *witness
+	calm     bool // the faults have ended
+
+	workloads workloads
+	skew      skew
+
+	operator *operator
+	outside  seeded.Machine      // runs what a node begins and must not end with it, such as its restart
+	lasting  []func()            // each ends a fault
+	victim   *machine            // see mayLose
+	placed   *wire.ClusterStatus // when the cluster last settled
+	lineages map[uint32]*lineage // by group
+
+	observer *observer // nil: no events are recorded
+	stage    *stage    // nil: the run has no scenario
+
+	restoring bool // this is the second cluster of a run, which receives the data of the first
+	rewound   bool // the disks were set back, so the logs have other entries than the witness has seen
+}
+
+// Run executes a run.
+func Run(cfg Config) *Result {
+	seeded.Restart(cfg.Seed)
+	cfg = cfg.withDefaults()
+	bug, _ := mutant.Named(cfg.Mutant)
+	mutant.Switch(bug)
+	w := newWorld(cfg)
+	w.observe()
+	switch {
+	case cfg.Scenario != nil:
+		w.play()
+	case cfg.Scale:
+		w.scale()
+	default:
+		w.live()
+	}
+	w.result.Events = w.observer.all()
+	w.stop()
+	w.restoreElsewhere()
+	w.conclude()
+	return w.result
+}
+
+// newWorld returns a cluster whose machines are still off.
+func newWorld(cfg Config) *World {
+	w := &World{
+		cfg:    cfg,
+		began:  time.Now(),
+		fate:   cfg.stream(streamFate),
+		net:    simnet.New(cfg.Seed),
+		result: &Result{Config: cfg},
+	}
+	w.net.SetDefault(normal)
+	w.log = slog.New(&logs{w: w})
+	w.rec = history.NewRecorder(w.unique())
+	w.operator = newOperator(w)
+	w.outside = seeded.NewMachine()
+	w.lineages = map[uint32]*lineage{}
+	w.witness = newWitness(w)
+	replica.TheWitness = w.witness
+	for range cfg.Nodes {
+		w.addMachine()
+	}
+	for i := range cfg.Clients {
+		w.clients = append(w.clients, &worker{w: w, number: i + 1})
+	}
+	if cfg.uses(featureArchive) && cfg.uses(featureSerial) { // the nodes need the store at their start
+		w.workloads.archives = &archives{user: w.newUser(featureArchive, 0), store: vfs.NewMem()}
+	}
+	return w
+}
+
+func (c *Config) stream(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(c.Seed, purpose)) }
+
+// unique returns a clock for the history on which no two events have the same time.
+func (w *World) unique() func() time.Duration {
+	last := time.Duration(0)
+	return func() time.Duration {
+		last = max(last+1, time.Since(w.began))
+		return last
+	}
+}
+
+// born starts the machines and the clients, and waits until the cluster serves.
+func (w *World) born() bool {
+	w.phase("birth")
+	for _, m := range w.machines {
+		m.start()
+	}
+	return w.ready() && w.settles() && w.drill() && w.serves()
+}
+
+// live executes all phases.
+func (w *World) live() {
+	if !w.born() {
+		return
+	}
+	w.startStandby()
+	w.phase("safety")
+	w.slowEntries()
+	safety, cancel := timeLimit(time.Duration(w.cfg.SafetyMs) * time.Millisecond)
+	defer cancel()
+	go w.plague(safety)
+	go w.setTraps(safety)
+	context.AfterFunc(safety, func() {
+		w.heal()
+		w.witness.batches.awaitFinished()
+	})
+	w.operator.operate(safety)
+	w.startWorkloads(safety)
+	w.work(safety)
+	<-safety.Done()
+	if !w.serves() {
+		return
+	}
+	w.phase("placement")
+	w.operator.busy.Wait()
+	if !w.endsAutoSplits() || !w.settles() || !w.serves() {
+		return
+	}
+	w.end()
+	w.rewind()
+	w.workloads.standby.promote()
+}
+
+// end checks the workloads and the replicas of a settled cluster.
+func (w *World) end() {
+	w.phase("end")
+	w.checkWorkloads()
+	w.readAll()
+	w.witness.batches.awaitFinished()
+	if w.serves() { // the witness learns of a restarted replica by its first write
+		w.witness.compare()
+	}
+}
+
+// ready waits until all nodes have joined the cluster.
+func (w *World) ready() bool {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	for _, m := range w.present() {
+		for !m.ready() {
+			if ctx.Err() != nil {
+				w.fail("node %d is not ready within %d ms", m.number, w.cfg.LivenessMs)
+				return false
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+	return true
+}
+
+// stop stops everything, so that the judgement of the history takes no time of the nodes.
+func (w *World) stop() {
+	w.result.Figures.SimulatedMs += time.Since(w.began).Milliseconds()
+	if l := w.workloads.standby; l != nil {
+		l.stop()
+		l.second.stop()
+	}
+	for _, c := range w.clients {
+		if c.client != nil {
+			c.client.Close()
+		}
+	}
+	for _, m := range w.machines {
+		m.gone = true
+		m.kill()
+	}
+	w.net.Close()
+}
+
+func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
+
+// liveness returns a context for what must succeed when there are no faults.
+func (w *World) liveness() (context.Context, context.CancelFunc) {
+	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
+}
+
+// happened counts an event for the figures.
+func (w *World) happened(what string) { w.result.Figures.Events.add(what, 1) }
+
+// mostBroken limits the length of a report. Later failures mostly follow from the first.
+const mostBroken = 5
+
+// fail records a broken promise.
+func (w *World) fail(format string, args ...any) {
+	if len(w.result.Broken) >= mostBroken {
+		return
+	}
+	text := fmt.Sprintf("at %v: ", time.Since(w.began)) + fmt.Sprintf(format, args...)
+	w.log.Error("BROKEN " + text)
+	w.result.Broken = append(w.result.Broken, text)
+}
+
+// addresses returns the client addresses of all machines.
+func (w *World) addresses(port string) (all []string) {
+	for _, m := range w.present() {
+		all = append(all, m.at(port))
+	}
+	return all
+}
+
+// seeds returns the value of --join.
+func (w *World) seeds() string {
+	all := w.addresses(peerPort)
+	if w.cfg.Scale {
+		all = all[:min(len(all), 3)]
+	}
+	return strings.Join(all, ",")
+}
+
+// logs writes the nodes' logs with the simulated time.
+type logs struct {
+	w     *World
+	attrs string
+}
+
+func (l *logs) Enabled(_ context.Context, level slog.Level) bool {
+	return l.w.cfg.Verbose || level >= slog.LevelInfo
+}
+
+func (l *logs) Handle(_ context.Context, r slog.Record) error {
+	l.w.observer.logged(&r)
+	l.w.countAutoSplit(&r)
+	var b strings.Builder
+	fmt.Fprintf(&b, "%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
+	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&b, " %s=%v", a.Key, a.Value); return true })
+	if r.Level >= slog.LevelInfo { // the same events with and without Verbose
+		l.w.result.log(b.String())
+	}
+	if l.w.cfg.Verbose {
+		fmt.Fprintln(os.Stderr, b.String())
+	}
+	return nil
+}
+
+func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
+	more := *l
+	for _, a := range attrs {
+		more.attrs += fmt.Sprintf(" %s=%v", a.Key, a.Value)
+	}
+	return &more
+}
+
+func (l *logs) WithGroup(string) slog.Handler { return l }
+
+// timeLimit returns a context that ends after d, and not with a phase of the run.
+func timeLimit(d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), d)
+}

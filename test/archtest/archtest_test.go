@@ -1,0 +1,86 @@
+package archtest
+
+import (
+	"strings"
+	"sync"
+	"testing"
+)
+
+// The module's root, seen from this package.
+const root = "../.."
+
+// moduleFiles parses the module once for all tests.
+var moduleFiles = sync.OnceValues(func() ([]sourceFile, error) { return readModule(root) })
+
+func TestImports_PointOneWay(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) < 10 {
+		t.Fatalf("found %d Go files under %s: the walk is broken", len(files), root)
+	}
+	for _, v := range violations(files) {
+		t.Error(v)
+	}
+}
+
+func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	product, documented := map[string]int{}, map[string]bool{}
+	for _, f := range files {
+		if !f.Test {
+			product[f.Package]++
+			documented[f.Package] = documented[f.Package] || strings.HasSuffix(f.Path, "doc.go")
+		}
+	}
+	for pkg, files := range product {
+		// A package of one file carries its contract there. That there is one, staticcheck sees.
+		if !documented[pkg] && files > 1 {
+			t.Errorf("package %s has no doc.go: it is the package's contract", pkg)
+		}
+	}
+}
+
+func TestRules_CatchEachKindOfViolation(t *testing.T) {
+	file := func(pkg string, imports ...string) sourceFile {
+		return sourceFile{Path: pkg + "/x.go", Package: pkg, Imports: imports}
+	}
+	cases := []struct {
+		name string
+		file sourceFile
+		want string // part of the violation; empty: none
+	}{
+		{"down is fine", file("internal/node", module+"/internal/storage/store"), ""},
+		{"the standard library is fine", file("internal/node", "net"), ""},
+		{"up", file("internal/storage/store", module+"/internal/node"), "may only import"},
+		{"sideways", file("internal/storage/wal", module+"/internal/storage/snapshot"), "may only import"},
+		{"the root from below", file("internal/server", module), "may only import"},
+		{"base reaching the protocols", file("internal/base/vfs", module+"/internal/protocol/wire"), "may only import"},
+		{"a new package has its folder's rule", file("internal/types/shiny", module+"/internal/command"), ""},
+		{"one data type importing another", file("internal/types/shiny", module+"/internal/types/hash"), "may only import"},
+		{"the list of data types", file("internal/types", module+"/internal/types/hash"), ""},
+		{"a front end reaching the node", file("internal/server/redis", module+"/internal/node"), "may only import"},
+		{"the client reaching the server", file("client", module+"/internal/server"), "may only import"},
+		{"an unknown folder", file("internal/shiny", module+"/internal/node"), "has no rule"},
+		{"an unknown import", file("internal/node", module+"/internal/shiny"), "may only import"},
+		{"a socket in the replicated core", file("internal/cluster/replica", "net"), "do without"},
+		{"a file past vfs", sourceFile{Path: "internal/storage/wal/x.go", Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
+		{"a test reaching up", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
+		{"a test importing a command", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module + "/cmd/server"}}, "as processes"},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			got := violations([]sourceFile{c.file})
+			switch {
+			case c.want == "" && len(got) > 0:
+				t.Errorf("unexpected: %v", got)
+			case c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)):
+				t.Errorf("got %q, want one line with %q", got, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,137 @@
+package archtest
+
+// module is the import path of the repository's root.
+const module = "github.com/prakashpandey/vegadb"
+
+// The tables below contain lists of patterns, separated by spaces. A pattern is a package
+// ("node"), or a folder with all packages in and below it ("node/..."). Paths are relative to the
+// module and leave out a leading "internal/". Package vegadb itself is ".".
+
+// common is what all packages may import, except those in base and protocol themselves.
+const common = "base/... protocol/..."
+
+// mayImport maps a pattern to the packages of this module that it may import beside common. The
+// longest pattern that matches a package applies, so a new package gets the rule of its folder.
+var mayImport = map[string]string{
+	// Programs and public packages.
+	"cmd/...":        "",
+	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
+	"cmd/router/...": "cmd/router/... cmd/internal/... app",
+	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax history tools/... types",
+
+	"cmd/vega-server": "cmd/server/...",
+	"cmd/vega-router": "cmd/router/...",
+	"cmd/vega-client": "cmd/client/...",
+
+	".":          "app cluster/status node server/admin tools/backup",
+	"vegadbtest": ". node testkit/bubble",
+	"client/...": "client cluster/ring history retry",
+	"retry":      "",
+
+	// The assembly of a node.
+	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
+		"tools/archive tools/undo types testkit/faultfs",
+
+	// Front ends. They reach the data through a request.Backend.
+	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
+		"server/session",
+
+	"server/...":     "command/...",
+	"server/local":   "cluster/nodeapi node",
+	"server/netloop": "",
+	"server/metrics": "command/... server/otlp",
+	"server/pubsub":  "cluster/ring command/... auth request storage/store",
+	"server/session": belowSessions + "server/netloop",
+	"server/redis":   belowSessions + "server/session server/redis/...",
+	"server/native":  belowSessions + "server/session",
+	"server/proxy":   "auth request retry script client storage/store cluster/ring command/...",
+	"server/admin":   "cluster/status server auth server/metrics",
+	"server/console": "auth request server/... cluster/status command/... types",
+
+	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
+	"server/redis/hotkeys": "cluster/ring request server/metrics",
+
+	// The middle: from a request to the log. Data types do not import each other.
+	"auth/...": "command",
+	"request":  "auth cluster/ring command script storage/store",
+	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
+		"history/... node/monoclock node request script storage/store storage/wal",
+	"script/...":  "script/...",
+	"types":       "types/... command/...",
+	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
+	"command":     "command/syntax storage/store",
+	"command/...": "command/... storage/store",
+
+	// Replication and storage.
+	"node":     "node/... cluster/... command history/... storage/...",
+	"node/...": "cluster/replica cluster/ring cluster/txn command history/... storage/...",
+
+	"cluster/...":         "cluster/ring",
+	"cluster/coordinator": "cluster/exchange cluster/txn",
+	"cluster/nodeapi":     "cluster/ring storage/store",
+	"cluster/raftloop":    "cluster/replica cluster/ring cluster/txn command storage/wal",
+	"cluster/reconfig":    "cluster/meta cluster/replica cluster/ring",
+	"cluster/replica":     "cluster/ring cluster/txn command history node/monoclock storage/store storage/wal",
+	"cluster/txn":         "cluster/exchange cluster/ring",
+
+	"history":      "",
+	"history/redo": "command history storage/store",
+
+	"storage/...":   "storage/store",
+	"protocol/glob": "protocol/resp",
+	"protocol/...":  "base/... protocol/wire",
+	"base/...":      "base/database base/invariants base/mutant base/timeutil base/vfs",
+
+	// Tools work as clients, or on the files of a backup.
+	"tools/...": "tools/... client cluster/ring cluster/status command history/... storage/snapshot " +
+		"storage/store types",
+	"tools/redisconf": "auth types",
+
+	"tools/survey": "tools/... client command command/syntax storage/store types",
+
+	// Tests and helpers for the build.
+	"testkit/...":   testedProduct + "testkit/... vegadbtest",
+	"sim/...":       testedProduct + "testkit/... sim/...",
+	"lab/...":       testedProduct + "testkit/... sim/... lab/...",
+	"test/...":      "",
+	"scripts/...":   "",
+	"packaging/...": "",
+}
+
+// testedProduct is what the means of testing may import of the product.
+const testedProduct = ". app client cluster/... command/... history/... node/... storage/... tools/... types/... "
+
+// belowSessions is what a session and the front ends of both protocols may import.
+const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
+	"server/otlp server/proxy server/pubsub storage/store "
+
+const (
+	sockets    = "net "
+	diskFiles  = "os io/ioutil "
+	randomness = "math/rand math/rand/v2 crypto/rand "
+)
+
+// mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
+// They receive these through constructors and arguments. Test files are not checked.
+var mustNotImport = map[string]string{
+	"command types/... script/... cluster/replica":      sockets + diskFiles + randomness,
+	"protocol/resp protocol/wire":                       sockets + diskFiles + randomness,
+	"cluster/raftloop cluster/reconfig":                 sockets + diskFiles + randomness + "sync",
+	"cluster/relay":                                     sockets + diskFiles + randomness + "time sync",
+	"cluster/meta cluster/ring cluster/txn history/...": sockets + diskFiles + randomness + "time",
+	"retry":                        sockets + diskFiles + randomness + "sync context",
+	"storage/snapshot storage/wal": sockets + "math/rand",
+}
+
+// noDirectFiles lists the packages that must access every file through vfs, so that tests can
+// simulate crashes and full disks. They may import os for error values, but must not call
+// functions that open or change files.
+const noDirectFiles = "cluster/replica command engine/... node node/recorder auth storage/... " +
+	"tools/archive tools/backup types/..."
+
+// fileCalls are the functions of package os that noDirectFiles may not call.
+var fileCalls = map[string]bool{
+	"Create": true, "CreateTemp": true, "Mkdir": true, "MkdirAll": true, "MkdirTemp": true, "Open": true,
+	"OpenFile": true, "ReadDir": true, "ReadFile": true, "Remove": true, "RemoveAll": true, "Rename": true,
+	"Stat": true, "Truncate": true, "WriteFile": true, "Link": true, "Symlink": true,
+}

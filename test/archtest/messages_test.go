@@ -1,0 +1,146 @@
+package archtest
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+)
+
+var updateMessages = flag.Bool("update-messages", false, "write testdata/messages.txt anew, for a new version of the peer protocol")
+
+// messagesFile lists what nodes can send each other, below the version of the peer protocol that it belongs to.
+const messagesFile = "testdata/messages.txt"
+
+// messages says where the source declares what nodes send each other, and what the groups' logs hold: constants, types and the
+// functions that list them, by a pattern of their names.
+var messages = []struct{ dir, names string }{
+	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
+	{"internal/node", `^(kind|call([A-Z][a-z]+)+$|leaders[A-Z]|leaderBytes|damagedBytes|snapHeaderBytes|clusterInfo$|verdict$|joinReply$|peerInfo$|transferRequest$)`},
+	{"internal/cluster/replica", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
+	{"internal/cluster/meta", `^(newOp|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica)$`},
+	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
+	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Answer$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
+	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},
+}
+
+func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testing.T) {
+	now := declaredMessages(t)
+	old, err := os.ReadFile(messagesFile)
+	if err != nil && !*updateMessages {
+		t.Fatal(err)
+	}
+	first, list, _ := strings.Cut(string(old), "\n")
+	recorded, _ := strconv.Atoi(strings.TrimPrefix(first, "version "))
+	switch {
+	case list == now && recorded == transport.NewestVersion:
+		return
+	case recorded >= transport.NewestVersion:
+		t.Errorf("what nodes send each other has changed:\n%sRaise transport.NewestVersion: see \"Versions\" in internal/cluster/transport/doc.go", difference(list, now))
+	case *updateMessages:
+		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", transport.NewestVersion, now), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	default:
+		t.Errorf("record the messages of version %d: go test ./test/archtest -run MessagesBetweenNodes -update-messages", transport.NewestVersion)
+	}
+}
+
+// declaredMessages renders the declarations that messages names, without comments.
+func declaredMessages(t *testing.T) string {
+	t.Helper()
+	var lines []string
+	for _, m := range messages {
+		names, found := regexp.MustCompile(m.names), 0
+		paths, err := filepath.Glob(filepath.Join(root, m.dir, "*.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range paths {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, line := range declarations(t, file, names) {
+				lines = append(lines, m.dir+": "+line+"\n")
+				found++
+			}
+		}
+		if found == 0 {
+			t.Fatalf("no message is declared in %s: the table is out of date", m.dir)
+		}
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
+// declarations renders those of a file whose names match.
+func declarations(t *testing.T, file *ast.File, names *regexp.Regexp) (lines []string) {
+	t.Helper()
+	for _, d := range file.Decls {
+		switch d := d.(type) {
+		case *ast.FuncDecl:
+			if d.Recv == nil && names.MatchString(d.Name.Name) {
+				lines = append(lines, source(t, d))
+			}
+		case *ast.GenDecl:
+			for i, spec := range d.Specs {
+				switch spec := spec.(type) {
+				case *ast.TypeSpec:
+					if names.MatchString(spec.Name.Name) {
+						lines = append(lines, "type "+source(t, spec))
+					}
+				case *ast.ValueSpec:
+					if !names.MatchString(spec.Names[0].Name) {
+						continue
+					}
+					line := fmt.Sprintf("%s %s", d.Tok, source(t, spec))
+					if len(spec.Values) == 0 { // iota goes on
+						line += fmt.Sprintf(" (%d)", i)
+					}
+					lines = append(lines, line)
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, " time.") }) // a time-out is no message
+}
+
+// source renders a declaration in one line.
+func source(t *testing.T, node ast.Node) string {
+	t.Helper()
+	var b bytes.Buffer
+	if err := format.Node(&b, token.NewFileSet(), node); err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(strings.Fields(b.String()), " ")
+}
+
+// difference lists the lines that only one of two texts has.
+func difference(old, now string) string {
+	var out strings.Builder
+	for _, side := range []struct{ mark, text, other string }{{"-", old, now}, {"+", now, old}} {
+		others := strings.Split(side.other, "\n")
+		for _, line := range strings.Split(side.text, "\n") {
+			if !slices.Contains(others, line) {
+				fmt.Fprintf(&out, "%s %s\n", side.mark, line)
+			}
+		}
+	}
+	return out.String()
+}

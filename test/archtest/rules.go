@@ -1,0 +1,99 @@
+package archtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// violations returns one line for each import or call that breaks a rule.
+func violations(files []sourceFile) []string {
+	var out []string
+	for _, f := range files {
+		for _, imported := range f.Imports {
+			if why := checkImport(f, imported); why != "" {
+				out = append(out, fmt.Sprintf("%s: imports %s: %s", f.Path, imported, why))
+			}
+		}
+		if f.Test || !matches(noDirectFiles, f.Package) {
+			continue
+		}
+		for _, call := range f.OSCalls {
+			if fileCalls[call] {
+				out = append(out, fmt.Sprintf("%s: calls os.%s: use package vfs", f.Path, call))
+			}
+		}
+	}
+	return out
+}
+
+// checkImport returns the reason why a file may not import a package, or "".
+func checkImport(f sourceFile, imported string) string {
+	target, ours := relative(imported)
+	if f.Test {
+		// A test may use a higher package, such as a server for the client.
+		if ours && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
+			return "tests run commands as processes, they do not import them"
+		}
+		return ""
+	}
+	if !ours {
+		for packages, banned := range mustNotImport {
+			if matches(packages, f.Package) && slices.Contains(strings.Fields(banned), imported) {
+				return "the package promises to do without it"
+			}
+		}
+		return ""
+	}
+	allowed, ok := allowedImports(f.Package)
+	if !ok {
+		return "its folder has no rule: add one to test/archtest/folders.go"
+	}
+	if !matches(allowed, target) {
+		return "it may only import " + allowed
+	}
+	return ""
+}
+
+// allowedImports returns the patterns of the packages that pkg may import.
+func allowedImports(pkg string) (allowed string, ok bool) {
+	best := ""
+	for pattern := range mayImport {
+		if matches(pattern, pkg) && specificity(pattern) > specificity(best) {
+			best = pattern
+		}
+	}
+	if matches(common, pkg) {
+		return mayImport[best], best != ""
+	}
+	return mayImport[best] + " " + common, best != ""
+}
+
+// specificity orders the patterns that match one package: "node" comes before "node/...".
+func specificity(pattern string) int {
+	if folder, ok := strings.CutSuffix(pattern, "/..."); ok {
+		return 2*len(folder) - 1
+	}
+	return 2 * len(pattern)
+}
+
+// matches reports whether one of the patterns, which are separated by spaces, covers a package.
+func matches(patterns, pkg string) bool {
+	pkg = strings.TrimPrefix(pkg, "internal/")
+	for pattern := range strings.FieldsSeq(patterns) {
+		folder, below := strings.CutSuffix(pattern, "/...")
+		if pkg == folder || below && strings.HasPrefix(pkg, folder+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+// relative converts an import path of this module to a path relative to its root.
+func relative(imported string) (string, bool) {
+	if imported == module {
+		return ".", true
+	}
+	rest, ok := strings.CutPrefix(imported, module+"/")
+	return rest, ok
+}

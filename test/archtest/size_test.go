@@ -1,0 +1,116 @@
+package archtest
+
+import (
+	"go/scanner"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// ceilings has the most tokens of Go that each top folder may have, without its tests. Comments, long names
+// and line breaks are free, so packed code gains nothing. Neither does dividing a package.
+//
+// If a folder needs more, first look for code that the change replaces. Then raise its ceiling in the same
+// commit, and say why in the message.
+var ceilings = map[string]int{
+	".":                 1_770,
+	"bench":             12_000,
+	"client":            53_560,
+	"cmd":               55_650,
+	"examples":          350,
+	"internal/app":      7_850,
+	"internal/auth":     17_370,
+	"internal/base":     32_410,
+	"internal/cluster":  102_730,
+	"internal/command":  42_740,
+	"internal/engine":   91_760,
+	"internal/history":  7_400,
+	"internal/node":     118_220,
+	"internal/protocol": 42_110,
+	"internal/request":  12_500,
+	"internal/retry":    2_450,
+	"internal/script":   44_770,
+	"internal/server":   142_150,
+	"internal/storage":  87_870,
+	"internal/tools":    122_270,
+	"internal/types":    106_020,
+	"lab":               22_200,
+	"packaging":         10,
+	"scripts":           940,
+	"sim":               74_870,
+	"test":              14_870,
+	"testkit":           31_600,
+	"vegadbtest":        500,
+}
+
+const (
+	// maxSum limits the sum of the ceilings. It may fall, and never rises.
+	maxSum = 1_249_450
+	// maxSlack is how far a ceiling may be above its folder. So a ceiling falls when code is deleted.
+	maxSlack = 1000
+)
+
+func TestSize_EachTopFolderStaysBelowItsCeiling(t *testing.T) {
+	sizes := map[string]int{}
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (path == "learn" || path == "dist" || d.Name() == "node_modules" || d.Name() == ".git"):
+			return fs.SkipDir // the course for students, and what is not ours
+		case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		text, err := os.ReadFile(filepath.Join(root, path))
+		sizes[topFolder(path)] += countTokens(text)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for folder, size := range sizes {
+		if size > ceilings[folder] {
+			t.Errorf("%s has %d tokens, and its ceiling is %d", folder, size, ceilings[folder])
+		}
+	}
+	sum := 0
+	for folder, ceiling := range ceilings {
+		sum += ceiling
+		if ceiling > sizes[folder]+maxSlack {
+			t.Errorf("%s has only %d tokens: lower its ceiling of %d", folder, sizes[folder], ceiling)
+		}
+	}
+	if sum > maxSum {
+		t.Errorf("the ceilings add up to %d tokens, and the limit is %d: delete code", sum, maxSum)
+	}
+}
+
+// topFolder returns "cmd" for cmd/server/main.go, and "internal/node" for internal/node/datadir/dir.go.
+func topFolder(path string) string {
+	parts := strings.Split(path, "/")
+	if len(parts) == 1 {
+		return "."
+	}
+	if parts[0] == "internal" {
+		return "internal/" + parts[1]
+	}
+	return parts[0]
+}
+
+// countTokens leaves out commas and semicolons, because line breaks add them.
+func countTokens(text []byte) (n int) {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(text)), text, nil, 0)
+	for {
+		switch _, kind, _ := s.Scan(); kind {
+		case token.EOF:
+			return n
+		case token.COMMA, token.SEMICOLON:
+		default:
+			n++
+		}
+	}
+}

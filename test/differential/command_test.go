@@ -1,0 +1,114 @@
+//go:build redis
+
+package differential
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// infoDifferences are the words in the reply of COMMAND INFO that may differ, for commands whose
+// names begin with a prefix.
+var infoDifferences = []struct{ prefixes, words, why string }{
+	{"slowlog| pubsub|", "noscript", "scripts cannot call them"},
+	{"cluster|", "loading", "they wait until the data is loaded"},
+	{"subscribe psubscribe ssubscribe", "denyoom", "buffer-limit bounds subscriptions"},
+}
+
+func mayDiffer(name, word string) bool {
+	for _, d := range infoDifferences {
+		begins := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+		if slices.ContainsFunc(strings.Fields(d.prefixes), begins) && slices.Contains(strings.Fields(d.words), word) {
+			return true
+		}
+	}
+	return false
+}
+
+// values returns the first n values in a reply, also those in arrays, and the rest of the reply.
+func values(reply []byte, n int64) (words []string, rest []byte) {
+	for ; n > 0; n-- {
+		var r resp.Reply
+		r, reply, _ = resp.CutReply(reply)
+		n += int64(r.Following())
+		switch {
+		case r.Kind == ':':
+			words = append(words, fmt.Sprint(r.N))
+		case r.Kind != '*':
+			words = append(words, string(r.Bulk))
+		}
+	}
+	return words, reply
+}
+
+// info returns what COMMAND INFO says of a command, without its subcommands and the notes for
+// people; nil if the server does not have it.
+func info(c *realredis.Conn, name string) []string {
+	const fields = 9 // name, arity, flags, three key positions, categories, tips, key specifications
+	_, reply, _ := resp.CutReply([]byte(c.Do("COMMAND", "INFO", name)))
+	entry, reply, _ := resp.CutReply(reply)
+	if entry.Null {
+		return nil
+	}
+	words, _ := values(reply, fields)
+	for slices.Contains(words, "notes") {
+		at := slices.Index(words, "notes")
+		words = slices.Delete(words, at, at+2)
+	}
+	return slices.DeleteFunc(words, func(word string) bool { return mayDiffer(name, word) })
+}
+
+func dialBoth(t *testing.T) (redis, vega *realredis.Conn) {
+	return realredis.Dial(t, realredis.Start(t)), realredis.Dial(t, vegadbtest.Start(t).Addr())
+}
+
+func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
+	redis, vega := dialBoth(t)
+	names, _ := values([]byte(vega.Do("COMMAND", "LIST")), 1)
+	compared := 0
+	for _, name := range names {
+		want, got := info(redis, name), info(vega, name)
+		if want == nil {
+			continue
+		}
+		compared++
+		if !slices.Equal(got, want) {
+			t.Errorf("%s\nVegaDB: %s\nRedis:  %s", name, got, want)
+		}
+	}
+	t.Logf("%d of %d commands and subcommands compared", compared, len(names))
+	if compared < 300 || !slices.Contains(names, "client|list") {
+		t.Error("COMMAND LIST is not complete")
+	}
+}
+
+func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
+	redis, vega := dialBoth(t)
+	g, reported, compared := readGrammar(t), map[string]bool{}, 0
+	for seed := range uint64(300) {
+		for _, step := range g.sequence(seed+1, "") {
+			name := strings.ToLower(step.args[0])
+			request := append([]string{"COMMAND", "GETKEYSANDFLAGS"}, step.args...)
+			want := redis.Do(request...)
+			// In an invalid request, the servers may take different arguments for keys.
+			if reported[name] || want[0] == '-' || redis.Do(step.args...)[0] == '-' {
+				continue
+			}
+			compared++
+			differs := func(word string) bool { return mayDiffer(name, word) }
+			wanted, _ := values([]byte(want), 1)
+			got, _ := values([]byte(vega.Do(request...)), 1)
+			if !slices.Equal(slices.DeleteFunc(got, differs), slices.DeleteFunc(wanted, differs)) {
+				reported[name] = true
+				t.Errorf("%.200q\nVegaDB: %.200q\nRedis:  %.200q", step.args, got, wanted)
+			}
+		}
+	}
+	t.Logf("%d requests compared", compared)
+}

@@ -1,0 +1,316 @@
+//go:build redis
+
+package differential
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+var (
+	sequences = flag.Int("sequences", 1000, "number of sequences of commands")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first sequence; 0: by the clock")
+	only      = flag.String("section", "", "section of the table from which most commands are drawn; empty: every section in turn")
+	nodes     = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
+	server    = flag.String("server", "", "address of the server to compare with Redis; empty: a node of its own")
+)
+
+// atMost is the number of reported differences after which the test ends.
+const atMost = 100
+
+func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
+	g, c := readGrammar(t), newComparison(t)
+	c.skipUnknown(g)
+	seed := *firstSeed
+	if seed == 0 {
+		seed = uint64(time.Now().UnixNano() / 1e6)
+	}
+	t.Logf("%d sequences from seed %d", *sequences, seed)
+	commands := 0
+	for range *sequences {
+		steps := g.sequence(seed, *only)
+		commands += len(steps)
+		c.examine(seed, steps)
+		if seed++; len(c.seen) >= atMost {
+			t.Fatalf("%d differences; the rest is not compared", atMost)
+		}
+	}
+	t.Logf("%d commands", commands)
+}
+
+// Each pipeline has several sequences, so that it fills several bundles. In a cluster, it goes to each node in
+// turn: to leaders and to followers.
+func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
+	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
+	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
+		t.Run(fmt.Sprintf("%d nodes, %d partitions", size.nodes, size.partitions), func(t *testing.T) {
+			divide := func(c *vegadb.Config) { c.Partitions = size.partitions }
+			var addresses []string
+			if size.nodes == 1 {
+				addresses = []string{vegadbtest.Start(t, divide).Addr()}
+			} else {
+				addresses = vegadbtest.StartCluster(t, size.nodes, divide).Addrs()
+			}
+			var comparisons []*comparison
+			g := readGrammar(t)
+			for _, address := range addresses {
+				comparisons = append(comparisons, compareWith(t, address))
+			}
+			comparisons[0].skipUnknown(g)
+			for i := range uint64(*sequences+9) / 10 {
+				var steps []step
+				for part := range uint64(4) {
+					steps = append(steps, g.sequence((seed+i)*4+part, *only)...)
+				}
+				comparisons[(seed+i)%uint64(size.nodes)].examine(seed+i, steps)
+			}
+		})
+	}
+}
+
+// A comparison has connections to both servers, and knows the differences found so far.
+type comparison struct {
+	t           *testing.T
+	addresses   [2]string          // of Redis and of VegaDB
+	redis, vega [4]*realredis.Conn // by RESP version
+	allowed     []allowance
+	seen        map[string]bool
+	missing     map[string][]string // commands, by server
+}
+
+// An allowance is a line of testdata/differences.txt.
+type allowance struct{ command, redis, vega *regexp.Regexp }
+
+func newComparison(t *testing.T) *comparison {
+	if *server != "" {
+		return compareWith(t, *server)
+	}
+	return compareWith(t, inprocess.OneServer(t, *nodes))
+}
+
+// compareWith starts a Redis server to compare the server at an address with.
+func compareWith(t *testing.T, address string) *comparison {
+	c := &comparison{t: t, seen: map[string]bool{}, missing: map[string][]string{}, addresses: [2]string{realredis.Start(t), address}}
+	c.connect(2)
+	c.connect(3)
+	data, err := os.ReadFile("testdata/differences.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(data)) {
+		if columns := strings.Split(strings.TrimSpace(line), " ~ "); len(columns) == 4 {
+			c.allowed = append(c.allowed, allowance{whole(columns[0]), whole(columns[1]), whole(columns[2])})
+		} else if line[0] != '#' && line != "\n" {
+			t.Fatalf("not four columns: %s", line)
+		}
+	}
+	return c
+}
+
+func (c *comparison) connect(version int) {
+	hello := fmt.Sprintf("HELLO %d", version)
+	c.redis[version], c.vega[version] = realredis.Dial(c.t, c.addresses[0], hello), realredis.Dial(c.t, c.addresses[1], hello)
+}
+
+func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:" + pattern + ")$") }
+
+// skipUnknown removes the commands that one of the servers does not have.
+func (c *comparison) skipUnknown(g *grammar) {
+	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return !c.known(f.name) })
+	for name, list := range c.missing {
+		c.t.Logf("skipped: %d commands that %s does not have: %s", len(list), name, strings.Join(list, " "))
+	}
+}
+
+// known reports whether both servers have a command.
+func (c *comparison) known(command string) bool {
+	known := true
+	for name, conn := range map[string]*realredis.Conn{"VegaDB": c.vega[2], "Redis": c.redis[2]} {
+		if info, _ := parse(conn.Do("COMMAND", "INFO", command)); len(info.items) == 1 && info.items[0].items != nil {
+			continue
+		}
+		known = false
+		if !slices.Contains(c.missing[name], command) {
+			c.missing[name] = append(c.missing[name], command)
+		}
+	}
+	return known
+}
+
+// A difference is the first one of a sequence.
+type difference struct {
+	at          int // the step; -1: all replies were equal, and the data differs
+	command     step
+	redis, vega reply
+}
+
+var quoted = regexp.MustCompile(`'[^']*'|: .*`)
+
+// kind identifies a difference while its sequence is shrunk, and among the reported ones.
+func (d *difference) kind() string {
+	class := func(r reply) string {
+		if r.kind == '-' {
+			return quoted.ReplaceAllString(r.text, "")
+		}
+		return string(r.kind)
+	}
+	return fmt.Sprint(len(d.command.wrapper), strings.ToUpper(d.command.args[0]), d.at < 0, class(d.redis), class(d.vega))
+}
+
+// examine runs a sequence. When it finds a difference, it reports the shortest sequence with the same one, and
+// goes on without the step: one difference does not hide the next ones.
+func (c *comparison) examine(seed uint64, steps []step) {
+	version := 2 + int(seed%2)
+	for len(steps) > 0 {
+		d := c.run(version, steps)
+		if d == nil {
+			return
+		}
+		if kind := d.kind(); !c.seen[kind] && !c.allows(d.command, d.redis, d.vega) {
+			c.seen[kind] = true
+			shortest := d
+			steps := shrink(steps, func(shorter []step) bool {
+				e := c.run(version, shorter)
+				if e == nil || e.kind() != kind {
+					return false
+				}
+				shortest = e
+				return true
+			})
+			c.report(seed, version, steps, shortest)
+		}
+		if d.at < 0 {
+			return
+		}
+		steps = slices.Delete(steps, d.at, d.at+1)
+	}
+}
+
+func (c *comparison) report(seed uint64, version int, steps []step, d *difference) {
+	var text strings.Builder
+	for _, s := range steps {
+		fmt.Fprintf(&text, "    %s\n", s)
+	}
+	if d.at < 0 {
+		fmt.Fprintf(&text, "  then, of the data, %s\n", d.command)
+	}
+	c.t.Errorf("seed %d, RESP%d\n%s  Redis  %.600s\n  VegaDB %.600s", seed, version, &text, d.redis, d.vega)
+}
+
+// run executes a sequence on empty servers and compares the replies and then the data.
+func (c *comparison) run(version int, steps []step) *difference {
+	redis, vega := c.redis[version], c.vega[version]
+	reset := [][]string{{"DISCARD"}, {"UNWATCH"}, {"SELECT", "0"}, {"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}}
+	redis.Pipeline(reset)
+	vega.Pipeline(reset)
+	if d := c.compare(redis, vega, steps, same); d != nil {
+		if d.redis.kind == lost || d.vega.kind == lost {
+			c.connect(version)
+		}
+		return d
+	}
+	end := [][]string{{"DISCARD"}, {"SELECT", "0"}}
+	redis.Pipeline(end)
+	vega.Pipeline(end)
+	d := c.compare(redis, vega, c.dump(redis), func(s step, want, got reply) bool { return same(s, want, got) || c.allows(s, want, got) })
+	if d != nil {
+		d.at = -1
+	}
+	return d
+}
+
+// compare returns the first difference of the replies.
+func (c *comparison) compare(redis, vega *realredis.Conn, steps []step, same func(s step, redis, vega reply) bool) *difference {
+	commands := make([][]string, len(steps))
+	for i, s := range steps {
+		commands[i] = s.words()
+	}
+	wants, gots := redis.Pipeline(commands), vega.Pipeline(commands)
+	var queued []step // of a transaction
+	for i, s := range steps {
+		want, _ := parse(wants[i])
+		got, _ := parse(gots[i])
+		if want.text == "QUEUED" && got.text == "QUEUED" {
+			queued = append(queued, s)
+			continue
+		}
+		ends := want.kind == '*' && strings.EqualFold(s.args[0], "EXEC")
+		if ends && len(want.items) == len(queued) && len(got.items) == len(queued) {
+			for j, q := range queued {
+				if !same(q, want.items[j], got.items[j]) {
+					return &difference{i, step{append([]string{"EXEC"}, q.wrapper...), q.args, q.how}, want.items[j], got.items[j]}
+				}
+			}
+		} else if !same(s, want, got) {
+			return &difference{i, s, want, got}
+		}
+		if ends || got.text == "OK" { // DISCARD, too
+			queued = nil
+		}
+	}
+	return nil
+}
+
+func (c *comparison) allows(s step, redis, vega reply) bool {
+	return slices.ContainsFunc(c.allowed, func(a allowance) bool {
+		return a.command.MatchString(s.String()) && a.redis.MatchString(redis.String()) && a.vega.MatchString(vega.String())
+	})
+}
+
+// dump returns the commands that read all data.
+func (c *comparison) dump(redis *realredis.Conn) []step {
+	all, _ := parse(redis.Do("KEYS", "*"))
+	steps := []step{{args: []string{"KEYS", "*"}, how: "unordered"}}
+	for _, item := range all.items {
+		key := item.text
+		steps = append(steps, step{args: []string{"TYPE", key}}, step{args: []string{"PEXPIRETIME", key}, how: "time"})
+		if !slices.Contains(c.missing["VegaDB"], "OBJECT|ENCODING") {
+			steps = append(steps, step{args: []string{"OBJECT", "ENCODING", key}})
+		}
+		kind, _ := parse(redis.Do("TYPE", key))
+		steps = append(steps, map[string]step{
+			"string": {args: []string{"GET", key}},
+			"list":   {args: []string{"LRANGE", key, "0", "-1"}},
+			"hash":   {args: []string{"HGETALL", key}, how: "pairs"},
+			"set":    {args: []string{"SMEMBERS", key}, how: "unordered"},
+			"zset":   {args: []string{"ZRANGE", key, "0", "-1", "WITHSCORES"}},
+			"stream": {args: []string{"XINFO", "STREAM", key, "FULL"}, how: "idle"},
+		}[kind.text])
+	}
+	return steps
+}
+
+// shrink removes steps and then arguments as long as fails holds.
+func shrink(steps []step, fails func([]step) bool) []step {
+	for size := len(steps) / 2; size > 0; size /= 2 {
+		for i := 0; i+size <= len(steps); {
+			if shorter := slices.Delete(slices.Clone(steps), i, i+size); fails(shorter) {
+				steps = shorter
+			} else {
+				i += size
+			}
+		}
+	}
+	for i := range steps {
+		for j := len(steps[i].args) - 1; j > 0 && steps[i].how != "fixed"; j-- {
+			shorter := slices.Clone(steps)
+			shorter[i].args = slices.Delete(slices.Clone(steps[i].args), j, j+1)
+			if fails(shorter) {
+				steps = shorter
+			}
+		}
+	}
+	return steps
+}

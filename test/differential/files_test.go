@@ -1,0 +1,214 @@
+//go:build redis
+
+package differential
+
+import (
+	"cmp"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// oldServer is a real server with a directory for its files.
+type oldServer struct {
+	*realredis.Conn
+	address, dir string
+}
+
+// startOld starts a server on the files in dir, and waits until it has loaded them.
+func startOld(t *testing.T, program, dir string, options ...string) oldServer {
+	port := freePort(t)
+	realredis.StartProgram(t, program, append([]string{"--port", port, "--dir", dir}, options...)...)
+	s := oldServer{address: "127.0.0.1:" + port, dir: dir}
+	for { // a server that loads may not answer for a long time
+		if s.Conn = realredis.Dial(t, s.address); strings.HasPrefix(s.Do("DBSIZE"), ":") {
+			return s
+		}
+		s.Close()
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func eachServer(t *testing.T, test func(t *testing.T, program string)) {
+	for _, program := range servers() {
+		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) { test(t, program) })
+	}
+}
+
+// vegaClient runs the built vega-client and returns what it has printed.
+func vegaClient(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := exec.Command(clustertest.Client(t), args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("vega-client %q: %v: %s", args, err, out)
+	}
+	return string(out)
+}
+
+// dumpFor writes the data of a VegaDB into a new directory, as the snapshot of a program.
+func dumpFor(t *testing.T, program, address string) (dir string) {
+	dir, format := t.TempDir(), "rdb"
+	if strings.Contains(program, "valkey-server") {
+		format = "valkey"
+	}
+	vegaClient(t, "dump", "--addr", address, "--format", format, filepath.Join(dir, "dump.rdb"))
+	return dir
+}
+
+// compareAll compares every key of two servers, and returns their number.
+func compareAll(t *testing.T, what, from, to string) int64 {
+	t.Helper()
+	server := func(address string) redis.Server { return redis.Server{Address: address, Timeout: time.Minute} }
+	result, err := follow.Compare(t.Context(), []follow.Shard{{Server: server(from)}}, server(to), 0, func(int64) {})
+	if err != nil {
+		t.Fatal(what, err)
+	}
+	for _, d := range result.Differences {
+		t.Errorf("%s: database %d, %q: %s", what, d.Database, d.Key, d.What)
+		for _, address := range []string{from, to} {
+			t.Logf("%.400q", realredis.Dial(t, address, fmt.Sprint("SELECT ", d.Database)).Do("DUMP", d.Key))
+		}
+	}
+	return result.Keys
+}
+
+// setsInAFile is the number of data sets that share the files of one server.
+const setsInAFile = 500
+
+// TestFiles_RandomDataMovesByFiles lets real servers write snapshots of generated data sets, loads them into VegaDB, and
+// starts a real server on VegaDB's dump.
+func TestFiles_RandomDataMovesByFiles(t *testing.T) {
+	eachServer(t, func(t *testing.T, program string) {
+		g, first, keys := readGrammar(t), cmp.Or(*firstSeed, uint64(time.Now().UnixMilli())), int64(0)
+		for seed := first; seed < first+uint64(*sequences) && !t.Failed(); seed += setsInAFile {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+				old := startOld(t, program, t.TempDir(), encodings(seed/setsInAFile)...)
+				generateSets(t, g, old, seed)
+				keys += moveByFiles(t, program, old)
+			})
+		}
+		t.Logf("%d keys", keys)
+	})
+}
+
+// encodings returns options with which small values get the encodings of large ones, or are written without compression.
+func encodings(n uint64) []string {
+	options := "--appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0"
+	if n&1 != 0 {
+		options += " --hash-max-listpack-entries 1 --zset-max-listpack-entries 1 --set-max-intset-entries 1 --list-max-listpack-size 2 --list-compress-depth 1 --stream-node-max-entries 2"
+	}
+	if n&2 != 0 {
+		options += " --rdbcompression no --maxmemory-policy allkeys-lfu"
+	}
+	return strings.Fields(options)
+}
+
+// keepSet moves the keys of a data set to database 9, where later sequences of commands do not change them.
+const keepSet = `for _, key in ipairs(redis.call('keys', '*')) do
+  redis.call('rename', key, ARGV[1] .. key)
+  redis.call('move', ARGV[1] .. key, 9)
+end`
+
+// serversAgree is false for odd arguments with which Redis 7, Redis 8 and Valkey differ from each other, or from their own replicas.
+func serversAgree(s step) bool {
+	switch name := s.args[0]; {
+	case slices.Contains(s.args, "ENTRIESREAD"): // newer servers lower a number that is above the length
+		return false
+	case name == "BITFIELD": // creates a key without logging it, if all its operations fail
+		return !slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, "FAIL") })
+	case name == "ZRANGESTORE": // with a negative offset, Valkey 9 stores members and Redis does not
+		return !strings.Contains(s.String(), "LIMIT -")
+	case name == "HGETDEL", name == "HPERSIST":
+		return slices.Index(s.args, "FIELDS") == 2
+	}
+	return true
+}
+
+// generateSets creates data sets. The first half ends in the base of the append-only directory, the second half in its commands.
+func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
+	for seed := first; seed < first+setsInAFile; seed++ {
+		var commands [][]string
+		for _, s := range g.sequence(seed, *only) {
+			if serversAgree(s) && s.args[0] != "FLUSHALL" && s.args[0] != "FUNCTION" { // these would delete earlier sets
+				commands = append(commands, s.words())
+			}
+		}
+		replies := old.Pipeline(append(commands, []string{"SELECT", "0"}, []string{"EVAL", keepSet, "0", fmt.Sprint(seed, ":")}))
+		if reply := replies[len(replies)-1]; reply != "$-1\r\n" {
+			t.Fatalf("seed %d: %s", seed, reply)
+		}
+		if seed == first+setsInAFile/2 {
+			old.Do("FUNCTION", "LOAD", "#!lua name=moved\nredis.register_function('seven', function() return 7 end)")
+			for old.Do("BGREWRITEAOF"); strings.Contains(old.Do("INFO", "persistence"), "aof_rewrite_in_progress:1"); {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+	}
+}
+
+// moveByFiles returns the number of keys that have moved.
+func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
+	vega := vegadbtest.Start(t).Addr()
+	appendOnly, err := filepath.Glob(filepath.Join(old.dir, "appendonlydir", "*"))
+	if len(appendOnly) == 0 {
+		t.Fatal("no append-only files:", err)
+	}
+	for _, file := range appendOnly { // through a pipe, so that only the content tells
+		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega, file).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "BGSAVE") || realredis.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
+			t.Errorf("%s is not refused: %s", file, out)
+		}
+	}
+	file := save(t, old.Conn)
+	vegaClient(t, "load", "--addr", vega, file)
+	keys = compareAll(t, filepath.Base(file), old.address, vega)
+	back := startOld(t, program, dumpFor(t, program, vega), "--sanitize-dump-payload", "yes")
+	compareAll(t, filepath.Base(file)+" and back", vega, back.address)
+	if reply := back.Do("FCALL", "seven", "0"); reply != ":7\r\n" {
+		t.Errorf("the function of %s: %s", filepath.Base(file), reply)
+	}
+	return keys
+}
+
+// Redis 8 has the module vectorset built in.
+func TestFiles_MayHaveValuesOfModules(t *testing.T) {
+	eachServer(t, func(t *testing.T, program string) {
+		old := startOld(t, program, t.TempDir())
+		old.Do("DEBUG", "POPULATE", "100")
+		hasModule := old.Do("VADD", "vectors", "VALUES", "2", "1", "2", "a") == ":1\r\n"
+		vega := vegadbtest.Start(t).Addr()
+		out, _ := exec.Command(clustertest.Client(t), "load", "--addr", vega, "--on-error", "skip", save(t, old.Conn)).CombinedOutput()
+		if strings.Contains(string(out), `"vectors"`) != hasModule {
+			t.Errorf("the key of a module must be reported: %s", out)
+		}
+		old.Do("DEL", "vectors")
+		compareAll(t, "the other keys", old.address, vega)
+	})
+}
+
+// Nodes of a cluster write the size of each slot.
+func TestFiles_OfClusterNodesAreRead(t *testing.T) {
+	eachServer(t, func(t *testing.T, program string) {
+		old := startOld(t, program, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+		old.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+		for strings.HasPrefix(old.Do("SET", "a", "1", "EX", "1000"), "-CLUSTERDOWN") {
+			time.Sleep(50 * time.Millisecond)
+		}
+		old.Do("RPUSH", "b", "1")
+		vega := vegadbtest.Start(t).Addr()
+		vegaClient(t, "load", "--addr", vega, save(t, old.Conn))
+		if n := compareAll(t, "a cluster's node", old.address, vega); n != 2 {
+			t.Errorf("%d keys", n)
+		}
+	})
+}

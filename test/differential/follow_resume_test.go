@@ -1,0 +1,61 @@
+//go:build redis
+
+package differential
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// The old server names the database of its commands only when it changes. A Follower that continues after another one must know it.
+func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
+	for _, program := range servers() {
+		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) {
+			port := freePort(t)
+			realredis.StartProgram(t, program, "--port", port, "--repl-diskless-sync-delay", "0")
+			source := redis.Server{Address: "127.0.0.1:" + port}
+			node := vegadbtest.Start(t)
+			target := redis.Server{Address: node.Addr()}
+			db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			old, vega := realredis.Dial(t, source.Address), realredis.Dial(t, target.Address)
+			old.Do("SELECT", "3")
+			vega.Do("SELECT", "3")
+			for _, value := range []string{"first", "second", "third"} {
+				f := follow.New(follow.Options{
+					Source: source, Target: target, Client: db, Tell: t.Logf,
+					Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry},
+				})
+				ctx, cancel := context.WithCancel(t.Context())
+				ended := make(chan error)
+				go func() { ended <- f.Run(ctx) }()
+				for f.Status().Phase != follow.Following {
+					time.Sleep(time.Millisecond)
+				}
+				time.Sleep(300 * time.Millisecond) // so that it is not a command of the gap
+				old.Do("SET", "k", value)
+				for end := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
+					if time.Now().After(end) {
+						t.Errorf("database 3 has %q, want %q", vega.Do("GET", "k"), value)
+						break
+					}
+				}
+				cancel()
+				<-ended
+			}
+		})
+	}
+}

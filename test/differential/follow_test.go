@@ -1,0 +1,108 @@
+//go:build redis
+
+package differential
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// servers are the programs of MIGRATE_SERVERS, separated by colons; without it, the test is left out.
+func servers() []string {
+	return strings.FieldsFunc(os.Getenv("MIGRATE_SERVERS"), func(r rune) bool { return r == ':' })
+}
+
+func TestFollower_HasWhatTheOldServerHas(t *testing.T) {
+	eachServer(t, followGenerated)
+}
+
+// followGenerated follows a server while it executes generated commands and connections break.
+func followGenerated(t *testing.T, program string) {
+	port := freePort(t)
+	realredis.StartProgram(t, program, "--port", port, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "yes")
+	source := redis.Server{Address: "127.0.0.1:" + port}
+	node := vegadbtest.Start(t)
+	target := redis.Server{Address: node.Addr()}
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+
+	g := readGrammar(t)
+	seed := *firstSeed
+	if seed == 0 {
+		seed = uint64(time.Now().UnixMilli())
+	}
+	t.Logf("seed %d", seed)
+	old, vega := realredis.Dial(t, source.Address), realredis.Dial(t, target.Address)
+	run := func(n int) {
+		for range n {
+			for _, s := range g.sequence(seed, *only) {
+				if serversAgree(s) {
+					old.Do(s.words()...)
+				}
+			}
+			seed++
+		}
+	}
+	run(100)
+	f := follow.New(follow.Options{
+		Source: source, Target: target, Client: db, Tell: t.Logf,
+		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry},
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		err := f.Run(ctx)
+		if ctx.Err() == nil {
+			t.Errorf("following has ended: %v", err)
+		}
+		ended <- err
+	}()
+	defer func() { cancel(); <-ended }()
+	for followed := false; !followed; followed = f.Status().Phase == follow.Following {
+		run(1)
+	}
+	old.Pipeline([][]string{{"XADD", "jobs", "1-1", "a", "b"}, {"XGROUP", "CREATE", "jobs", "g", "0"}, {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "jobs", ">"}})
+	compareAll(t, "a group that has read", source.Address, target.Address)
+	r := rand.New(rand.NewPCG(seed, 1))
+	for n := 0; n < *sequences; n += 50 {
+		run(50)
+		switch r.IntN(6) {
+		case 0:
+			old.Do("CLIENT", "KILL", "TYPE", "replica")
+		case 1:
+			vega.Do("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
+		}
+		compareAll(t, "before seed "+strconv.FormatUint(seed, 10), source.Address, target.Address)
+		if t.Failed() {
+			t.Logf("%+v", f.Status())
+			t.FailNow()
+		}
+	}
+	t.Logf("%+v", f.Status())
+}
+
+func freePort(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	return port
+}

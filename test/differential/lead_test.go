@@ -1,0 +1,87 @@
+//go:build redis
+
+package differential
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/lead"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// TestLead_RealReplicasFollowVegaDB lets an old server follow VegaDB (REPLICAOF) while VegaDB executes generated commands, and compares both.
+func TestLead_RealReplicasFollowVegaDB(t *testing.T) {
+	eachServer(t, leadGenerated)
+}
+
+func leadGenerated(t *testing.T, program string) {
+	port := freePort(t)
+	realredis.StartProgram(t, program, "--port", port)
+	replica := redis.Server{Address: "127.0.0.1:" + port}
+	node := vegadbtest.Start(t)
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		ended <- lead.Serve(ctx, l, lead.Options{Client: db, Functions: (&redis.Server{Address: node.Addr()}).DumpFunctions, Tell: t.Logf})
+	}()
+	defer func() { cancel(); <-ended }()
+
+	g, seed := readGrammar(t), *firstSeed
+	if seed == 0 {
+		seed = uint64(time.Now().UnixMilli())
+	}
+	t.Logf("seed %d", seed)
+	vega, old := realredis.Dial(t, node.Addr()), realredis.Dial(t, replica.Address)
+	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
+		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
+	}
+	// After these commands everything is sent anew, which would hide wrong changes.
+	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return strings.HasPrefix(f.name, "FLUSH") || f.name == "SWAPDB" })
+	run := func(n int) {
+		for range n {
+			for _, s := range g.sequence(seed, *only) {
+				vega.Do(s.words()...)
+			}
+			seed++
+		}
+	}
+	run(50)
+	vega.Do("FUNCTION", "LOAD", "#!lua name=led\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
+	_, from, _ := net.SplitHostPort(l.Addr().String())
+	if reply := old.Do("REPLICAOF", "127.0.0.1", from); reply != "+OK\r\n" {
+		t.Fatal(reply)
+	}
+	for begin := time.Now(); !strings.Contains(old.Do("INFO", "replication"), "master_link_status:up"); run(1) {
+		if time.Since(begin) > time.Minute {
+			t.Fatal("the replica gets no data")
+		}
+	}
+	if reply := old.Do("FCALL_RO", "seven", "0"); reply != ":7\r\n" {
+		t.Errorf("the function of VegaDB: %s", reply)
+	}
+	for n := 0; n < *sequences; n += 50 {
+		run(50)
+		compareAll(t, "before seed "+strconv.FormatUint(seed, 10), node.Addr(), replica.Address)
+		if t.Failed() {
+			t.FailNow()
+		}
+	}
+}

@@ -1,0 +1,111 @@
+//go:build redis
+
+package differential
+
+import (
+	_ "embed"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+var (
+	moveKeys = flag.Int("keys", 20_000, "number of keys that move from each old server to VegaDB and back")
+	moveFrom = flag.String("from", "", "address of a running server whose data moves, instead of generated keys; its program must be the only one in MIGRATE_SERVERS")
+
+	//go:embed testdata/fill.lua
+	fillScript string
+)
+
+func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
+
+// TestMove_EveryKeyMovesInAndOut moves keys of all types by files: from an old server to VegaDB (--import), and from there to a new server of the old
+// kind. Then it compares all keys of the first server and of the last one.
+func TestMove_EveryKeyMovesInAndOut(t *testing.T) {
+	eachServer(t, moveAll)
+}
+
+func moveAll(t *testing.T, program string) {
+	began := time.Now()
+	done := func(what string, args ...any) {
+		t.Logf("%6.1f s  %s", time.Since(began).Seconds(), fmt.Sprintf(what, args...))
+		began = time.Now()
+	}
+	from := *moveFrom
+	if from == "" {
+		from = "127.0.0.1:" + freePort(t)
+		_, port, _ := strings.Cut(from, ":")
+		realredis.StartProgram(t, program, "--port", port)
+		const step = 5000 // short enough for the longest wait for a reply
+		for old, n := realredis.Dial(t, from), 0; n < *moveKeys; n += step {
+			if reply := old.Do("EVAL", fillScript, "0", strconv.Itoa(n), strconv.Itoa(min(n+step, *moveKeys)-1)); reply != "$-1\r\n" {
+				t.Fatal(reply)
+			}
+		}
+		done("%d keys created", *moveKeys)
+	}
+	old := realredis.Dial(t, from)
+	file := save(t, old)
+	done("saved to a file")
+
+	data := filepath.Join(t.TempDir(), "data")
+	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Import = false, data, file })
+	if *moveFrom == "" { // the disk need not hold everything three times
+		free(t, file)
+	}
+	size := old.Do("DBSIZE")
+	if got := realredis.Dial(t, node.Addr()).Do("DBSIZE"); got != size {
+		t.Errorf("VegaDB has %s keys, want %s", strings.TrimSpace(got), strings.TrimSpace(size))
+	}
+	done("VegaDB started on it")
+
+	dir := dumpFor(t, program, node.Addr())
+	done("dumped by VegaDB")
+	if err := node.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	free(t, data)
+
+	back := startOld(t, program, dir)
+	loaded := back.Do("DBSIZE")
+	done("loaded by a new server")
+
+	done("%d keys compared", compareAll(t, "there and back", from, back.address))
+	if loaded != size {
+		t.Errorf("the new server has %s keys, want %s", strings.TrimSpace(loaded), strings.TrimSpace(size))
+	}
+}
+
+// free deletes a file or directory that is not needed any more.
+func free(t *testing.T, path string) {
+	if err := os.RemoveAll(path); err != nil {
+		t.Error(err)
+	}
+}
+
+// save lets a server write a snapshot and returns its path.
+func save(t *testing.T, server *realredis.Conn) string {
+	if reply := server.Do("BGSAVE"); !strings.HasPrefix(reply, "+") {
+		t.Fatal(reply)
+	}
+	info := ""
+	for !strings.Contains(info, "rdb_bgsave_in_progress:0") {
+		time.Sleep(100 * time.Millisecond)
+		info = server.Do("INFO", "persistence")
+	}
+	if !strings.Contains(info, "rdb_last_bgsave_status:ok") {
+		t.Fatalf("the server could not save: is the disk full? %s", info)
+	}
+	setting := func(name string) string { return strings.Split(server.Do("CONFIG", "GET", name), "\r\n")[4] }
+	return filepath.Join(setting("dir"), setting("dbfilename"))
+}

@@ -1,0 +1,264 @@
+//go:build redis
+
+package differential
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/tools/authority"
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// oldWorld is an old server or cluster, as its clients reach it.
+type oldWorld struct {
+	URL     string `json:"url"`
+	CA      string `json:"ca,omitempty"` // PEM files
+	Cert    string `json:"cert,omitempty"`
+	Key     string `json:"key,omitempty"`
+	Cluster bool   `json:"cluster"`
+
+	follow []string // arguments of vega-client follow
+}
+
+// rights are those that docs/migrate.md names for the user of follow.
+const rights = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
+
+// oldWorlds start the old servers that a migration must cope with.
+var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
+	"plain": func(t *testing.T, program string) oldWorld {
+		port := freePort(t)
+		realredis.StartProgram(t, program, "--port", port)
+		return followed(oldWorld{URL: "redis://127.0.0.1:" + port})
+	},
+	"password": func(t *testing.T, program string) oldWorld {
+		port := freePort(t)
+		realredis.StartProgram(t, program, "--port", port, "--requirepass", "secret")
+		return followed(oldWorld{URL: "redis://:secret@127.0.0.1:" + port})
+	},
+	"user": func(t *testing.T, program string) oldWorld {
+		port := freePort(t)
+		users := "--user mover on >moves ~* " + rights + " --user app on >writes ~* +@all --user default off"
+		realredis.StartProgram(t, program, append([]string{"--port", port}, strings.Fields(users)...)...)
+		return oldWorld{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
+	},
+	"tls": func(t *testing.T, program string) oldWorld {
+		port, dir := freePort(t), t.TempDir()
+		a, err := authority.Open(dir, time.Now())
+		if err == nil {
+			err = a.Node("old", nil)
+		}
+		if err == nil {
+			err = a.Client("mover")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := oldWorld{URL: "rediss://127.0.0.1:" + port, CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "clients/mover.crt"), Key: filepath.Join(dir, "clients/mover.key")}
+		realredis.StartProgram(t, program, "--tls-port", port, "--tls-cert-file", filepath.Join(dir, "old/server.crt"), "--tls-key-file", filepath.Join(dir, "old/server.key"),
+			"--tls-ca-cert-file", w.CA, "--tls-auth-clients", "yes")
+		w.follow = []string{w.URL, "--source-ca", w.CA, "--source-cert", w.Cert, "--source-key", w.Key}
+		return w
+	},
+	"cluster": func(t *testing.T, program string) oldWorld {
+		const primaries = 3
+		var ports [primaries]string
+		var nodes [primaries]*realredis.Conn
+		for i := range ports {
+			ports[i] = freePort(t)
+			realredis.StartProgram(t, program, "--port", ports[i], "--cluster-port", freePort(t), "--cluster-enabled", "yes", "--save", "")
+			nodes[i] = realredis.Dial(t, "127.0.0.1:"+ports[i])
+			nodes[i].Do("CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*16384/primaries), fmt.Sprint((i+1)*16384/primaries-1))
+			nodes[i].Do("CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
+		}
+		for i := range ports[1:] {
+			info := nodes[i+1].Do("CLUSTER", "NODES")
+			_, bus, _ := strings.Cut(info, "@")
+			bus, _, _ = strings.Cut(bus, " ")
+			bus, _, _ = strings.Cut(bus, ",")
+			if reply := nodes[0].Do("CLUSTER", "MEET", "127.0.0.1", ports[i+1], bus); !strings.HasPrefix(reply, "+OK") {
+				t.Fatal(reply)
+			}
+		}
+		for _, n := range nodes {
+			for info := ""; !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, fmt.Sprint("cluster_known_nodes:", primaries)); time.Sleep(50 * time.Millisecond) {
+				info = n.Do("CLUSTER", "INFO")
+			}
+		}
+		return followed(oldWorld{URL: "redis://127.0.0.1:" + ports[0], Cluster: true})
+	},
+}
+
+// followed sets that vega-client uses the same URL as the applications.
+func followed(w oldWorld) oldWorld {
+	w.follow = []string{w.URL}
+	return w
+}
+
+// client connects with go-redis, as an application does.
+func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
+	o, err := goredis.ParseURL(w.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.MaxRetries = -1
+	if w.CA != "" {
+		ca, err := os.ReadFile(w.CA)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pair, err := tls.LoadX509KeyPair(w.Cert, w.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.TLSConfig.RootCAs, o.TLSConfig.Certificates = x509.NewCertPool(), []tls.Certificate{pair}
+		o.TLSConfig.RootCAs.AppendCertsFromPEM(ca)
+	}
+	if w.Cluster {
+		return goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: []string{o.Addr}})
+	}
+	return goredis.NewClient(o)
+}
+
+// TestSwitch_UnderLoadLosesNoWrite moves from an old server to VegaDB with vega-client follow and --switch, while programs with go-redis and ioredis
+// increment counters all the time. Afterwards the counters must have the sum of all acknowledged increments, and no program may have waited for a second.
+func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
+	for _, program := range servers() {
+		for name, start := range oldWorlds {
+			t.Run(filepath.Base(filepath.Dir(filepath.Dir(program)))+"/"+name, func(t *testing.T) { switchUnderLoad(t, start(t, program)) })
+		}
+	}
+}
+
+// written is what a program reports at the end.
+type written struct {
+	Written int64 `json:"written"`
+	Gap     int64 `json:"gap"` // time between the last acknowledged write before the first at the new server, and that one, ms
+	Moved   bool  `json:"moved"`
+}
+
+func switchUnderLoad(t *testing.T, old oldWorld) {
+	ctx := t.Context()
+	node := vegadbtest.Start(t)
+	vega := goredis.NewClient(&goredis.Options{Addr: node.Addr(), MaxRetries: -1})
+	defer vega.Close()
+
+	js := exec.CommandContext(ctx, "node", "testdata/writer.cjs", marshal(t, old), "redis://"+node.Addr(), "ioredis")
+	js.Env = append(os.Environ(), "NODE_PATH="+os.Getenv("MIGRATE_NODE_MODULES"))
+	var out, errs bytes.Buffer
+	js.Stdout, js.Stderr = &out, &errs
+	until, err := js.StdinPipe()
+	if err == nil {
+		err = js.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stop atomic.Bool
+	counted := make(chan written, 1)
+	go func() { counted <- increment(t, old.client(t), vega, &stop) }()
+
+	var following bytes.Buffer
+	follow := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--addr", node.Addr()}, old.follow...)...)
+	follow.Stdout, follow.Stderr = &following, &following
+	if err := follow.Start(); err != nil {
+		t.Fatal(err)
+	}
+	states := 1
+	if old.Cluster {
+		states = 3
+	}
+	for begin := time.Now(); len(vega.Keys(ctx, "vegadb:follow:*").Val()) < states; time.Sleep(50 * time.Millisecond) {
+		if time.Since(begin) > time.Minute {
+			t.Fatalf("nothing was copied: %s", following.String())
+		}
+	}
+	time.Sleep(2 * time.Second) // of writes that are followed
+	change, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s\n%s", err, change, following.String())
+	}
+	t.Logf("%s", strings.SplitN(string(change), "\n", 2)[0])
+	time.Sleep(time.Second) // of writes to VegaDB
+	stop.Store(true)
+	until.Close()
+	all := []written{<-counted, {}}
+	if err := js.Wait(); err != nil {
+		t.Fatalf("ioredis: %v: %s", err, errs.String())
+	}
+	if err := json.Unmarshal(out.Bytes(), &all[1]); err != nil {
+		t.Fatal(err)
+	}
+	for i, prefix := range []string{"go-redis", "ioredis"} {
+		sum := int64(0)
+		for _, key := range vega.Keys(ctx, prefix+":*").Val() {
+			n, err := vega.Get(ctx, key).Int64()
+			if err != nil {
+				t.Error(err)
+			}
+			sum += n
+		}
+		w := all[i]
+		t.Logf("%s: %d increments, the switch took %d ms", prefix, w.Written, w.Gap)
+		if sum != w.Written || !w.Moved || w.Gap >= 1000 {
+			t.Errorf("%s: VegaDB has %d increments, want %+v", prefix, sum, w)
+		}
+	}
+}
+
+func marshal(t *testing.T, v any) string {
+	b, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// increment increments counters with go-redis until stop: at the old server, and when that refuses writes, at the new one.
+func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Bool) (w written) {
+	defer old.Close()
+	var mu sync.Mutex // guards w, last and arrived
+	last, arrived := time.Now(), false
+	var all sync.WaitGroup
+	for loop := range 8 {
+		all.Go(func() {
+			client := old
+			for i := 0; !stop.Load(); i++ {
+				err := client.Incr(context.Background(), fmt.Sprintf("go-redis:%d:%d", loop, i%100)).Err()
+				mu.Lock()
+				switch {
+				case err == nil:
+					w.Written++
+					if client == next && !arrived {
+						arrived, w.Gap = true, time.Since(last).Milliseconds()
+					}
+					last = time.Now()
+				case client == old && strings.HasPrefix(err.Error(), "NOREPLICAS"):
+					client, w.Moved = next, true
+				default:
+					t.Errorf("go-redis: %v", err)
+					stop.Store(true)
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	all.Wait()
+	return w
+}

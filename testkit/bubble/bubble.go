@@ -1,0 +1,79 @@
+package bubble
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+const (
+	machine = "127.0.0.1"
+	// latency is that of one direction. It limits how many requests a client in a loop makes in a
+	// simulated second, and so the processor time of a test.
+	latency = time.Millisecond
+)
+
+// networks has the network of each running bubble, by the name of its test.
+var networks sync.Map
+
+// Test runs test in a new bubble with its own network.
+func Test(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		simulated := simnet.New(1)
+		simulated.SetPath(machine, machine, simnet.Path{Latency: latency})
+		process := simulated.Start(machine)
+		networks.Store(t.Name(), process)
+		t.Cleanup(func() {
+			process.Kill()
+			time.Sleep(time.Minute) // the clock stops with the test: let sleeping goroutines end
+			networks.Delete(t.Name())
+			simulated.Close()
+		})
+		test(t)
+	})
+}
+
+// Run runs test as a subtest in a new bubble.
+func Run(t *testing.T, name string, test func(t *testing.T)) {
+	t.Run(name, func(t *testing.T) { Test(t, test) })
+}
+
+// Step replaces t.Run inside a bubble, which allows no subtests. The test's log shows the name.
+func Step(t *testing.T, name string, step func(t *testing.T)) {
+	t.Helper()
+	t.Log("step:", name)
+	step(t)
+}
+
+// Network returns the network of the test's bubble, or else that of the operating system.
+func Network(t testing.TB) network.Network {
+	if simulated, ok := networks.Load(t.Name()); ok {
+		return simulated.(network.Network)
+	}
+	return network.OS()
+}
+
+// Dialer returns net.Dialer.DialContext for the test's network.
+func Dialer(t testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {
+	if simulated, ok := Network(t).(*simnet.Process); ok {
+		return simulated.DialContext
+	}
+	return new(net.Dialer).DialContext
+}
+
+// Dial connects to a TCP port of the test's network.
+func Dial(t testing.TB, address string) (net.Conn, error) {
+	return Dialer(t)(context.Background(), "tcp", address)
+}
+
+// Listen opens a TCP port on the test's network.
+func Listen(t testing.TB, address string) (net.Listener, error) {
+	return Network(t).Listen(address, net.KeepAliveConfig{})
+}

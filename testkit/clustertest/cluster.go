@@ -1,0 +1,286 @@
+//go:build unix
+
+package clustertest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/testkit/testports"
+)
+
+// Options configure a cluster. The zero values have defaults.
+type Options struct {
+	Nodes      int         // number at the start; default 1
+	Replicas   int         // replicas of each partition; default 3, or the number of nodes if it is smaller
+	Partitions int         // default 8
+	Fsync      string      // default always
+	Network    NetworkKind // default Direct
+	DiskBytes  int64       // size of a separate disk for each node; default: no separate disk
+	Faulty     bool        // build the servers with package faultfs, to inject faults into disks and clocks
+	Sessions   bool        // clients repeat writes with sessions; default: a lost reply means an unknown outcome
+	// LossyClients is about how long the connections of a workload's clients live before they break;
+	// default: no limit.
+	LossyClients time.Duration
+
+	// path of the nodes' program, for example of an older release; default: built from the present sources
+	Server string
+
+	Args   []string // additional flags for every node; the last of several equal flags counts
+	Prefix []string // a command that runs each server, such as strace with its flags
+	Dir    string   // where the cluster creates its directory; default: among the temporary files
+	// ServerDefaults leaves the sizes of files, and Replicas and Partitions unless they are set, to the servers.
+	ServerDefaults bool
+	Standalone     bool // the only node has no peer port
+}
+
+// readyWithin limits the start of a cluster, stopWithin its end. The machine may be busy.
+const (
+	readyWithin = 60 * time.Second
+	stopWithin  = 30 * time.Second
+)
+
+// Cluster is a group of server processes.
+type Cluster struct {
+	Network Network
+
+	options Options
+	dir     string
+	began   time.Time
+
+	mu     sync.Mutex
+	nodes  []*Node  // guarded by mu
+	events []string // guarded by mu
+}
+
+// Start is Open for a test. The cluster ends with the test.
+func Start(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	if o.Network == Namespaces {
+		need(t, "network namespaces", canUseNamespaces())
+	}
+	if o.DiskBytes > 0 {
+		need(t, "a file system for each node", canMount())
+	}
+	c, err := Open(t.Context(), o)
+	if err != nil {
+		t.Fatalf("clustertest: %v", err)
+	}
+	t.Cleanup(func() {
+		report := c.Report()
+		if err := c.Close(); err != nil {
+			t.Errorf("clustertest: %v", err)
+		}
+		if t.Failed() {
+			t.Log(report)
+		}
+	})
+	return c
+}
+
+// Open starts a cluster and waits until it has settled. The caller closes it.
+func Open(ctx context.Context, o Options) (*Cluster, error) {
+	c, err := newCluster(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Grow(ctx, max(o.Nodes, 1)); err != nil {
+		err = fmt.Errorf("%w\n%s", err, c.Report())
+		return nil, errors.Join(err, c.Close())
+	}
+	c.Event("the cluster is ready")
+	return c, nil
+}
+
+func newCluster(o Options) (c *Cluster, err error) {
+	if !o.ServerDefaults {
+		o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes), 1)
+		o.Partitions = cmp.Or(o.Partitions, 8)
+		// Small files, so that short tests include new segments and snapshots.
+		small := strings.Fields("--log-segment-bytes 4MiB --max-value-bytes 1MiB --snapshot-log-bytes 1MiB")
+		o.Args = append(small, o.Args...)
+	}
+	switch {
+	case o.Server != "":
+	case o.Faulty:
+		o.Server, err = builtFaulty()
+	default:
+		o.Server, err = builtServer()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c = &Cluster{options: o, began: time.Now()}
+	c.Network, err = newNetwork(o.Network)
+	if err != nil {
+		return nil, err
+	}
+	c.dir, err = os.MkdirTemp(o.Dir, "vegadb-") // a short name, because it contains sockets
+	return c, err
+}
+
+// Grow adds nodes until there are so many, and waits until the cluster has settled.
+func (c *Cluster) Grow(ctx context.Context, nodes int) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	for len(c.Nodes()) < nodes {
+		if _, err := c.Add(ctx); err != nil {
+			return err
+		}
+	}
+	if nodes == 1 {
+		return nil
+	}
+	return c.WaitSettled(ctx)
+}
+
+// Add starts one more node, which joins the cluster, and waits until it is ready.
+func (c *Cluster) Add(ctx context.Context) (*Node, error) {
+	n, err := c.newNode()
+	if err != nil {
+		return nil, err
+	}
+	c.Event("%s starts", n)
+	return n, n.Start(ctx)
+}
+
+func (c *Cluster) newNode() (*Node, error) {
+	n := &Node{Number: len(c.Nodes()) + 1, cluster: c, binary: c.options.Server}
+	n.dir = filepath.Join(c.dir, fmt.Sprintf("node-%d", n.Number))
+	if err := os.Mkdir(n.dir, 0o700); err != nil {
+		return nil, err
+	}
+	n.dataDir = filepath.Join(n.dir, "data")
+	if c.options.DiskBytes > 0 {
+		var err error
+		n.disk, err = newDisk(n.dir, c.options.DiskBytes)
+		if err != nil {
+			return nil, err
+		}
+		n.dataDir = filepath.Join(n.disk.dir, "data")
+	}
+	if err := c.Network.prepare(n.Number); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(c.address(n), c.command(n)); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes = append(c.nodes, n)
+	return n, nil
+}
+
+// address chooses the node's ports and flags.
+func (c *Cluster) address(n *Node) error {
+	first, release, err := testports.Claim(4)
+	if err != nil {
+		return err
+	}
+	n.releasePorts = release
+	at := func(i int) string { return net.JoinHostPort(c.Network.host(n.Number), strconv.Itoa(first+i)) }
+	n.Addr = at(0)
+	n.Admin = at(1)
+	n.Peer = at(2)
+	n.RedisCluster = at(3) // the default
+	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
+	if !slices.Contains(c.options.Args, "--in-memory") {
+		n.args = append(n.args, "--data-dir", n.dataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))
+	}
+	if c.options.Partitions > 0 {
+		n.args = append(n.args, "--partitions", strconv.Itoa(c.options.Partitions))
+	}
+	if !c.options.Standalone {
+		err = c.join(n)
+	}
+	n.args = append(n.args, c.options.Args...)
+	return err
+}
+
+// join adds the flags with which the nodes find each other.
+func (c *Cluster) join(n *Node) error {
+	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
+	if c.options.Network == Direct {
+		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
+	} else { // proxies read who calls; namespaces keep strangers out
+		n.args = append(n.args, "--allow-no-auth")
+	}
+	advertised, err := c.Network.advertise(n)
+	if err != nil {
+		return err
+	}
+	n.reached = n.Peer
+	if advertised != "" {
+		n.reached = advertised
+		n.args = append(n.args, "--advertise-peer-addr", advertised)
+	}
+	var seeds []string
+	for _, other := range c.Nodes() {
+		seeds = append(seeds, other.reached)
+	}
+	if len(seeds) > 0 {
+		n.args = append(n.args, "--join", strings.Join(seeds, ","))
+	}
+	return nil
+}
+
+// Nodes returns the nodes, in order of their numbers.
+func (c *Cluster) Nodes() []*Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.nodes)
+}
+
+// Node returns the node with a number; numbers start at 1.
+func (c *Cluster) Node(number int) *Node { return c.Nodes()[number-1] }
+
+// Event records an event, to help understand a failure.
+func (c *Cluster) Event(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...)))
+}
+
+// Close kills all nodes and deletes their files. A node that has ended without a request is an error.
+func (c *Cluster) Close() (err error) {
+	for _, n := range c.Nodes() {
+		if how, ended := n.endedByItself(); ended {
+			err = errors.Join(err, fmt.Errorf("%s has ended by itself: %s\n%s", n, how, n.Log(logLines)))
+		}
+		if n.disk != nil {
+			err = errors.Join(err, n.disk.thaw()) // a process on a frozen disk cannot be killed
+		}
+		n.Kill()
+		if n.commander != nil {
+			n.commander.Close() // an error would be about a socket that goes anyhow
+		}
+		if n.disk != nil {
+			err = errors.Join(err, n.disk.close())
+		}
+		defer n.releasePorts() // only when no node calls them any more
+	}
+	c.Network.close()
+	return errors.Join(err, os.RemoveAll(c.dir))
+}
+
+// Report returns the events with their times, and the end of each server's log. Call it before Close.
+func (c *Cluster) Report() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	text := "what happened:\n" + strings.Join(c.events, "\n")
+	for _, n := range c.nodes {
+		text += fmt.Sprintf("\nthe end of what %s has printed:\n%s", n, n.Log(logLines))
+	}
+	return text
+}

@@ -1,0 +1,106 @@
+//go:build unix
+
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/prakashpandey/vegadb/testkit/faultfs"
+)
+
+// command opens the socket through which a server of a cluster with Options.Faulty gets its orders.
+func (c *Cluster) command(n *Node) error {
+	if !c.options.Faulty {
+		return nil
+	}
+	n.socket = filepath.Join(n.dir, "orders")
+	var err error
+	n.commander, err = faultfs.Listen(n.socket)
+	return err
+}
+
+// errSound is the error of a node that was not built with package faultfs.
+var errSound = errors.New("its disk and its clock cannot fail: set Options.Faulty")
+
+// Order sets the faults of the node's disk and clock, and replaces all earlier orders. If no process runs,
+// they apply from the first moment of the next one.
+func (n *Node) Order(o faultfs.Orders) error {
+	if n.commander == nil {
+		return fmt.Errorf("%s: %w", n, errSound)
+	}
+	n.commander.Order(o)
+	return nil
+}
+
+// Report returns the effects of the orders so far.
+func (n *Node) Report() (faultfs.Report, error) {
+	if n.commander == nil {
+		return faultfs.Report{}, fmt.Errorf("%s: %w", n, errSound)
+	}
+	return n.commander.Report()
+}
+
+// CutPower kills the process and simulates a power cut in its data directory: synced data stays and, with
+// an rng, a random part of the unsynced data.
+func (n *Node) CutPower(rng *rand.Rand) error {
+	if n.commander == nil {
+		return fmt.Errorf("%s: %w", n, errSound)
+	}
+	n.Kill()
+	return faultfs.Cut(n.dataDir, rng)
+}
+
+// PowerCut simulates a power cut of a node.
+func PowerCut(pick Pick, down time.Duration) Fault {
+	return picked("power cut", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+		return n.cluster.cutPower(rng, n)
+	})
+}
+
+// PowerCutOfAll simulates a power cut of all nodes at once.
+func PowerCutOfAll(down time.Duration) Fault {
+	return Fault{
+		Name: "power cut of all",
+		For:  down,
+		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+			return c.cutPower(rng, c.running()...)
+		},
+	}
+}
+
+// cutPower simulates a power cut of several nodes at the same time. heal starts them again.
+func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
+	c.Event("power cut: %v", nodes)
+	for _, n := range nodes {
+		n.current(true).Signal(killed)
+	}
+	for _, n := range nodes {
+		err = errors.Join(err, n.CutPower(rng))
+	}
+	return func(ctx context.Context) error {
+		var err error
+		for _, n := range nodes { // a node becomes ready only when a majority is running
+			err = errors.Join(err, n.Launch())
+		}
+		for _, n := range nodes {
+			err = errors.Join(err, n.WaitReady(ctx))
+		}
+		return err
+	}, err
+}
+
+// ClockOff changes the wall clock of a node by a given time, and later back.
+func ClockOff(pick Pick, during, by time.Duration) Fault {
+	return onNode(fmt.Sprintf("clock off by %v", by), pick, during,
+		func(_ context.Context, n *Node) error { return n.Order(faultfs.Orders{ClockMs: by.Milliseconds()}) },
+		func(n *Node, _ context.Context) error { return n.Order(faultfs.Orders{}) })
+}
+
+// ForgetPower marks everything in the data directory as synced. The node must not be running.
+func (n *Node) ForgetPower() error { return os.RemoveAll(faultfs.ShadowDir(n.dataDir)) }

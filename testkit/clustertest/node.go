@@ -1,0 +1,272 @@
+//go:build unix
+
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb/testkit/faultfs"
+)
+
+// Node is one server of a cluster: a directory, addresses and, while it runs, a process.
+type Node struct {
+	Number int    // from 1
+	Addr   string // of the client port
+	Admin  string // of the admin port
+	Peer   string // of the peer port
+
+	RedisCluster string // of the Redis Cluster port
+
+	cluster *Cluster
+	binary  string // path of its program; changes only while the node is stopped
+	reached string // peer address that other nodes get
+	dir     string // directory of its log file and its disk
+	dataDir string
+	disk    *disk // nil: no separate disk
+	args    []string
+
+	releasePorts func()
+
+	commander *faultfs.Commander // nil: built without package faultfs
+	socket    string             // the commander's
+
+	mu      sync.Mutex
+	process *Program    // present or last process; nil: none so far. guarded by mu
+	asked   bool        // the process was asked to end. guarded by mu
+	served  atomic.Bool // it has been ready before
+	retired atomic.Bool // it was removed from the cluster and must not be started again
+}
+
+func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
+
+// ID returns the node's id, 32 hexadecimal digits, from its data directory.
+func (n *Node) ID() (string, error) {
+	const manifest = "VEGA"
+	text, err := os.ReadFile(filepath.Join(n.dataDir, manifest))
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(string(text)) {
+		if id, ok := strings.CutPrefix(strings.TrimSpace(line), "node "); ok {
+			return id, nil
+		}
+	}
+	return "", fmt.Errorf("%s: no node id in %s", n, manifest)
+}
+
+// Launch starts the server without waiting for it.
+func (n *Node) Launch() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process != nil && !n.process.Ended() {
+		return fmt.Errorf("%s runs already", n)
+	}
+	command := slices.Concat(n.cluster.Network.enter(n), n.cluster.options.Prefix, []string{n.binary}, n.args)
+	var env []string
+	if n.commander != nil {
+		env = []string{faultfs.Variable + "=" + n.socket}
+	}
+	p, err := startLogged(command, env, n.dir)
+	if err != nil {
+		return fmt.Errorf("%s: %w", n, err)
+	}
+	n.process, n.asked = p, false
+	return nil
+}
+
+// Start starts the server and waits until it is ready. It does nothing for a retired node.
+func (n *Node) Start(ctx context.Context) error {
+	if n.retired.Load() {
+		return nil
+	}
+	if err := n.Launch(); err != nil {
+		return err
+	}
+	return n.WaitReady(ctx)
+}
+
+// WaitReady waits until /readyz reports that the node is ready.
+func (n *Node) WaitReady(ctx context.Context) error {
+	err := Poll(ctx, func() error {
+		if n.retired.Load() {
+			return nil
+		}
+		if !n.Running() {
+			return Stop(fmt.Errorf("%s has ended:\n%s", n, n.Log(20)))
+		}
+		return n.ready(ctx)
+	})
+	if err != nil {
+		return fmt.Errorf("%s is not ready: %w", n, err)
+	}
+	n.served.Store(true)
+	return nil
+}
+
+func (n *Node) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, err := Fetch(ctx, n.Admin+"/readyz")
+	return err
+}
+
+// Fetch returns the page at an HTTP address such as "127.0.0.1:8343/metrics". A status other than 200 is an error.
+func Fetch(ctx context.Context, address string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Close = true // the server may be killed before the next request
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", address, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
+
+// current returns the process, or nil before the first start. If end is true, it marks the end of the
+// process as expected.
+func (n *Node) current(end bool) *Program {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.asked = n.asked || end
+	return n.process
+}
+
+// Running reports whether the process exists, paused or not.
+func (n *Node) Running() bool {
+	p := n.current(false)
+	return p != nil && !p.Ended()
+}
+
+// Kill ends the process with SIGKILL and waits for its end.
+func (n *Node) Kill() { n.current(true).kill() }
+
+// Retire kills the process of a node that was removed from the cluster.
+func (n *Node) Retire() {
+	n.retired.Store(true)
+	n.Kill()
+}
+
+// Wipe deletes the node's data directory. The node must not be running.
+func (n *Node) Wipe() error { return os.RemoveAll(n.dataDir) }
+
+// Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
+// an error.
+func (n *Node) Terminate(ctx context.Context) error {
+	p := n.current(true)
+	if err := n.signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		return fmt.Errorf("%s does not stop after SIGTERM: %w", n, context.Cause(ctx))
+	}
+	if p.err != nil {
+		return fmt.Errorf("%s: after SIGTERM: %w", n, p.err)
+	}
+	return nil
+}
+
+// Restart kills the process and starts a new one.
+func (n *Node) Restart(ctx context.Context) error {
+	n.Kill()
+	return n.Start(ctx)
+}
+
+// Pause stops the process (SIGSTOP). Resume continues it.
+func (n *Node) Pause() error { return n.signal(syscall.SIGSTOP) }
+
+// Resume ends a Pause.
+func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
+
+func (n *Node) signal(s syscall.Signal) error {
+	p := n.current(false)
+	if p == nil {
+		return fmt.Errorf("%s has not been started", n)
+	}
+	if err := p.Signal(s); err != nil {
+		return fmt.Errorf("%s: %s: %w", n, s, err)
+	}
+	return nil
+}
+
+// endedByItself reports whether the process has ended without a request, and how.
+func (n *Node) endedByItself() (string, bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil || n.asked || !n.process.Ended() {
+		return "", false
+	}
+	return fmt.Sprint(n.process.cmd.ProcessState), true
+}
+
+// ExpectEnd waits until the process ends without a request, for example because its disk fails.
+func (n *Node) ExpectEnd(ctx context.Context) error {
+	_, err := n.ExpectExit(ctx)
+	return err
+}
+
+// ExpectExit is ExpectEnd, and returns the exit code. -1 means that the process was killed by a signal.
+func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
+	p := n.current(true)
+	if p == nil {
+		return 0, fmt.Errorf("%s has not been started", n)
+	}
+	select {
+	case <-p.done:
+		return p.cmd.ProcessState.ExitCode(), nil
+	case <-ctx.Done():
+		return 0, fmt.Errorf("%s goes on: %w", n, context.Cause(ctx))
+	}
+}
+
+// Pid returns the process id of the present or last process.
+func (n *Node) Pid() int { return n.current(false).cmd.Process.Pid }
+
+// Log returns the last lines of the server's output, over all its runs.
+func (n *Node) Log(lines int) string { return tailLog(n.dir, lines) }
+
+// FillDisk uses all free space on the node's separate disk.
+func (n *Node) FillDisk() error { return n.onDisk((*disk).fill) }
+
+// FreeDisk frees the space that FillDisk has used.
+func (n *Node) FreeDisk() error { return n.onDisk((*disk).free) }
+
+// FreezeDisk makes all writes of the node wait until ThawDisk, or until the time is over. Meanwhile a
+// process that waits for the disk cannot be killed.
+func (n *Node) FreezeDisk(most time.Duration) error {
+	return n.onDisk(func(d *disk) error { return d.freeze(most) })
+}
+
+// ThawDisk ends a FreezeDisk.
+func (n *Node) ThawDisk() error { return n.onDisk((*disk).thaw) }
+
+func (n *Node) onDisk(do func(*disk) error) error {
+	if n.disk == nil {
+		return fmt.Errorf("%s has no disk of its own: set Options.DiskBytes", n)
+	}
+	if err := do(n.disk); err != nil {
+		return fmt.Errorf("%s: its disk: %w", n, err)
+	}
+	return nil
+}
+
+// DataDir returns the node's data directory.
+func (n *Node) DataDir() string { return n.dataDir }
