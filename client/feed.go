@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -32,7 +32,7 @@ func (c *Command) Name() string { return string(c.Args[0]) }
 // Feed delivers all changes of a cluster, in all databases. It is not safe for concurrent use.
 type Feed struct {
 	source *History
-	merger *history.Merger
+	merger *changelog.Merger
 }
 
 // Feed begins a change feed:
@@ -53,12 +53,12 @@ type Feed struct {
 // DUMP on all keys.
 func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	source := &History{Client: c, Flags: wire.HistoryCommands, Wait: watchWait}
-	begin := func() (history.Position, error) { return source.Newest(ctx) }
+	begin := func() (changelog.Position, error) { return source.Newest(ctx) }
 	for _, o := range opts {
 		if o.kind != optAfter {
 			return nil, historyError(wire.InvalidArgument, "option "+o.kind.String()+" does not apply here")
 		}
-		begin = func() (history.Position, error) {
+		begin = func() (changelog.Position, error) {
 			position, err := source.ParsePosition(o.text)
 			if err == nil {
 				_, err = source.EndsAfter(ctx, position)
@@ -70,10 +70,10 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Feed{source, history.NewMerger(position)}, nil
+	return &Feed{source, changelog.NewMerger(position)}, nil
 }
 
-// errBreak ends a history.Follow.
+// errBreak ends a changelog.Follow.
 var errBreak = errors.New("the loop has ended")
 
 // Transactions returns the transactions as they are committed, in a serial order. The writes of one key are in
@@ -83,7 +83,7 @@ var errBreak = errors.New("the loop has ended")
 // transaction. While no server answers, Transactions keeps trying.
 func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
-		err := history.Follow(ctx, f.source, f.merger, func(t *history.Transaction) error {
+		err := changelog.Follow(ctx, f.source, f.merger, func(t *changelog.Transaction) error {
 			commands, err := t.Commands()
 			if err == nil && len(commands) > 0 && !yield(transactionOf(t.Time(), commands), nil) {
 				return errBreak
@@ -93,7 +93,7 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 		if err == ctx.Err() {
 			err = &Error{Op: wire.OpHistory.Name(), Status: statusCanceled, Cause: err}
 		}
-		if _, forked := errors.AsType[*history.TimelineError](err); forked {
+		if _, forked := errors.AsType[*changelog.TimelineError](err); forked {
 			err = positionError(err)
 		}
 		if err != errBreak {
@@ -102,7 +102,7 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 	}
 }
 
-func transactionOf(at int64, commands []history.Command) Transaction {
+func transactionOf(at int64, commands []changelog.Command) Transaction {
 	t := Transaction{Time: time.UnixMilli(at), Commands: make([]Command, len(commands))}
 	for i, c := range commands {
 		t.Commands[i] = Command{Database: c.Database, Args: c.Args, Time: time.UnixMilli(c.Time)}

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // gapWait is how long a History waits for a node that does not answer, and may have the missing records.
 const gapWait = 20 * time.Second
 
-// History reads the records of committed changes from a cluster. It is a history.Source for the programs of
+// History reads the records of committed changes from a cluster. It is a changelog.Source for the programs of
 // this module, because its types are internal. Other programs use Feed. Its methods are safe for concurrent
 // use. While no server answers, they keep trying until their context ends.
 type History struct {
@@ -33,15 +33,15 @@ type History struct {
 }
 
 // FormatPosition returns a position as text, with the cluster that has answered so far.
-func (h *History) FormatPosition(p history.Position) string {
+func (h *History) FormatPosition(p changelog.Position) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return p.Text(h.cluster)
 }
 
 // ParsePosition reads a result of FormatPosition. From now on, h refuses the replies of other clusters.
-func (h *History) ParsePosition(text string) (history.Position, error) {
-	cluster, p, err := history.ParsePosition(text)
+func (h *History) ParsePosition(text string) (changelog.Position, error) {
+	cluster, p, err := changelog.ParsePosition(text)
 	if err != nil {
 		return nil, historyError(wire.InvalidArgument, err.Error())
 	}
@@ -63,12 +63,12 @@ func (h *History) expect(cluster string) error {
 	return nil
 }
 
-// Read implements history.Source. A gap is also ErrCompacted.
-func (h *History) Read(ctx context.Context, partition int, after uint64) (page history.Page, err error) {
+// Read implements changelog.Source. A gap is also ErrCompacted.
+func (h *History) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.Wait.Milliseconds()), After: after}
 	encoded, err := h.fetch(ctx, h.Flags, body)
 	if err == nil {
-		page, err = history.DecodePage(encoded)
+		page, err = changelog.DecodePage(encoded)
 	}
 	// Only the leader surely knows the timelines. They also tell a fork from a gap.
 	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
@@ -81,11 +81,11 @@ func (h *History) Read(ctx context.Context, partition int, after uint64) (page h
 
 // Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
 // the call. Together they may lie between the parts of a later one: see Newest.
-func (h *History) Ends(ctx context.Context) (history.Position, error) { return h.EndsAfter(ctx, nil) }
+func (h *History) Ends(ctx context.Context) (changelog.Position, error) { return h.EndsAfter(ctx, nil) }
 
 // EndsAfter is Ends with an error unless the cluster can continue after a position, which may be nil. A reader
 // calls it before it takes anything: one partition may have new writes while another one has lost old ones.
-func (h *History) EndsAfter(ctx context.Context, from history.Position) (history.Position, error) {
+func (h *History) EndsAfter(ctx context.Context, from changelog.Position) (changelog.Position, error) {
 	t, err := h.Client.Topology(ctx)
 	for from != nil && isTransient(err) && timeutil.Sleep(ctx, watchRetryPause) { // a reader waits for its cluster
 		t, err = h.Client.Topology(ctx)
@@ -97,7 +97,7 @@ func (h *History) EndsAfter(ctx context.Context, from history.Position) (history
 	for number := range t.Partitions {
 		wanted = append(wanted, number)
 	}
-	var all []history.End
+	var all []changelog.End
 	for len(wanted) > 0 {
 		ends, err := h.endsOf(ctx, wanted)
 		if err != nil {
@@ -113,11 +113,11 @@ func (h *History) EndsAfter(ctx context.Context, from history.Position) (history
 			}
 		}
 	}
-	var newest history.Position
+	var newest changelog.Position
 	for _, end := range all {
 		newest = append(newest, end.Cursor)
 	}
-	slices.SortFunc(newest, func(a, b history.Cursor) int { return a.Partition - b.Partition })
+	slices.SortFunc(newest, func(a, b changelog.Cursor) int { return a.Partition - b.Partition })
 	if from == nil {
 		return newest, nil
 	}
@@ -130,20 +130,20 @@ func (h *History) EndsAfter(ctx context.Context, from history.Position) (history
 // positionError returns the error for a position that the cluster cannot continue.
 func positionError(cause error) error {
 	status := wire.InvalidArgument
-	if _, forked := errors.AsType[*history.TimelineError](cause); forked {
+	if _, forked := errors.AsType[*changelog.TimelineError](cause); forked {
 		status = wire.OtherTimeline
 	}
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Cause: cause}
 }
 
-func (h *History) endsOf(ctx context.Context, partitions []int) ([]history.End, error) {
-	ends, errs := make([]history.End, len(partitions)), make([]error, len(partitions))
+func (h *History) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
+	ends, errs := make([]changelog.End, len(partitions)), make([]error, len(partitions))
 	var all sync.WaitGroup
 	for i, number := range partitions {
 		all.Go(func() {
 			encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
 			if err == nil {
-				ends[i], err = history.DecodeEnd(encoded)
+				ends[i], err = changelog.DecodeEnd(encoded)
 			}
 			errs[i] = err
 		})
@@ -152,12 +152,12 @@ func (h *History) endsOf(ctx context.Context, partitions []int) ([]history.End, 
 	return ends, cmp.Or(errs...)
 }
 
-// errReached ends a history.Follow.
+// errReached ends a changelog.Follow.
 var errReached = errors.New("the position is reached")
 
 // Newest returns a position between two transactions. It is after all writes that were acknowledged before the
 // call, and before all that begin after it.
-func (h *History) Newest(ctx context.Context) (history.Position, error) {
+func (h *History) Newest(ctx context.Context) (changelog.Position, error) {
 	first, err := h.Ends(ctx)
 	if err != nil {
 		return nil, err
@@ -167,9 +167,9 @@ func (h *History) Newest(ctx context.Context) (history.Position, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := history.NewMerger(first)
-	skip := func(*history.Transaction) error { return nil }
-	err = history.Follow(ctx, h, m, skip, func() error {
+	m := changelog.NewMerger(first)
+	skip := func(*changelog.Transaction) error { return nil }
+	err = changelog.Follow(ctx, h, m, skip, func() error {
 		if m.Reached(second) {
 			return errReached
 		}
@@ -192,7 +192,7 @@ func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody)
 		if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
 			return nil, historyError(wire.ProtocolError, "the reply is damaged")
 		}
-		if err := h.expect(hex.EncodeToString(piece.Cluster[:history.ClusterDigits/2])); err != nil {
+		if err := h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2])); err != nil {
 			return nil, err
 		}
 		if all == nil {
@@ -225,7 +225,7 @@ func (h *History) ask(ctx context.Context, flags uint8, body wire.HistoryBody) (
 			}
 			known := h.KnownGap != nil && h.KnownGap(int(body.Partition), body.After)
 			if allAnswered || known || time.Since(missingSince) > gapWait {
-				refusal.Cause = &history.GapError{Partition: int(body.Partition), After: body.After}
+				refusal.Cause = &changelog.GapError{Partition: int(body.Partition), After: body.After}
 				return nil, refusal
 			}
 		case !isTransient(err):

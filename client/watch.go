@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -71,8 +71,8 @@ type Watcher struct {
 
 type watchedPartition struct {
 	number   int
-	at       wire.Place       // after the last change that Changes has returned
-	timeline history.Timeline // of the last reply; 0: not known
+	at       wire.Place         // after the last change that Changes has returned
+	timeline changelog.Timeline // of the last reply; 0: not known
 }
 
 const (
@@ -156,7 +156,7 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	}
 	p.at = wire.Place{Index: reply.Version + 1}
 	if w.request(ctx, *p, 0, 0, &reply) == nil { // Changes meets an error that lasts
-		p.timeline = history.Timeline(reply.Version)
+		p.timeline = changelog.Timeline(reply.Version)
 	}
 	return nil
 }
@@ -199,7 +199,7 @@ func (w *Watcher) request(
 type watchPage struct {
 	part     int // index in Watcher.parts
 	next     wire.Place
-	timeline history.Timeline
+	timeline changelog.Timeline
 	changes  []byte
 	err      error
 }
@@ -245,7 +245,7 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 			continue
 		}
 		if page.err == nil {
-			page.timeline = history.Timeline(reply.Version)
+			page.timeline = changelog.Timeline(reply.Version)
 			page.next, page.changes, page.err = wire.DecodeWatchReply(reply.Body)
 		}
 		select {

@@ -215,7 +215,7 @@ func (o *op) swapped() (a, b int) { return int(o.flags & 0xf), int(o.flags >> 4)
 // time, so that the sweeper can remove expired entries.
 func AppendClock(dst []byte) []byte { return append(dst, opClock, 0) }
 
-// AppendTimeline appends an op that changes no data, and begins a history.Timeline. It must be the only op of
+// AppendTimeline appends an op that changes no data, and begins a changelog.Timeline. It must be the only op of
 // an entry without a session.
 func AppendTimeline(dst []byte, timeline uint32) []byte {
 	return appendNumber(append(dst, opTimeline, 0), int64(timeline))

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -59,7 +59,7 @@ type feedReader struct {
 	key       string
 	prefix    bool
 	from      wire.Place
-	timeline  history.Timeline   // of from, and then that of the reply
+	timeline  changelog.Timeline // of from, and then that of the reply
 	offset    wire.VersionOffset // the places of clients have it, like versions
 }
 
@@ -71,7 +71,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		return false, err
 	}
 	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
-	f.timeline = history.Timeline(body.Timeline)
+	f.timeline = changelog.Timeline(body.Timeline)
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
 		f.prefix = true
 		f.partition, err = e.numbered(body.Partition, r.Clustered)
@@ -219,7 +219,7 @@ func (f *feedReader) changes() (node.Changes, error) {
 
 // checkTimeline returns an error if the place is from another log.
 func (f *feedReader) checkTimeline() error {
-	seen := history.Cursor{Partition: f.partition.Number, Index: f.from.Index, Timeline: f.timeline}
+	seen := changelog.Cursor{Partition: f.partition.Number, Index: f.from.Index, Timeline: f.timeline}
 	if f.from.Seen == 0 {
 		seen.Index--
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -59,7 +59,7 @@ func (c *Conn) readHistory(r *request.Request) (pending bool, err error) {
 func (h *historyReader) reply() ([]byte, error) {
 	e := h.engine
 	piece, err := h.piece()
-	if gap, ok := errors.AsType[*history.GapError](err); ok {
+	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		err = wire.NewError(wire.Compacted, gap.Error())
 	}
 	if err != nil {
@@ -109,9 +109,9 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 		return end.Append(nil), err
 	}
 	page, err := h.page()
-	first := slices.IndexFunc(page.Records, func(r history.Record) bool { return len(r.Ops) > 0 })
+	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 })
 	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.engine.Node.TooOld(page.Records[first].Time) {
-		err = &history.GapError{Partition: h.partition.Number, After: h.After}
+		err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
 	}
 	if err == nil && h.flags&wire.HistoryEvents != 0 {
 		h.onlyEvents(&page)
@@ -136,15 +136,15 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 }
 
 // page returns the records after the index. If there are none, it waits for the first one.
-func (h *historyReader) page() (history.Page, error) {
+func (h *historyReader) page() (changelog.Page, error) {
 	track, end, err := h.partition.History()
 	if err != nil {
-		return history.Page{}, err
+		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
 		page, _, err := h.partition.ReadHistory(h.After)
 		if err == nil && page.Last == h.After {
-			err = &history.GapError{Partition: h.partition.Number, After: h.After}
+			err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
 		}
 		return page, err
 	}
@@ -152,7 +152,7 @@ func (h *historyReader) page() (history.Page, error) {
 		h.WaitMs = 0 // this replica lags, or the position is wrong
 	}
 	if err := h.await(track.Changed(h.After)); err != nil {
-		return history.Page{}, err
+		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
 		if page, _, err := h.partition.ReadHistory(h.After); err != nil || page.Last > h.After {
@@ -161,10 +161,10 @@ func (h *historyReader) page() (history.Page, error) {
 	}
 	complete, err := h.confirm()
 	if err != nil {
-		return history.Page{}, err
+		return changelog.Page{}, err
 	}
 	if _, end, _ = h.partition.History(); end.Index < h.After { // it has not failed above
-		return history.Page{}, errAhead
+		return changelog.Page{}, errAhead
 	}
 	page, atEnd, err := h.partition.ReadHistory(h.After)
 	if atEnd {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -20,10 +20,10 @@ const (
 // errNoBase is shared, so never change it.
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
 
-// inventory returns this node's history.Inventory as JSON.
+// inventory returns this node's changelog.Inventory as JSON.
 func (h *historyReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
-		hold := history.Hold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
+		hold := changelog.Hold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
 		h.engine.Node.HoldHistory(hold, h.WaitMs&wire.HoldBegin != 0)
 	}
 	all, err := h.engine.Node.HistoryInventory()
@@ -35,7 +35,7 @@ func (h *historyReader) inventory() ([]byte, error) {
 
 // basePiece returns a part of a base.
 func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
-	base := history.Base{Cursor: history.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
+	base := changelog.Base{Cursor: changelog.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
 	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase
@@ -44,7 +44,7 @@ func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
 }
 
 // onlyEvents removes all records but flushes and swaps from a page. It extends the page until it has one.
-func (h *historyReader) onlyEvents(page *history.Page) {
+func (h *historyReader) onlyEvents(page *changelog.Page) {
 	for left := eventPages; ; left-- {
 		page.KeepEvents()
 		if len(page.Records) > 0 || left == 0 {

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -110,7 +110,7 @@ func (n *Node) Led() (numbers []int) {
 func (n *Node) PartitionCount() int { return n.slots.Load().Len() }
 
 // Process returns the fields of archive.Process.
-func (n *Node) Process() (timeline history.Timeline, addr string, boots []uint64) {
+func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
 	c := n.cluster
 	boots = append(boots, c.boot)
 	for _, contact := range c.peers.heard.Range {
@@ -121,7 +121,7 @@ func (n *Node) Process() (timeline history.Timeline, addr string, boots []uint64
 
 // HistoryEnd returns the place that this node's replica has reached. confirmed is true if that includes each write
 // that was acknowledged before the call. It is false if the replica could not find that out before ctx ended.
-func (n *Node) HistoryEnd(ctx context.Context, partition int) (end history.End, confirmed bool, err error) {
+func (n *Node) HistoryEnd(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error) {
 	p := n.partitions[partition]
 	// A batch is acknowledged before it is applied.
 	confirmed = n.awaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
@@ -130,7 +130,7 @@ func (n *Node) HistoryEnd(ctx context.Context, partition int) (end history.End, 
 }
 
 // ReadHistory is Partition.ReadHistory. Call SyncHistory before the records leave the node.
-func (n *Node) ReadHistory(partition int, after uint64) (page history.Page, atEnd bool, err error) {
+func (n *Node) ReadHistory(partition int, after uint64) (page changelog.Page, atEnd bool, err error) {
 	return n.partitions[partition].ReadHistory(after)
 }
 
@@ -145,8 +145,8 @@ func (n *Node) SyncHistory(ctx context.Context, partition int) error {
 
 // OpenedBase is a verified snapshot, which the caller closes.
 type OpenedBase struct {
-	history.Base
-	Needs history.Position // see archive.Base
+	changelog.Base
+	Needs changelog.Position // see archive.Base
 	Info  snapshot.Info
 	File  snapshot.File
 }
@@ -181,23 +181,23 @@ func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b O
 
 // needsOf returns a place after all transactions of which a snapshot has a part. In a cluster, the group knows
 // its last batch with each partition. A single node applies all parts at once, so they are before its present indexes.
-func (n *Node) needsOf(m snapshot.Meta, g *replica.Group) (needs history.Position) {
+func (n *Node) needsOf(m snapshot.Meta, g *replica.Group) (needs changelog.Position) {
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
-		needs = append(needs, history.Cursor{Partition: other, Passed: history.BatchID(g.Shared()[other])})
+		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})
 	}
 	if m.Raft {
 		return needs
 	}
 	for _, p := range n.present() {
 		if groupID(p.Number) != m.Group {
-			needs = append(needs, history.Cursor{Partition: p.Number, Index: p.State().Index})
+			needs = append(needs, changelog.Cursor{Partition: p.Number, Index: p.State().Index})
 		}
 	}
 	return needs
 }
 
 // FlushRequests returns the last flushes and swaps that clients have asked this node for.
-func (n *Node) FlushRequests() []history.Request {
+func (n *Node) FlushRequests() []changelog.Request {
 	if r := n.recorder.Load(); r != nil {
 		return r.Requests()
 	}

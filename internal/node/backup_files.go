@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -36,7 +36,7 @@ type backupFile interface {
 type backupPart struct {
 	partition *Partition
 	meta      snapshot.Meta
-	timeline  history.Timeline // of meta.Index
+	timeline  changelog.Timeline // of meta.Index
 	image     partialImage
 	ctx       context.Context // ends with close
 	cancel    context.CancelFunc

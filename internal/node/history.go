@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -122,7 +122,7 @@ func join(parts []Part) {
 	first.members = first.members[:0]
 	for i := range parts {
 		p := parts[i].Partition
-		first.members = append(first.members, history.Member{Partition: p.Number, Index: p.rec.Index})
+		first.members = append(first.members, changelog.Member{Partition: p.Number, Index: p.rec.Index})
 	}
 	for i := range parts {
 		parts[i].Partition.joined = first.members
@@ -132,26 +132,26 @@ func join(parts []Part) {
 // History returns the history of this node's replica, also of one that was removed, and the place that the
 // replica has reached. Records may not be safe in the log yet: see Latest. It waits for an entry that is being
 // applied. The error is ErrNoHistory.
-func (p *Partition) History() (t *recorder.Track, end history.End, err error) {
+func (p *Partition) History() (t *recorder.Track, end changelog.End, err error) {
 	if t = p.track(); t == nil {
 		return nil, end, ErrNoHistory
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	end.Cursor = history.Cursor{
-		Partition: p.Number, Index: p.group.State().Index, Passed: history.BatchID(p.group.Passed()),
+	end.Cursor = changelog.Cursor{
+		Partition: p.Number, Index: p.group.State().Index, Passed: changelog.BatchID(p.group.Passed()),
 	}
 	end.Lineage = p.lineage()
 	end.Timeline = end.Lineage.At(end.Index)
 	for _, r := range p.group.SplitRecords() {
-		end.Children = append(end.Children, history.Cursor{Partition: r.Split.Into, Index: r.Index})
+		end.Children = append(end.Children, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
 	}
 	t.Reach(end.Index)
 	return t, end, nil
 }
 
-// Lineage returns the timelines of the log: see history.End.
-func (p *Partition) Lineage() history.Lineage {
+// Lineage returns the timelines of the log: see changelog.End.
+func (p *Partition) Lineage() changelog.Lineage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lineage()
@@ -159,16 +159,16 @@ func (p *Partition) Lineage() history.Lineage {
 
 // lineage returns the timelines of the log. On a restarted single node it includes the one that the next write
 // will begin, because a position beyond the end of the log is from another one. p.mu is held.
-func (p *Partition) lineage() history.Lineage {
+func (p *Partition) lineage() changelog.Lineage {
 	if p.mode.Load() != modeSolo || !p.solo.needsTimeline(p) {
 		return p.group.Lineage()
 	}
-	return p.group.Lineage().With(history.Branch{Timeline: p.solo.timeline, From: p.group.Last() + 1})
+	return p.group.Lineage().With(changelog.Branch{Timeline: p.solo.timeline, From: p.group.Last() + 1})
 }
 
 // ReadHistory is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
 // is missing. The page has a lineage, unless it ends after the replica's last entry.
-func (p *Partition) ReadHistory(after uint64) (page history.Page, atEnd bool, err error) {
+func (p *Partition) ReadHistory(after uint64) (page changelog.Page, atEnd bool, err error) {
 	track, _, err := p.History()
 	if err != nil {
 		return page, false, err
@@ -185,13 +185,13 @@ func (p *Partition) ReadHistory(after uint64) (page history.Page, atEnd bool, er
 		page.Last, atEnd = applied, true
 	}
 	if page.Last >= applied && len(page.Records) == 0 {
-		page.Passed = history.BatchID(g.Passed())
+		page.Passed = changelog.BatchID(g.Passed())
 	}
 	for _, split := range g.SplitRecords() {
 		if after < split.Index && split.Index <= page.Last &&
 			(len(page.Records) == 0 || split.Index < page.Records[0].Index) { // its file is gone
 			page.Last, atEnd = split.Index, false
-			page.Records = []history.Record{split}
+			page.Records = []changelog.Record{split}
 		}
 	}
 	if page.Last <= applied || page.Last == after {

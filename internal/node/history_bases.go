@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -17,7 +17,7 @@ import (
 // What a restore to an earlier moment needs of a node: see package undo.
 
 // describeBase is recorder.Options.Describe.
-func (n *Node) describeBase(m snapshot.Meta) (b history.Base, oldestCopy int64, err error) {
+func (n *Node) describeBase(m snapshot.Meta) (b changelog.Base, oldestCopy int64, err error) {
 	g, err := n.groupOf(m)
 	if err != nil {
 		return b, 0, err
@@ -34,10 +34,10 @@ func (n *Node) groupOf(m snapshot.Meta) (*replica.Group, error) {
 	return replica.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
 }
 
-func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) history.Base {
+func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) changelog.Base {
 	// Not m.Stamp: that stands still while a batch is pending, but writes to other keys go on.
-	b := history.Base{Time: g.Stamp(), Holder: n.Holder()}
-	b.Cursor = history.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: history.BatchID(g.Passed())}
+	b := changelog.Base{Time: g.Stamp(), Holder: n.Holder()}
+	b.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
 	b.Timeline = g.Lineage().At(m.Index)
 	for _, split := range g.Splits() {
 		b.Children = append(b.Children, split.Into)
@@ -45,14 +45,14 @@ func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) history.Base {
 	return b
 }
 
-// Holder returns history.Base.Holder. The files of two nodes differ, even at the same index.
+// Holder returns changelog.Base.Holder. The files of two nodes differ, even at the same index.
 func (n *Node) Holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
 
 // HistoryInventory returns what this node has for a restore, or ErrNoHistory.
-func (n *Node) HistoryInventory() (history.Inventory, error) {
+func (n *Node) HistoryInventory() (changelog.Inventory, error) {
 	r := n.recorder.Load()
 	if r == nil {
-		return history.Inventory{}, ErrNoHistory
+		return changelog.Inventory{}, ErrNoHistory
 	}
 	all := r.Inventory()
 	all.ClusterID, all.Roots = n.dir.Cluster.String(), n.dir.Partitions
@@ -61,7 +61,7 @@ func (n *Node) HistoryInventory() (history.Inventory, error) {
 }
 
 // HoldHistory is recorder.Recorder.Hold. It does nothing if the node records no history.
-func (n *Node) HoldHistory(h history.Hold, begin bool) {
+func (n *Node) HoldHistory(h changelog.Hold, begin bool) {
 	if r := n.recorder.Load(); r != nil {
 		r.Hold(h, begin)
 	}
@@ -69,7 +69,7 @@ func (n *Node) HoldHistory(h history.Hold, begin bool) {
 
 // ReadBase returns up to most bytes of a base from an offset, and its size. The error is os.ErrNotExist if
 // this node does not have it.
-func (n *Node) ReadBase(b history.Base, offset int64, most int) (data []byte, size int64, err error) {
+func (n *Node) ReadBase(b changelog.Base, offset int64, most int) (data []byte, size int64, err error) {
 	r := n.recorder.Load()
 	if r == nil || b.Holder != n.Holder() {
 		return nil, 0, os.ErrNotExist
@@ -81,7 +81,7 @@ func (n *Node) ReadBase(b history.Base, offset int64, most int) (data []byte, si
 
 // NoteFlush records the user and the client address of a flush or a swap. It does not block.
 func (n *Node) NoteFlush(command, user, client string) {
-	n.recorder.Load().NoteRequest(history.Request{Time: n.Now(), Command: command, User: user, Client: client})
+	n.recorder.Load().NoteRequest(changelog.Request{Time: n.Now(), Command: command, User: user, Client: client})
 }
 
 // historyStats returns nil if the node records none.
@@ -97,7 +97,7 @@ func (n *Node) historyStats() *stats.History {
 		if !n.Holds(p) {
 			continue
 		}
-		if span := newest[p.Number]; span.Since == history.NoBase {
+		if span := newest[p.Number]; span.Since == changelog.NoBase {
 			st.WithoutBase++
 		} else {
 			since = max(since, span.Since)
@@ -110,8 +110,8 @@ func (n *Node) historyStats() *stats.History {
 }
 
 // newestSpans returns the last span of each partition.
-func newestSpans(spans []history.Span) map[int]history.Span {
-	newest := map[int]history.Span{}
+func newestSpans(spans []changelog.Span) map[int]changelog.Span {
+	newest := map[int]changelog.Span{}
 	for _, span := range spans {
 		if span.Last >= newest[span.Partition].Last {
 			newest[span.Partition] = span
@@ -121,11 +121,11 @@ func newestSpans(spans []history.Span) map[int]history.Span {
 }
 
 // historyStatus returns nil if no node records.
-func historyStatus(partitions int, spans []history.Span, holds []history.Hold) *wire.HistoryStatus {
+func historyStatus(partitions int, spans []changelog.Span, holds []changelog.Hold) *wire.HistoryStatus {
 	if len(spans) == 0 {
 		return nil
 	}
-	since, lacking := history.Reach(partitions, spans)
+	since, lacking := changelog.Reach(partitions, spans)
 	s := &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
 	for _, h := range holds {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
@@ -169,7 +169,7 @@ func (s *snapshotter) wantsBase() bool {
 		}
 		if p := f.partitions[number]; p.mode.Load() != modeAbsent {
 			changed = changed || span.Last > p.snapshotIndex.Load()
-			lacks = lacks || span.Since == history.NoBase && span.Last > 0
+			lacks = lacks || span.Since == changelog.NoBase && span.Last > 0
 		}
 	}
 	if !changed || s.unchangedAt.IsZero() {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -108,8 +108,8 @@ type Node struct {
 	logger    *slog.Logger
 	nodeID    string
 	clusterID string
-	timeline  history.Timeline // of the entries that this process adds to a log
-	byDefault bool             // nobody has chosen the number of partitions
+	timeline  changelog.Timeline // of the entries that this process adds to a log
+	byDefault bool               // nobody has chosen the number of partitions
 	startedAt time.Time
 	now       monoclock.Clock
 
@@ -264,7 +264,7 @@ func (n *Node) chooseTimeline() error {
 	if _, err := io.ReadFull(n.opts.Rand, random[:]); err != nil {
 		return fmt.Errorf("choose a timeline: %w", err)
 	}
-	n.timeline = max(history.Timeline(le.Uint32(random[:])), history.FirstTimeline+1)
+	n.timeline = max(changelog.Timeline(le.Uint32(random[:])), changelog.FirstTimeline+1)
 	return nil
 }
 

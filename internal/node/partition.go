@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -73,8 +73,8 @@ type Partition struct {
 
 	recorder *recorder.Recorder             // set by Load; nil: the node keeps no history
 	history  atomic.Pointer[recorder.Track] // see track
-	joined   []history.Member               // guarded by mu; the parts of the next entry's write: see join
-	members  []history.Member               // guarded by mu; the memory for joined
+	joined   []changelog.Member             // guarded by mu; the parts of the next entry's write: see join
+	members  []changelog.Member             // guarded by mu; the memory for joined
 
 	// splitting is the number of splits whose keys the table still has. unsaved is the number of new
 	// partitions that need this partition's log, because they have no snapshot. See fork.go.

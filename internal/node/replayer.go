@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -29,7 +29,7 @@ type replayer struct {
 // replayRecord is a record with the parts of its write: see Partition.joined.
 type replayRecord struct {
 	wal.Record
-	joined []history.Member
+	joined []changelog.Member
 }
 
 // replayBatch is a series of records. Their payloads are copied into one buffer, because the log reuses its
@@ -81,9 +81,9 @@ func (r *replayer) add(rec *wal.Record) error {
 	}
 	parts := append(r.joined, *rec)
 	r.joined = nil
-	members := make([]history.Member, len(parts))
+	members := make([]changelog.Member, len(parts))
 	for i := range parts {
-		members[i] = history.Member{Partition: int(parts[i].Group) - 1, Index: parts[i].Index}
+		members[i] = changelog.Member{Partition: int(parts[i].Group) - 1, Index: parts[i].Index}
 	}
 	for i := range parts {
 		if err := r.pass(&parts[i], members); err != nil {
@@ -94,7 +94,7 @@ func (r *replayer) add(rec *wal.Record) error {
 }
 
 // apply adds a record to its group, with a function that may fetch sideloaded values.
-func (r *replayer) apply(rec *wal.Record, joined []history.Member, fetch func() error) error {
+func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func() error) error {
 	if rec.Group > 0 {
 		p := r.partitions[rec.Group-1]
 		p.joined = joined
@@ -106,7 +106,7 @@ func (r *replayer) apply(rec *wal.Record, joined []history.Member, fetch func() 
 // pass passes a record to the worker of its group. A large record is applied directly from the log's buffer,
 // after the worker has finished its other records. Copies of several large values per worker could need
 // more memory than the data itself.
-func (r *replayer) pass(rec *wal.Record, joined []history.Member) error {
+func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if failed := r.failed.Load(); failed != nil {
 		return *failed
 	}
@@ -148,7 +148,7 @@ func (r *replayer) pass(rec *wal.Record, joined []history.Member) error {
 
 // addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so
 // no worker applies it.
-func (r *replayer) addSideloads(rec *wal.Record, joined []history.Member, ops []command.Sideload) error {
+func (r *replayer) addSideloads(rec *wal.Record, joined []changelog.Member, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
 	return r.apply(rec, joined, func() error { return r.sideloads.Before(rec.Group, t, ops) })

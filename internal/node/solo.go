@@ -7,9 +7,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -22,7 +22,7 @@ type soloWriter struct {
 	fatal     func(doing string, err error)
 	// timeline is begun before the first write to each partition; 0: the directory is new. So a start alone
 	// writes nothing, and needs no space.
-	timeline history.Timeline
+	timeline changelog.Timeline
 }
 
 // needsTimeline reports whether the next entry of p must begin a timeline. The partition is locked.

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -34,8 +34,8 @@ type nodeReport struct {
 
 	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
 	Usage        *usageReport            `json:"usage,omitempty"`
-	History      []history.Span          `json:"history,omitempty"`
-	Holds        []history.Hold          `json:"holds,omitempty"`
+	History      []changelog.Span        `json:"history,omitempty"`
+	Holds        []changelog.Hold        `json:"holds,omitempty"`
 	Archive      *wire.ArchiveStatus     `json:"archive,omitempty"`
 }
 
@@ -226,8 +226,8 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], reports))
 	}
 	s.Transactions = mergeTransactions(view, reports)
-	var spans []history.Span
-	var holds []history.Hold
+	var spans []changelog.Span
+	var holds []changelog.Hold
 	for _, r := range reports {
 		spans = append(spans, r.History...)
 		holds = append(holds, r.Holds...)

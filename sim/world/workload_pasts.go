@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
@@ -59,7 +59,7 @@ func (l *pasts) checkPoint(past *undo.Past, target time.Time) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	state, err := checker.Restored(ctx, past, undo.At(target))
-	_, gap := errors.AsType[*history.GapError](err)
+	_, gap := errors.AsType[*changelog.GapError](err)
 	if (gap || errors.Is(err, client.ErrCompacted)) && w.mayLoseHistory() {
 		w.happened("undo: gaps")
 		return

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -25,7 +25,7 @@ import (
 type replay struct {
 	*user
 	source  *client.History
-	merger  *history.Merger
+	merger  *changelog.Merger
 	applier *redo.Applier
 	tables  map[int]*store.Table
 	lost    bool // no node has the next records
@@ -36,20 +36,20 @@ type replay struct {
 
 func newReplay(w *World) *replay {
 	l := &replay{user: w.newUser("replay", 1), applier: redo.NewApplier(types.Table()), tables: map[int]*store.Table{}}
-	var start history.Position
+	var start changelog.Position
 	for number := range w.cfg.Partitions {
-		start = append(start, history.Cursor{Partition: number})
+		start = append(start, changelog.Cursor{Partition: number})
 		l.tables[number] = store.New(store.Options{Stripes: 1})
 	}
 	l.source = &client.History{Client: l.client, Wait: time.Second}
-	l.merger = history.NewMerger(start)
+	l.merger = changelog.NewMerger(start)
 	return l
 }
 
 func (l *replay) run(context.Context) {
 	reading, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	go func() { l.lost = l.w.readerEnded(reading, history.Follow(reading, l.source, l.merger, l.apply, nil)) }()
+	go func() { l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil)) }()
 }
 
 // mayLoseHistory reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
@@ -73,7 +73,7 @@ func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 }
 
 // apply applies a transaction to the tables.
-func (l *replay) apply(t *history.Transaction) error {
+func (l *replay) apply(t *changelog.Transaction) error {
 	l.w.happened("feed: transactions")
 	for _, part := range t.Parts {
 		if err := l.applier.Apply(l.tables[part.Partition], part.Record); err != nil {
@@ -129,7 +129,7 @@ func keysOf(t *store.Table) (keys [][]byte) {
 	return keys
 }
 
-func (l *replay) split(parent *store.Table, split history.Split) {
+func (l *replay) split(parent *store.Table, split changelog.Split) {
 	child := store.New(store.Options{Stripes: 1})
 	l.tables[split.Into] = child
 	for _, key := range keysOf(parent) {

@@ -17,7 +17,7 @@ var mayImport = map[string]string{
 	"cmd/...":        "",
 	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
 	"cmd/router/...": "cmd/router/... cmd/internal/... app",
-	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax history tools/... types",
+	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax changelog tools/... types",
 
 	"cmd/vega-server": "cmd/server/...",
 	"cmd/vega-router": "cmd/router/...",
@@ -25,7 +25,7 @@ var mayImport = map[string]string{
 
 	".":          "app cluster/status node server/admin tools/backup",
 	"vegadbtest": ". node testkit/bubble",
-	"client/...": "client cluster/ring history retry",
+	"client/...": "client cluster/ring changelog retry",
 	"retry":      "",
 
 	// The assembly of a node.
@@ -55,7 +55,7 @@ var mayImport = map[string]string{
 	"auth/...": "command",
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
-		"history/... node/monoclock node request script storage/store storage/wal",
+		"changelog/... node/monoclock node request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -63,19 +63,19 @@ var mayImport = map[string]string{
 	"command/...": "command/... storage/store",
 
 	// Replication and storage.
-	"node":     "node/... cluster/... command history/... storage/...",
-	"node/...": "cluster/replica cluster/ring cluster/txn command history/... storage/...",
+	"node":     "node/... cluster/... command changelog/... storage/...",
+	"node/...": "cluster/replica cluster/ring cluster/txn command changelog/... storage/...",
 
 	"cluster/...":         "cluster/ring",
 	"cluster/coordinator": "cluster/exchange cluster/txn",
 	"cluster/nodeapi":     "cluster/ring storage/store",
 	"cluster/raftloop":    "cluster/replica cluster/ring cluster/txn command storage/wal",
 	"cluster/reconfig":    "cluster/meta cluster/replica cluster/ring",
-	"cluster/replica":     "cluster/ring cluster/txn command history node/monoclock storage/store storage/wal",
+	"cluster/replica":     "cluster/ring cluster/txn command changelog node/monoclock storage/store storage/wal",
 	"cluster/txn":         "cluster/exchange cluster/ring",
 
-	"history":      "",
-	"history/redo": "command history storage/store",
+	"changelog":      "",
+	"changelog/redo": "command changelog storage/store",
 
 	"storage/...":   "storage/store",
 	"protocol/glob": "protocol/resp",
@@ -83,7 +83,7 @@ var mayImport = map[string]string{
 	"base/...":      "base/database base/invariants base/mutant base/timeutil base/vfs",
 
 	// Tools work as clients, or on the files of a backup.
-	"tools/...": "tools/... client cluster/ring cluster/status command history/... storage/snapshot " +
+	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
 	"tools/redisconf": "auth types",
 
@@ -99,7 +99,7 @@ var mayImport = map[string]string{
 }
 
 // testedProduct is what the means of testing may import of the product.
-const testedProduct = ". app client cluster/... command/... history/... node/... storage/... tools/... types/... "
+const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... tools/... types/... "
 
 // belowSessions is what a session and the front ends of both protocols may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
@@ -114,11 +114,11 @@ const (
 // mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
 // They receive these through constructors and arguments. Test files are not checked.
 var mustNotImport = map[string]string{
-	"command types/... script/... cluster/replica":      sockets + diskFiles + randomness,
-	"protocol/resp protocol/wire":                       sockets + diskFiles + randomness,
-	"cluster/raftloop cluster/reconfig":                 sockets + diskFiles + randomness + "sync",
-	"cluster/relay":                                     sockets + diskFiles + randomness + "time sync",
-	"cluster/meta cluster/ring cluster/txn history/...": sockets + diskFiles + randomness + "time",
+	"command types/... script/... cluster/replica":        sockets + diskFiles + randomness,
+	"protocol/resp protocol/wire":                         sockets + diskFiles + randomness,
+	"cluster/raftloop cluster/reconfig":                   sockets + diskFiles + randomness + "sync",
+	"cluster/relay":                                       sockets + diskFiles + randomness + "time sync",
+	"cluster/meta cluster/ring cluster/txn changelog/...": sockets + diskFiles + randomness + "time",
 	"retry":                        sockets + diskFiles + randomness + "sync context",
 	"storage/snapshot storage/wal": sockets + "math/rand",
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
@@ -201,7 +201,7 @@ func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
 		after := s.backUp()
 		run(t, s.db, words("SET", "k", "new"))
 		s.expectInFeed(before, "[SET k new]")
-		cluster, whole, _ := history.ParsePosition(after)
+		cluster, whole, _ := changelog.ParsePosition(after)
 		for i := range whole {
 			position := slices.Delete(slices.Clone(whole), i, i+1).Text(cluster)
 			if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrInvalidArgument) {

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -96,7 +96,7 @@ func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.
 // plan finds the state at a target, and explains a gap. r is the archive of past; nil: it has none.
 func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
 	plan, err := past.Plan(ctx, target)
-	if gap, ok := errors.AsType[*history.GapError](err); ok {
+	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		hint := status.History(reachOf(past), a.env.Now())
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "cluster history --archive lists the gaps; cluster undo --archive restores a moment outside of them"

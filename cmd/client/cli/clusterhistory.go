@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -39,7 +39,7 @@ With --archive, no server is needed, and the gaps of the archive are listed, too
 }
 
 func reachOf(past *undo.Past) *wire.HistoryStatus {
-	since, lacking := history.Reach(len(past.Ends), past.Spans)
+	since, lacking := changelog.Reach(len(past.Ends), past.Spans)
 	return &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
 }
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -45,7 +45,7 @@ type groupState struct {
 	watches  *watches // nil: no key is watched
 	borders  borders
 	// outline is a page with only the splits of the group. Its field Changed is for the last applied entry.
-	outline history.Page
+	outline changelog.Page
 
 	participant participant
 	logTime     int64 // only in an encoding with a pending batch; see participant.append
@@ -78,7 +78,7 @@ func decodeState(b []byte) (s groupState, err error) {
 			errState, b[0], stateFormat)
 	}
 	d := decoderOf(b[1:])
-	s.outline, err = history.DecodePage(bytes.Clone(d.Bytes()))
+	s.outline, err = changelog.DecodePage(bytes.Clone(d.Bytes()))
 	s.conf, s.sessions = d.configuration(), d.sessions()
 	s.watches, s.borders = d.watches(), d.borders()
 	if s.watches != nil && s.watches.none() {

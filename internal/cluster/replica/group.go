@@ -3,9 +3,9 @@ package replica
 import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -171,7 +171,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.id, index, g.applied)
 	if timeline := command.TimelineOf(entry); timeline != 0 {
 		g.Advance(index, term, nil)
-		g.branch(history.Timeline(timeline), index)
+		g.branch(changelog.Timeline(timeline), index)
 		return nil
 	}
 	g.applier.Prefetches = len(g.conf.Voters) > 1 // a single node prefetches before it submits an entry

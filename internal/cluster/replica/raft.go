@@ -11,9 +11,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -200,7 +200,7 @@ type RaftConfig struct {
 	// a leader: the other voters may not have begun yet.
 	Campaign bool
 	// Timeline is the timeline that the replica begins whenever it becomes the leader; 0: none.
-	Timeline history.Timeline
+	Timeline changelog.Timeline
 }
 
 func newRaft(h *Host, c RaftConfig) (*Raft, error) {

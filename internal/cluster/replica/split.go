@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -65,7 +65,7 @@ func (g *Group) split(s command.Split) error {
 		sessions:    g.sessions,
 		watches:     g.watches,
 		borders:     borders{end: g.borders.end},
-		outline:     history.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+		outline:     changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
 		participant: participant{high: g.participant.high},
 	}
 	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
@@ -74,7 +74,7 @@ func (g *Group) split(s command.Split) error {
 	}
 	g.fork = fork
 	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
-	record := history.Record{Index: g.applied, Time: g.appliedStamp, Split: history.Split{Into: s.Into, At: s.At}}
+	record := changelog.Record{Index: g.applied, Time: g.appliedStamp, Split: changelog.Split{Into: s.Into, At: s.At}}
 	g.outline.Records = append(slices.Clip(g.outline.Records), record)
 	g.outline.Last = g.applied
 	if g.watches != nil {

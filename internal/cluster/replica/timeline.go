@@ -5,30 +5,30 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 )
 
 // What a group remembers of its history, so that a reader can continue without the files: its timelines, its
 // splits, and the index of its last change. See decision 0085.
 
 // newOutline returns the outline of a group whose entries up to an index are not known.
-func newOutline(index uint64) history.Page {
-	return history.Page{Changed: index, Lineage: history.Lineage{{Timeline: history.FirstTimeline}}}
+func newOutline(index uint64) changelog.Page {
+	return changelog.Page{Changed: index, Lineage: changelog.Lineage{{Timeline: changelog.FirstTimeline}}}
 }
 
 // Lineage returns the timelines of the applied entries.
-func (g *Group) Lineage() history.Lineage { return g.outline.Lineage }
+func (g *Group) Lineage() changelog.Lineage { return g.outline.Lineage }
 
 // Changed returns the index of the last entry that has changed the data.
 func (g *Group) Changed() uint64 { return g.outline.Changed }
 
 // SplitRecords returns the records of the group's splits, oldest first. Do not change them.
-func (g *Group) SplitRecords() []history.Record { return g.outline.Records }
+func (g *Group) SplitRecords() []changelog.Record { return g.outline.Records }
 
 // branch puts the entries from an index on onto a timeline.
-func (g *Group) branch(timeline history.Timeline, from uint64) {
-	g.outline.Lineage = g.outline.Lineage.With(history.Branch{Timeline: timeline, From: from})
+func (g *Group) branch(timeline changelog.Timeline, from uint64) {
+	g.outline.Lineage = g.outline.Lineage.With(changelog.Branch{Timeline: timeline, From: from})
 }
 
 // branchForTerm is called for the first entry of a term. Raft makes that entry itself, before the leader can
@@ -36,7 +36,7 @@ func (g *Group) branch(timeline history.Timeline, from uint64) {
 // place. It is empty, so an id that is derived from the log before it is enough.
 func (g *Group) branchForTerm(index, term uint64) {
 	derived := crc32.ChecksumIEEE(varint.Append(nil, uint64(g.Lineage().Newest()), index, term))
-	g.branch(max(history.Timeline(derived), history.FirstTimeline+1), index)
+	g.branch(max(changelog.Timeline(derived), changelog.FirstTimeline+1), index)
 }
 
 // proposeTimeline puts the entry that begins a new leader's timeline before all proposals.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -389,12 +389,12 @@ func (s *watches) cleared(db int, index uint64) {
 
 // Changes are changes of a watched key or prefix.
 type Changes struct {
-	Bodies   [][]byte         // encoded, see wire.Change. Never change them
-	Next     wire.Place       // the place after them
-	News     <-chan struct{}  // if there are none: closed when there is something new
-	Until    int64            // log time at which the watch ends, unix ms
-	Timeline history.Timeline // of the last applied entry
-	Time     int64            // log time of the first change, unix ms
+	Bodies   [][]byte           // encoded, see wire.Change. Never change them
+	Next     wire.Place         // the place after them
+	News     <-chan struct{}    // if there are none: closed when there is something new
+	Until    int64              // log time at which the watch ends, unix ms
+	Timeline changelog.Timeline // of the last applied entry
+	Time     int64              // log time of the first change, unix ms
 }
 
 // Changes returns the changes of a watched key or prefix after a place, up to about most bytes. It

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -17,7 +17,7 @@ import (
 
 // base is a snapshot file.
 type base struct {
-	history.Base
+	changelog.Base
 	name       string
 	bytes      int64
 	retired    bool  // it is in Options.Dir
@@ -149,8 +149,8 @@ func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64)
 }
 
 // Inventory returns the bases, spans and requests.
-func (r *Recorder) Inventory() history.Inventory {
-	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
+func (r *Recorder) Inventory() changelog.Inventory {
+	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
 	all.Oldest, all.Holds = r.oldestTarget(), r.Holds()
 	for _, b := range r.allBases() {
 		all.Bases = append(all.Bases, b.Base)
@@ -159,7 +159,7 @@ func (r *Recorder) Inventory() history.Inventory {
 }
 
 // Spans returns those of the last second. It never waits for the disk. r may be nil.
-func (r *Recorder) Spans() []history.Span {
+func (r *Recorder) Spans() []changelog.Span {
 	if r == nil {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (r *Recorder) Spans() []history.Span {
 	return r.spans
 }
 
-func (r *Recorder) findSpans() (all []history.Span) {
+func (r *Recorder) findSpans() (all []changelog.Span) {
 	for _, t := range r.all() {
 		t.mu.Lock()
 		end := t.newest.last
@@ -178,7 +178,7 @@ func (r *Recorder) findSpans() (all []history.Span) {
 			ranges = append(ranges, Range{end, end})
 		}
 		for _, in := range ranges {
-			s := history.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: history.NoBase}
+			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBase}
 			if in.After == t.bornAt.Load() {
 				s.Since = 0
 			}
@@ -186,18 +186,18 @@ func (r *Recorder) findSpans() (all []history.Span) {
 		}
 	}
 	for _, b := range r.allBases() {
-		at := slices.IndexFunc(all, func(s history.Span) bool {
+		at := slices.IndexFunc(all, func(s changelog.Span) bool {
 			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
 		})
 		if at < 0 {
-			all = append(all, history.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
-		} else if all[at].Since == history.NoBase {
+			all = append(all, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
+		} else if all[at].Since == changelog.NoBase {
 			all[at].Since = b.Time
 		}
 	}
 	oldest := r.oldestTarget()
 	for i := range all {
-		if all[i].Since != history.NoBase {
+		if all[i].Since != changelog.NoBase {
 			all[i].Since = max(all[i].Since, oldest)
 		}
 	}

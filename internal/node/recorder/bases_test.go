@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 const snapshotDir = "/data/snapshots"
 
-func describe(m snapshot.Meta) (history.Base, int64, error) {
-	return history.Base{Cursor: history.Cursor{Index: m.Index}, Time: m.Stamp}, math.MaxInt64, nil
+func describe(m snapshot.Meta) (changelog.Base, int64, error) {
+	return changelog.Base{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Stamp}, math.MaxInt64, nil
 }
 
 // snapshot does what a node does that keeps one snapshot.
@@ -60,7 +60,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.trim()
 	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
 	g.expect(Range{30, 50})
-	if since, _ := history.Reach(1, g.Inventory().Spans); since != begun+5*step-time.Hour.Milliseconds() {
+	if since, _ := changelog.Reach(1, g.Inventory().Spans); since != begun+5*step-time.Hour.Milliseconds() {
 		t.Errorf("it reaches back to minute %d", (since-begun)/60_000)
 	}
 
@@ -74,7 +74,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.expect(Range{50, 80})
 
 	g.snapshot()
-	g.NoteRequest(history.Request{User: "ops"})
+	g.NoteRequest(changelog.Request{User: "ops"})
 	g.Close()
 	g = newRig(t, g.fs, nil)
 	g.expectBases(50, 80)
@@ -105,7 +105,7 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	g.expect(Range{7, 10}) // base 7 is 80 s old
 
 	g.steps(30, time.Second)
-	since, lacking := history.Reach(1, g.Inventory().Spans)
+	since, lacking := changelog.Reach(1, g.Inventory().Spans)
 	if reach := g.now - since; lacking != nil || reach < 5000 || g.fs.Used() > 900<<10 {
 		t.Errorf("undo reaches %d ms back and lacks %v, with %d bytes", reach, lacking, g.fs.Used())
 	}
@@ -129,7 +129,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), change)
 	g.fs.SetLimit(1 << 20)
 	g.steps(2, 20*time.Second)
-	hold := history.Hold{Time: g.now - 25_000} // between the bases
+	hold := changelog.Hold{Time: g.now - 25_000} // between the bases
 	g.Hold(hold, true)
 	now := g.now
 

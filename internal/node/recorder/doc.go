@@ -1,4 +1,4 @@
-// Package recorder keeps the history of a node's replicas: for each applied entry a history.Record, in files of
+// Package recorder keeps the history of a node's replicas: for each applied entry a changelog.Record, in files of
 // its own. The replicas of a partition record independently, and get the same records.
 //
 //	r, err := recorder.Open(options)
@@ -11,7 +11,7 @@
 //
 // # Files
 //
-// A file is open, and later sealed: synced, and renamed to the range of indexes that it has (history.FileName).
+// A file is open, and later sealed: synced, and renamed to the range of indexes that it has (changelog.FileName).
 // Open deletes the open files, because the replay of the log records their entries again. So a start reads no
 // file, and never finds one that a crash has cut short.
 //

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // Erase deletes each file that may have a value which was deleted up to a log time, even if undo
@@ -31,7 +31,7 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		}
 	}
 	// This also syncs the directory.
-	lost := func(h history.Hold) bool { return h.Time <= upTo }
+	lost := func(h changelog.Hold) bool { return h.Time <= upTo }
 	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), lost)))
 }
 
@@ -43,7 +43,7 @@ func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 	cleanFrom = math.MaxUint64
 	var from, last uint64 // of the kept files since the last gap
 	for _, f := range slices.Clone(t.files) {
-		page := history.Page{After: f.name.After, Last: f.name.After}
+		page := changelog.Page{After: f.name.After, Last: f.name.After}
 		_ = t.readFile(f, &page) // the page has the records before an error
 		isEmpty := len(page.Records) == 0
 		if isEmpty && page.Last < f.last || !isEmpty && page.Records[0].Time <= upTo {

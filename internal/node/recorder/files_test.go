@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -71,7 +71,7 @@ func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	value := g.largeHash("a", 50_000)
 	limit := uint64(value.MaxBytes()) * 5 / 4
-	large := largeRecord{history.Record{Index: 1}, command.Effects{Taken: []command.Taken{{Value: value, Key: key, Kind: store.KindHash}}}}
+	large := largeRecord{changelog.Record{Index: 1}, command.Effects{Taken: []command.Taken{{Value: value, Key: key, Kind: store.KindHash}}}}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := large.encode()

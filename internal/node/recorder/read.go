@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
@@ -32,14 +32,14 @@ func (f *file) addMark(m mark) {
 // locate returns the offset of the block with the index after+1, which is in the file.
 func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 	if len(f.marks) == 0 {
-		if err := history.CheckHeader(in, f.name.Partition); err != nil {
+		if err := changelog.CheckHeader(in, f.name.Partition); err != nil {
 			return 0, err
 		}
-		f.addMark(mark{f.name.After, history.HeaderBytes})
+		f.addMark(mark{f.name.After, changelog.HeaderBytes})
 	}
 	offset := f.marks[sort.Search(len(f.marks), func(i int) bool { return f.marks[i].after > after })-1].offset
 	for {
-		head, err := history.ReadBlockHead(in, offset, f.size)
+		head, err := changelog.ReadBlockHead(in, offset, f.size)
 		if err != nil {
 			return 0, err
 		}
@@ -55,11 +55,11 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 
 // Read returns the next records after an index: about 256 KiB, or one larger record. They may not be safe in
 // the log yet. If the history ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
-// higher, or the error is a *history.GapError. atEnd is true if the page has all that was recorded before.
-func (t *Track) Read(after uint64) (page history.Page, atEnd bool, err error) {
+// higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
+func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
 	defer t.io.Unlock()
-	page = history.Page{After: after, Last: after}
+	page = changelog.Page{After: after, Last: after}
 	end := t.flush()
 	if after >= end {
 		return page, true, nil
@@ -71,13 +71,13 @@ func (t *Track) Read(after uint64) (page history.Page, atEnd bool, err error) {
 		}
 	}
 	if page.Last == after {
-		return page, false, &history.GapError{Partition: t.partition, After: after}
+		return page, false, &changelog.GapError{Partition: t.partition, After: after}
 	}
 	return page, page.Last == end, nil
 }
 
 // readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
-func (t *Track) readFile(f *file, page *history.Page) (err error) {
+func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 	in, err := t.r.o.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
@@ -85,8 +85,8 @@ func (t *Track) readFile(f *file, page *history.Page) (err error) {
 	defer func() { err = errors.Join(err, in.Close()) }()
 	first, err := f.locate(in, max(page.After, f.name.After))
 	for offset := first; err == nil && page.Last < f.last && offset-first < pageBytes; {
-		var block history.Page
-		if block, offset, err = history.ReadBlock(in, offset, f.size); err != nil {
+		var block changelog.Page
+		if block, offset, err = changelog.ReadBlock(in, offset, f.size); err != nil {
 			break
 		}
 		isFirst := page.Last == page.After
@@ -96,7 +96,7 @@ func (t *Track) readFile(f *file, page *history.Page) (err error) {
 		case isFirst:
 			page.Passed = block.Passed
 		case block.After != page.Last:
-			return history.ErrDamaged
+			return changelog.ErrDamaged
 		}
 		block.Skip(page.Last)
 		page.Records = append(page.Records, block.Records...)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -31,7 +31,7 @@ type Options struct {
 	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base, and the log time of
 	// the oldest reply or watched change in it.
 	SnapshotDir string
-	Describe    func(snapshot.Meta) (b history.Base, oldestCopy int64, err error)
+	Describe    func(snapshot.Meta) (b changelog.Base, oldestCopy int64, err error)
 	Removed     func(partition int) bool // reports whether the node has no replica; may be nil
 	Created     int64                    // when the data directory was, unix ms
 
@@ -56,11 +56,11 @@ type Recorder struct {
 	o Options
 
 	mu     sync.Mutex
-	tracks []*Track       // guarded by mu; in ascending order of partitions. Only copies are changed
-	bases  []base         // guarded by mu; likewise
-	spans  []history.Span // guarded by mu; likewise
+	tracks []*Track         // guarded by mu; in ascending order of partitions. Only copies are changed
+	bases  []base           // guarded by mu; likewise
+	spans  []changelog.Span // guarded by mu; likewise
 
-	holds []history.Hold // guarded by mu; likewise. Changes also need trimming
+	holds []changelog.Hold // guarded by mu; likewise. Changes also need trimming
 
 	requests requests
 
@@ -106,7 +106,7 @@ func Open(o Options) (*Recorder, error) {
 	return r, nil
 }
 
-func (r *Recorder) path(name history.FileName) string { return filepath.Join(r.o.Dir, name.String()) }
+func (r *Recorder) path(name changelog.FileName) string { return filepath.Join(r.o.Dir, name.String()) }
 
 // Track returns the history of a partition.
 func (r *Recorder) Track(partition int) *Track {

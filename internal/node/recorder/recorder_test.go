@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -94,7 +94,7 @@ func (g *rig) expect(want ...Range) {
 	}
 	for i, r := range want {
 		last, err := g.read(r.After)
-		_, gap := errors.AsType[*history.GapError](err)
+		_, gap := errors.AsType[*changelog.GapError](err)
 		if last != r.Last || gap != (i < len(want)-1) {
 			g.Fatalf("a read of %v ends at %d: %v", r, last, err)
 		}
@@ -196,7 +196,7 @@ func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
 		},
 		"a truncated file": func(g *rig, path string) error {
 			out, _ := g.fs.OpenReadWrite(path)
-			return errors.Join(out.Truncate(history.HeaderBytes), out.Close())
+			return errors.Join(out.Truncate(changelog.HeaderBytes), out.Close())
 		},
 	} {
 		t.Run(cause, func(t *testing.T) {
@@ -207,7 +207,7 @@ func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
 				t.Fatal(err)
 			}
 			g.checkFiles()
-			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != history.NoBase || g.Stats().Gaps != 1 {
+			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != changelog.NoBase || g.Stats().Gaps != 1 {
 				t.Errorf("the history claims %+v, with %d gaps", spans, g.Stats().Gaps)
 			}
 			g.put(2, key)

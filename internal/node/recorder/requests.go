@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
@@ -23,12 +23,12 @@ const (
 // requests are the last flushes and swaps that clients have asked this node for.
 type requests struct {
 	mu      sync.Mutex
-	all     []history.Request // guarded by mu; oldest first
-	unsaved bool              // guarded by mu
+	all     []changelog.Request // guarded by mu; oldest first
+	unsaved bool                // guarded by mu
 }
 
 // NoteRequest remembers a request, whose texts have at most a kilobyte. It does not block. r may be nil.
-func (r *Recorder) NoteRequest(request history.Request) {
+func (r *Recorder) NoteRequest(request changelog.Request) {
 	if r == nil {
 		return
 	}
@@ -41,9 +41,9 @@ func (r *Recorder) NoteRequest(request history.Request) {
 }
 
 // Requests returns the last requests, oldest first.
-func (r *Recorder) Requests() []history.Request { return r.requests.list() }
+func (r *Recorder) Requests() []changelog.Request { return r.requests.list() }
 
-func (q *requests) list() []history.Request {
+func (q *requests) list() []changelog.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Clone(q.all)

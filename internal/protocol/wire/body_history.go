@@ -20,7 +20,7 @@ func (b *HistoryBody) Append(dst []byte) []byte { return appendFields(dst, b) }
 func (b *HistoryBody) Decode(body []byte) error { return readFields(body, b).end() }
 
 // HistoryPiece is the body of the reply to HISTORY: the 16 bytes of the cluster's id, u64 size, and the bytes
-// from the requested offset on. Together, the pieces are a page or an end of package history. Only a page with
+// from the requested offset on. Together, the pieces are a page or an end of package changelog. Only a page with
 // a single record has more than one.
 type HistoryPiece struct {
 	Cluster [16]byte

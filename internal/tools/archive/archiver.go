@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -27,13 +27,13 @@ type Node interface {
 	ArchiveSettings() (place string, keep time.Duration)
 	Led() []int
 
-	HistoryInventory() (history.Inventory, error)
-	HistoryEnd(ctx context.Context, partition int) (end history.End, confirmed bool, err error)
-	ReadHistory(partition int, after uint64) (page history.Page, atEnd bool, err error)
+	HistoryInventory() (changelog.Inventory, error)
+	HistoryEnd(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error)
+	ReadHistory(partition int, after uint64) (page changelog.Page, atEnd bool, err error)
 	SyncHistory(ctx context.Context, partition int) error
 	OpenBase(ctx context.Context, partition int, atLeast uint64) (Base, snapshot.File, error)
 
-	FlushRequests() []history.Request
+	FlushRequests() []changelog.Request
 	DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -77,9 +77,9 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 	s := store{backup.Local(vfs.NewMem(), "/archive")}
 	err := claim(s.root, marker{Format: formatName, Version: 1, ClusterID: strings.Repeat("a", 32), Partitions: 1})
 	for i, ends := range [][2]uint64{{0, 4}, {2, 3}, {2, 7}, {4, 6}, {6, 9}, {0, 2}} {
-		page := history.Page{After: ends[0], Last: ends[1]}
+		page := changelog.Page{After: ends[0], Last: ends[1]}
 		for index := page.After + 1; index <= page.Last; index++ {
-			page.Records = append(page.Records, history.Record{Index: index})
+			page.Records = append(page.Records, changelog.Record{Index: index})
 		}
 		o := object{chapter: chapter{start: uint64(i % 2)}, after: page.After, last: page.Last}
 		if err == nil {
@@ -94,7 +94,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []byte
-	err = history.Drain(t.Context(), r, history.NewMerger(history.Position{{}}), func(t *history.Transaction) error {
+	err = changelog.Drain(t.Context(), r, changelog.NewMerger(changelog.Position{{}}), func(t *changelog.Transaction) error {
 		got = append(got, '0'+byte(t.Parts[0].Index))
 		return nil
 	})
@@ -104,8 +104,8 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 }
 
 func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
-	base := func(index uint64, children []int, needs ...history.Cursor) Base {
-		return Base{Base: history.Base{Cursor: history.Cursor{Index: index}, Children: children}, Needs: needs}
+	base := func(index uint64, children []int, needs ...changelog.Cursor) Base {
+		return Base{Base: changelog.Base{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}
 	}
 	for name, c := range map[string]struct {
 		newer Base
@@ -115,9 +115,9 @@ func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 		"it can":                      {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
 		"its child has no old base":   {base(9, []int{1}), aged{}, 5},
 		"its child has no folder":     {base(9, []int{2}), aged{}, 5},
-		"a transaction may lack part": {base(9, nil, history.Cursor{Partition: 1, Index: 4}), aged{}, 5},
+		"a transaction may lack part": {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
 		"the other part is in a base": {
-			base(9, nil, history.Cursor{Partition: 1, Index: 4}), aged{newest: history.Cursor{Index: 4}}, 9},
+			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{newest: changelog.Cursor{Index: 4}}, 9},
 	} {
 		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
 		dropUnfit(all)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -80,7 +80,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 		return m, fmt.Errorf("%s has format version %d: use a newer program", dir, m.Version)
 	}
 	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] ||
-		m.Partitions < 1 || m.Partitions > history.MaxPartitions {
+		m.Partitions < 1 || m.Partitions > changelog.MaxPartitions {
 		return m, fmt.Errorf("%s is %w", f.Name(), backup.ErrDamaged)
 	}
 	return m, nil

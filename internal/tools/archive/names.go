@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
@@ -17,7 +17,7 @@ func partitionDir(partition int) string { return fmt.Sprintf("p%05d", partition)
 
 func parsePartitionDir(name string) (partition int, ok bool) {
 	_, _ = fmt.Sscanf(name, "p%d", &partition) // the next line checks the result
-	return partition, partition >= 0 && partition < history.MaxPartitions && partitionDir(partition) == name
+	return partition, partition >= 0 && partition < changelog.MaxPartitions && partitionDir(partition) == name
 }
 
 // chapter is a folder of objects with records.
@@ -44,8 +44,8 @@ func parseChapter(name string) (c chapter, ok bool) {
 
 // origin is a part of the name of each object with records or keys.
 type origin struct {
-	timeline history.Timeline // of the object's last index
-	process  history.Timeline // that has uploaded it: two processes never write the same object
+	timeline changelog.Timeline // of the object's last index
+	process  changelog.Timeline // that has uploaded it: two processes never write the same object
 }
 
 func (o origin) String() string { return fmt.Sprintf("%v-%v", o.timeline, o.process) }
@@ -87,8 +87,8 @@ type snapshotName struct {
 	origin
 }
 
-func snapshotOf(b history.Base) snapshotName {
-	return snapshotName{b.Index, origin{b.Timeline, history.Timeline(b.Holder)}}
+func snapshotOf(b changelog.Base) snapshotName {
+	return snapshotName{b.Index, origin{b.Timeline, changelog.Timeline(b.Holder)}}
 }
 
 func (s snapshotName) String() string { return fmt.Sprintf("%020d-%v.snap", s.index, s.origin) }
@@ -116,10 +116,10 @@ func parseBaseName(name string) (b baseName, ok bool) {
 
 // Base describes a snapshot in the archive. Its Holder is the process that has uploaded it.
 type Base struct {
-	history.Base
+	changelog.Base
 	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
 	// with this base is whole if it has reached both Index and Passed of each cursor.
-	Needs history.Position
+	Needs changelog.Position
 	// Raft is set if a replica of a cluster has written it. Needs then lacks the transactions from the time in which
 	// the cluster was a single node.
 	Raft bool
@@ -132,6 +132,6 @@ type Base struct {
 func (b *Base) name() baseName { return baseName{snapshotOf(b.Base), b.At, b.Bytes} }
 
 // Reaches reports whether a cursor is at one of Base.Needs, or after it.
-func Reaches(c, need history.Cursor) bool {
+func Reaches(c, need changelog.Cursor) bool {
 	return c.Index >= need.Index && c.Passed.Compare(need.Passed) >= 0
 }

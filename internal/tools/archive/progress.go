@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Process describes one run of a node's program.
 type Process struct {
-	Timeline history.Timeline // of the entries that it adds to a log
+	Timeline changelog.Timeline // of the entries that it adds to a log
 	Addr     string
 	// Boots has a random number for this process, and one for the newest process of each other node that it has
 	// heard from. So two processes that share a number have run in the same cluster, and not in a copy of it.
@@ -23,14 +23,14 @@ type Process struct {
 // head says how far the archive has a partition.
 type head struct {
 	Index   uint64
-	Lineage history.Lineage
+	Lineage changelog.Lineage
 	// Complete is a time in unix ms: each write that was acknowledged before it has an index up to Index.
 	Complete int64
 	Single   bool // the node was not part of a cluster
 }
 
 // has reports whether the log of the head has an index on a timeline. A head without a lineage has every log.
-func (h head) has(index uint64, timeline history.Timeline) bool {
+func (h head) has(index uint64, timeline changelog.Timeline) bool {
 	return h.Lineage == nil || h.Lineage.At(index) == timeline
 }
 
@@ -55,7 +55,7 @@ type report struct {
 	VersionOffset wire.VersionOffset
 	// Rivals are the processes with writes that this one lacked while it was running. Without them, the writes of
 	// a copy would seem to continue the log of an idle original.
-	Rivals []history.Timeline
+	Rivals []changelog.Timeline
 	// Abandoned is set by Choose. A process that still runs takes that back with its next upload.
 	Abandoned bool
 }

@@ -9,7 +9,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
@@ -19,8 +19,8 @@ const aheadBytes = 256 << 10
 
 // Reader reads an archive, as far as it went when it was opened. It is safe for concurrent use.
 type Reader struct {
-	history.Inventory
-	Ends history.Position // of all partitions; without Cursor.Passed
+	changelog.Inventory
+	Ends changelog.Position // of all partitions; without Cursor.Passed
 	// LacksReports is set if no report names the timeline of some partition, so that all its objects count.
 	LacksReports bool
 
@@ -41,7 +41,7 @@ type track struct {
 	lost bool
 
 	mu    sync.Mutex
-	ahead map[object]history.Page // guarded by mu
+	ahead map[object]changelog.Page // guarded by mu
 }
 
 // Open lists all objects of a timeline of an archive; "": of its only one. The error matches ErrNoArchive if
@@ -51,7 +51,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{Inventory: history.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
+	r := &Reader{Inventory: changelog.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
 	reports, damaged, err := r.readReports(ctx) // first, so that the listings have all that the reports name
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 		return nil, err
 	}
 	for partition := range r.timeline.heads {
-		count = max(count, min(partition+1, history.MaxPartitions))
+		count = max(count, min(partition+1, changelog.MaxPartitions))
 	}
 	for partition := range max(count, r.Roots) {
 		_, reported := r.timeline.heads[partition]
@@ -88,7 +88,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	}
 	r.findLost()
 	for partition, t := range r.tracks {
-		r.Ends = append(r.Ends, history.Cursor{Partition: partition, Index: t.end})
+		r.Ends = append(r.Ends, changelog.Cursor{Partition: partition, Index: t.end})
 		for _, s := range t.spans(partition) {
 			r.Spans = append(r.Spans, s.Span)
 		}
@@ -178,7 +178,7 @@ func withoutRepeats(objects []object) []object {
 // findLost marks the partitions without objects, except those that may just have been split off.
 func (r *Reader) findLost() {
 	mark := func(partition int) {
-		for partition >= len(r.tracks) && partition < history.MaxPartitions {
+		for partition >= len(r.tracks) && partition < changelog.MaxPartitions {
 			r.tracks = append(r.tracks, &track{})
 		}
 		if partition >= 0 && partition < len(r.tracks) {
@@ -212,13 +212,13 @@ func (r *Reader) readRequests() error {
 		if isTemporary(name) {
 			continue
 		}
-		var some []history.Request
+		var some []changelog.Request
 		if err := r.getJSON(requestsDir+"/"+name, &some); unlessDamaged(err) != nil {
 			return err
 		} else if err != nil {
 			r.problems = append(r.problems, err)
 		}
-		known := func(one history.Request) bool { return slices.Contains(r.Requests, one) }
+		known := func(one changelog.Request) bool { return slices.Contains(r.Requests, one) }
 		r.Requests = append(r.Requests, slices.DeleteFunc(some, known)...)
 	}
 	return nil
@@ -232,23 +232,23 @@ func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	t := r.tracks[partition]
 	rest := t.objects[sort.Search(len(t.objects), func(i int) bool { return t.objects[i].last > after }):]
 	if t.lost || after < t.end && (len(rest) == 0 || rest[0].after > after) {
-		return nil, &history.GapError{Partition: partition, After: after}
+		return nil, &changelog.GapError{Partition: partition, After: after}
 	}
 	return rest, nil
 }
 
-// Read implements history.Source. If an object is damaged or has gone, the error matches backup.ErrDamaged.
-func (r *Reader) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
+// Read implements changelog.Source. If an object is damaged or has gone, the error matches backup.ErrDamaged.
+func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
 	rest, err := r.find(partition, after)
 	if len(rest) == 0 {
-		return history.Page{After: after, Last: after}, err
+		return changelog.Page{After: after, Last: after}, err
 	}
 	t := r.tracks[partition]
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.ahead[rest[0]]; !ok {
 		if err := r.readAhead(ctx, partition, rest); err != nil {
-			return history.Page{}, err
+			return changelog.Page{}, err
 		}
 	}
 	page := t.ahead[rest[0]]
@@ -263,13 +263,13 @@ func (r *Reader) readAhead(ctx context.Context, partition int, objects []object)
 	for bytes := int64(0); count < min(len(objects), atOnce) && bytes+objects[count].bytes <= aheadBytes; count++ {
 		bytes += objects[count].bytes
 	}
-	pages, errs := make([]history.Page, count), make([]error, count)
+	pages, errs := make([]changelog.Page, count), make([]error, count)
 	err := forEach(ctx, count, func(i int) error {
 		pages[i], errs[i] = r.getPage(partition, objects[i])
 		return nil
 	})
 	t := r.tracks[partition]
-	t.ahead = map[object]history.Page{}
+	t.ahead = map[object]changelog.Page{}
 	for i := 0; i < count && err == nil; i++ {
 		if errs[i] == nil { // a damaged object matters only when it is needed
 			t.ahead[objects[i]] = pages[i]
@@ -279,13 +279,13 @@ func (r *Reader) readAhead(ctx context.Context, partition int, objects []object)
 }
 
 // ReadEvents is Read that leaves out all records but flushes and swaps. It downloads only the objects with these.
-func (r *Reader) ReadEvents(partition int, after uint64) (history.Page, error) {
+func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error) {
 	rest, err := r.find(partition, after)
 	if len(rest) == 0 {
-		return history.Page{After: after, Last: after}, err
+		return changelog.Page{After: after, Last: after}, err
 	}
 	if !rest[0].events {
-		return history.Page{After: after, Last: rest[0].last}, nil
+		return changelog.Page{After: after, Last: rest[0].last}, nil
 	}
 	page, err := r.getPage(partition, rest[0])
 	page.Skip(after)
@@ -294,7 +294,7 @@ func (r *Reader) ReadEvents(partition int, after uint64) (history.Page, error) {
 }
 
 // Base returns the whole description of one of Inventory.Bases. It is zero for any other base.
-func (r *Reader) Base(b history.Base) Base {
+func (r *Reader) Base(b changelog.Base) Base {
 	if b.Partition < len(r.tracks) {
 		for _, whole := range r.tracks[b.Partition].bases {
 			if whole.Index == b.Index && whole.Holder == b.Holder {
@@ -306,7 +306,7 @@ func (r *Reader) Base(b history.Base) Base {
 }
 
 // OpenBase opens the snapshot of a base.
-func (r *Reader) OpenBase(_ context.Context, b history.Base) (snapshot.File, error) {
+func (r *Reader) OpenBase(_ context.Context, b changelog.Base) (snapshot.File, error) {
 	return r.open(basePath(b.Partition, snapshotOf(b)))
 }
 

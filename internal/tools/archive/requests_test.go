@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -24,7 +24,7 @@ type idleNode struct {
 	bases atomic.Int64
 }
 
-var firstLineage = history.Lineage{{Timeline: history.FirstTimeline}}
+var firstLineage = changelog.Lineage{{Timeline: changelog.FirstTimeline}}
 
 func (*idleNode) Now() int64                               { return time.Now().UnixMilli() }
 func (*idleNode) Holder() uint32                           { return 1 }
@@ -35,23 +35,23 @@ func (*idleNode) Clustered() bool                          { return false }
 func (*idleNode) Led() []int                               { return []int{0} }
 func (*idleNode) ArchiveSettings() (string, time.Duration) { return "/archive", 1000 * time.Hour }
 func (*idleNode) SyncHistory(context.Context, int) error   { return nil }
-func (*idleNode) FlushRequests() []history.Request         { return nil }
+func (*idleNode) FlushRequests() []changelog.Request       { return nil }
 
-func (*idleNode) HistoryInventory() (history.Inventory, error) {
-	return history.Inventory{ClusterID: strings.Repeat("a", clusterDigits), Roots: 1}, nil
+func (*idleNode) HistoryInventory() (changelog.Inventory, error) {
+	return changelog.Inventory{ClusterID: strings.Repeat("a", clusterDigits), Roots: 1}, nil
 }
 
-func (n *idleNode) HistoryEnd(context.Context, int) (history.End, bool, error) {
-	return history.End{Cursor: history.Cursor{Index: n.end}, Lineage: firstLineage}, true, nil
+func (n *idleNode) HistoryEnd(context.Context, int) (changelog.End, bool, error) {
+	return changelog.End{Cursor: changelog.Cursor{Index: n.end}, Lineage: firstLineage}, true, nil
 }
 
-func (*idleNode) ReadHistory(_ int, after uint64) (history.Page, bool, error) {
-	return history.Page{After: after, Last: after}, true, nil
+func (*idleNode) ReadHistory(_ int, after uint64) (changelog.Page, bool, error) {
+	return changelog.Page{After: after, Last: after}, true, nil
 }
 
 func (n *idleNode) OpenBase(context.Context, int, uint64) (Base, snapshot.File, error) {
 	n.bases.Add(1)
-	base := history.Base{Cursor: history.Cursor{Index: n.end, Timeline: history.FirstTimeline}}
+	base := changelog.Base{Cursor: changelog.Cursor{Index: n.end, Timeline: changelog.FirstTimeline}}
 	return Base{Base: base}, backup.Pieces("empty", 0, nil), nil
 }
 
@@ -111,7 +111,7 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			if err := a.Claim(t.Context(), "/archive"); err != nil {
 				t.Fatal(err)
 			}
-			from := origin{history.FirstTimeline, 2}
+			from := origin{changelog.FirstTimeline, 2}
 			for i := range uint64(chapters) {
 				base := Base{At: node.Now()}
 				base.Index, base.Timeline, base.Holder = i, from.timeline, uint32(from.process)

@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -31,7 +31,7 @@ type session struct {
 	*Archiver
 	store
 	node    Node
-	process history.Timeline
+	process changelog.Timeline
 	marker  marker
 	ctx     context.Context
 	end     context.CancelFunc
@@ -41,7 +41,7 @@ type session struct {
 	functions      string
 	functionsBytes int64
 
-	rivals atomic.Pointer[[]history.Timeline] // see report.Rivals
+	rivals atomic.Pointer[[]changelog.Timeline] // see report.Rivals
 
 	led       atomic.Pointer[[]int]
 	uploading sync.Map      // the partitions that have a goroutine
@@ -54,7 +54,7 @@ type session struct {
 func (a *Archiver) serve(place string) {
 	s := &session{Archiver: a, node: a.o.Node, turns: make(chan struct{}, atOnce), baseTurn: make(chan struct{}, 1)}
 	s.process = s.node.Process().Timeline
-	s.rivals.Store(new([]history.Timeline))
+	s.rivals.Store(new([]changelog.Timeline))
 	s.buffers.New = func() any { return new(buffers) }
 	s.ctx, s.end = context.WithCancel(a.ctx)
 	defer s.end()
@@ -169,7 +169,7 @@ func (s *session) startUploaders() {
 }
 
 // historyEnd is Node.HistoryEnd that does not delay the next round.
-func (s *session) historyEnd(partition int) (end history.End, confirmed bool, err error) {
+func (s *session) historyEnd(partition int) (end changelog.End, confirmed bool, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, uploadEvery)
 	defer cancel()
 	return s.node.HistoryEnd(ctx, partition)

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
@@ -172,14 +172,14 @@ func (s store) getJSON(path string, value any) error {
 	return err
 }
 
-func (s store) getPage(partition int, o object) (history.Page, error) {
+func (s store) getPage(partition int, o object) (changelog.Page, error) {
 	content, err := s.get(o.path(partition))
 	if err != nil {
-		return history.Page{}, err
+		return changelog.Page{}, err
 	}
-	page, err := history.DecodePage(content)
+	page, err := changelog.DecodePage(content)
 	if err != nil || page.After != o.after || page.Last != o.last {
-		return history.Page{}, fmt.Errorf("%w, or a newer version has written it", s.damaged(o.path(partition)))
+		return changelog.Page{}, fmt.Errorf("%w, or a newer version has written it", s.damaged(o.path(partition)))
 	}
 	return page, nil
 }

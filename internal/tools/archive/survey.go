@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // The leader of partition 0 reads the reports of all nodes. Only these show a fork, or nodes that see different
@@ -14,9 +14,9 @@ import (
 // surveyor is the state of that job. One goroutine uses it.
 type surveyor struct {
 	*session
-	healthyAt time.Time                  // of the last survey that has found nothing wrong, or else of the first one
-	sums      map[int]int64              // of each partition's head.Complete in that survey; nil: there was none
-	times     map[history.Timeline]int64 // of its reports
+	healthyAt time.Time                    // of the last survey that has found nothing wrong, or else of the first one
+	sums      map[int]int64                // of each partition's head.Complete in that survey; nil: there was none
+	times     map[changelog.Timeline]int64 // of its reports
 }
 
 // ownTimeline returns the group of this process, and its timeline. Both are empty until its first report.
@@ -78,7 +78,7 @@ func (s *surveyor) reportFork(own *timeline) error {
 	if _, confirmed, err := s.historyEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
 		return err
 	}
-	var rivals []history.Timeline
+	var rivals []changelog.Timeline
 	for _, g := range own.others {
 		rivals = append(rivals, g.named.Timeline)
 	}
@@ -95,7 +95,7 @@ func (s *surveyor) reportFork(own *timeline) error {
 // running ones have reported all partitions since.
 func (s *surveyor) removeOutdated(reports []*report) error {
 	before := s.times
-	s.times = map[history.Timeline]int64{}
+	s.times = map[changelog.Timeline]int64{}
 	for _, r := range reports {
 		s.times[r.Timeline] = r.Time
 		if !r.Abandoned && r.Time == before[r.Timeline] {

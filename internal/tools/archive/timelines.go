@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -65,16 +65,16 @@ func (t *timeline) add(r *report) {
 }
 
 // forkFrom returns the last common place in the first partition whose log differs from that of other heads.
-func (t *timeline) forkFrom(heads map[int]head) (last history.Cursor, forked bool) {
+func (t *timeline) forkFrom(heads map[int]head) (last changelog.Cursor, forked bool) {
 	for _, partition := range slices.Sorted(maps.Keys(heads)) {
 		if index, forked := t.heads[partition].forkFrom(heads[partition]); forked {
-			return history.Cursor{Partition: partition, Index: index}, true
+			return changelog.Cursor{Partition: partition, Index: index}, true
 		}
 	}
 	return last, false
 }
 
-func (t *timeline) has(process history.Timeline) bool {
+func (t *timeline) has(process changelog.Timeline) bool {
 	return slices.ContainsFunc(t.reports, func(r *report) bool { return r.Timeline == process })
 }
 

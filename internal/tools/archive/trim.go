@@ -5,15 +5,15 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // aged is what the retention knows of a partition.
 type aged struct {
 	contents
-	old    []Base         // from before the horizon, oldest first
-	newest history.Cursor // of all bases
+	old    []Base           // from before the horizon, oldest first
+	newest changelog.Cursor // of all bases
 }
 
 // trim deletes the objects that no state of a timeline from a time on needs. horizon is in unix ms. Several nodes
@@ -82,7 +82,7 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 // if a child has no base, or if the archive may lack the other parts of a transaction.
 func dropUnfit(all []aged) {
 	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
-	unmet := func(need history.Cursor) bool {
+	unmet := func(need changelog.Cursor) bool {
 		return need.Partition >= len(all) || !Reaches(all[need.Partition].newest, need)
 	}
 	for dropped := true; dropped; {

@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 const (
@@ -60,7 +60,7 @@ func (u *uploader) round() (done bool, err error) {
 	}
 	for atEnd := false; !atEnd; {
 		atEnd, err = u.uploadNext()
-		if _, gap := errors.AsType[*history.GapError](err); gap && !leads {
+		if _, gap := errors.AsType[*changelog.GapError](err); gap && !leads {
 			return true, nil
 		} else if gap {
 			err = u.skipGap()
@@ -206,10 +206,10 @@ func (u *uploader) checkBase(base baseName) (bool, error) {
 }
 
 // spans returns the node's history of the partition, oldest first.
-func (u *uploader) spans() ([]history.Span, error) {
+func (u *uploader) spans() ([]changelog.Span, error) {
 	local, err := u.node.HistoryInventory()
-	spans := slices.DeleteFunc(slices.Clone(local.Spans), func(s history.Span) bool { return s.Partition != u.partition })
-	slices.SortFunc(spans, func(a, b history.Span) int { return cmp.Compare(a.After, b.After) })
+	spans := slices.DeleteFunc(slices.Clone(local.Spans), func(s changelog.Span) bool { return s.Partition != u.partition })
+	slices.SortFunc(spans, func(a, b changelog.Span) int { return cmp.Compare(a.After, b.After) })
 	return spans, err
 }
 
@@ -247,11 +247,11 @@ func (u *uploader) skipGap() error {
 	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(spans, func(s history.Span) bool { return s.After > u.cursor }); at >= 0 {
+	if at := slices.IndexFunc(spans, func(s changelog.Span) bool { return s.After > u.cursor }); at >= 0 {
 		next = spans[at].After
 	}
 	if next <= u.cursor {
-		return &history.GapError{Partition: u.partition, After: u.cursor}
+		return &changelog.GapError{Partition: u.partition, After: u.cursor}
 	}
 	u.o.Logger.Warn("this node lacks records for the archive: it has a gap, unless an earlier leader uploads them",
 		"partition", u.partition, "after", u.cursor, "up_to", next)
@@ -323,16 +323,16 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 
 // collect extends an object by the next records, and returns them as an encoded page in b.
 func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, err error) {
-	start := history.Page{After: o.after}
+	start := changelog.Page{After: o.after}
 	b.page = b.page[:0]
 	for !atEnd && len(b.page) < objectBytes {
-		var page history.Page
+		var page changelog.Page
 		page, atEnd, err = u.node.ReadHistory(u.partition, o.last)
 		if err != nil && o.last == o.after {
 			return nil, false, err
 		}
 		// The next object meets an error again. Page.Passed holds only before the first record.
-		passes := page.Passed != history.BatchID{}
+		passes := page.Passed != changelog.BatchID{}
 		if err != nil || passes && len(b.page) > 0 {
 			atEnd = false
 			break

@@ -9,14 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// span is a history.Span with the time of its end, unix ms.
+// span is a changelog.Span with the time of its end, unix ms.
 type span struct {
-	history.Span
+	changelog.Span
 	until int64
 }
 
@@ -24,14 +24,14 @@ type span struct {
 func (t *track) spans(partition int) (joined []span) {
 	var all []span
 	for _, o := range t.objects {
-		s := span{history.Span{Partition: partition, After: o.after, Last: o.last, Since: history.NoBase}, o.complete}
+		s := span{changelog.Span{Partition: partition, After: o.after, Last: o.last, Since: changelog.NoBase}, o.complete}
 		if o.beginsPartition() {
 			s.Since = 0
 		}
 		all = append(all, s)
 	}
 	for _, b := range t.bases {
-		all = append(all, span{history.Span{Partition: partition, After: b.Index, Last: b.Index, Since: b.At}, b.Time})
+		all = append(all, span{changelog.Span{Partition: partition, After: b.Index, Last: b.Index, Since: b.At}, b.Time})
 	}
 	slices.SortStableFunc(all, func(a, b span) int { return cmp.Compare(a.After, b.After) })
 	for _, s := range all {
@@ -41,7 +41,7 @@ func (t *track) spans(partition int) (joined []span) {
 		}
 		last := &joined[len(joined)-1]
 		last.Last, last.until = max(last.Last, s.Last), max(last.until, s.until)
-		if last.Since == history.NoBase {
+		if last.Since == changelog.NoBase {
 			last.Since = s.Since
 		}
 	}
@@ -57,7 +57,7 @@ func (r *Reader) Gaps() (gaps []error) {
 		var before *span // the last one with a base
 		open := false    // a later one has none
 		for _, s := range t.spans(partition) {
-			open = s.Since == history.NoBase
+			open = s.Since == changelog.NoBase
 			if open {
 				continue
 			}
@@ -129,7 +129,7 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 }
 
 // checkChildren returns an error if a page has the split of a partition that should have objects by a time.
-func (r *Reader) checkChildren(page *history.Page, by int64) error {
+func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	for _, record := range page.Records {
 		overdue := by-record.Time > failureGrace.Milliseconds()
 		if child := record.Split.Into; record.Split.At != 0 && overdue && r.lacks(child) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -33,14 +33,14 @@ const (
 
 // File describes the file of one partition in a backup.
 type File struct {
-	Partition int              `json:"partition"`
-	Name      string           `json:"name"`
-	Index     uint64           `json:"index"`              // index of the partition's log up to which the file contains all changes
-	Timeline  history.Timeline `json:"timeline,omitempty"` // of that index
-	Entries   uint64           `json:"entries"`
-	Bytes     int64            `json:"bytes"`
-	SHA256    string           `json:"sha256"` // hexadecimal
-	Taken     time.Time        `json:"taken"`
+	Partition int                `json:"partition"`
+	Name      string             `json:"name"`
+	Index     uint64             `json:"index"`              // index of the partition's log up to which the file contains all changes
+	Timeline  changelog.Timeline `json:"timeline,omitempty"` // of that index
+	Entries   uint64             `json:"entries"`
+	Bytes     int64              `json:"bytes"`
+	SHA256    string             `json:"sha256"` // hexadecimal
+	Taken     time.Time          `json:"taken"`
 
 	maxKind uint8 // the largest type number of its values, after Verify
 }
@@ -177,9 +177,9 @@ func (m *Manifest) add(f File) {
 
 // setPosition sets Position from the files of all partitions.
 func (m *Manifest) setPosition() {
-	var p history.Position
+	var p changelog.Position
 	for _, f := range m.Files {
-		p = append(p, history.Cursor{Partition: f.Partition, Index: f.Index, Timeline: f.Timeline})
+		p = append(p, changelog.Cursor{Partition: f.Partition, Index: f.Index, Timeline: f.Timeline})
 	}
 	m.Position = p.Text(m.ClusterID)
 }

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -47,7 +47,7 @@ func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error)
 		return nil, err
 	}
 	f := &File{Partition: partition, Name: in.Name(), Index: r.piece.Index, Entries: r.piece.Entries,
-		Timeline: history.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
+		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
 	if err := walk(ctx, in, t.m, f, each); err != nil {
 		return nil, err
 	}

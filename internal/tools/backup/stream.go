@@ -10,7 +10,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // Stream writes a backup to out as a tar archive of the files that Take writes. It needs no disk.
@@ -133,6 +133,6 @@ func (m *member) pad() error {
 // file describes what was received.
 func (r *reception) file(taken time.Time) *File {
 	return &File{Partition: r.partition, Name: fileName(r.partition), Index: r.piece.Index, Entries: r.piece.Entries,
-		Timeline: history.Timeline(r.piece.Timeline), Bytes: r.off, SHA256: hex.EncodeToString(r.sum.Sum(nil)),
+		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: r.off, SHA256: hex.EncodeToString(r.sum.Sum(nil)),
 		Taken: taken}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -103,7 +103,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	if err == errPromoted || ctx.Err() == nil && f.checkPromoted(ctx, t) == errPromoted {
 		return nil
 	}
-	_, forked := errors.AsType[*history.TimelineError](err)
+	_, forked := errors.AsType[*changelog.TimelineError](err)
 	if !errors.Is(err, ErrNeedsCopy) &&
 		(forked || errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrTooLarge)) {
 		err = fmt.Errorf("%w: %w", ErrNeedsCopy, err)
@@ -165,7 +165,7 @@ type stream struct {
 	*Follower
 	target *target
 	source *client.History
-	merger *history.Merger
+	merger *changelog.Merger
 
 	// The next group.
 	ops   []byte
@@ -183,9 +183,9 @@ func (f *Follower) follow(ctx context.Context, t *target) error {
 	if err != nil && !passes(err) {
 		return err
 	}
-	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position)}
-	return history.Follow(ctx, source, s.merger,
-		func(t *history.Transaction) error { return s.add(ctx, t) },
+	s := &stream{Follower: f, target: t, source: source, merger: changelog.NewMerger(position)}
+	return changelog.Follow(ctx, source, s.merger,
+		func(t *changelog.Transaction) error { return s.add(ctx, t) },
 		func() error { return s.idle(ctx) })
 }
 
@@ -194,9 +194,9 @@ func (f *Follower) advance(completeMs int64) {
 }
 
 // add puts a transaction into the group, and commits a group that is full.
-func (s *stream) add(ctx context.Context, t *history.Transaction) error {
+func (s *stream) add(ctx context.Context, t *changelog.Transaction) error {
 	s.count++
-	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return p.AllKeys }) {
+	if slices.ContainsFunc(t.Parts, func(p changelog.Part) bool { return p.AllKeys }) {
 		return s.addAllKeys(ctx, t)
 	}
 	full := s.count >= s.groupLimit
@@ -217,9 +217,9 @@ func (s *stream) add(ctx context.Context, t *history.Transaction) error {
 }
 
 // addAllKeys ends the group with a flush or a swap, which each part has.
-func (s *stream) addAllKeys(ctx context.Context, t *history.Transaction) error {
+func (s *stream) addAllKeys(ctx context.Context, t *changelog.Transaction) error {
 	ops := t.Parts[0].Ops
-	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return !bytes.Equal(p.Ops, ops) }) {
+	if slices.ContainsFunc(t.Parts, func(p changelog.Part) bool { return !bytes.Equal(p.Ops, ops) }) {
 		return fmt.Errorf("%w: the source is a standby itself, or has been one", ErrNeedsCopy)
 	}
 	s.ops = command.AppendDelete(s.ops, []byte(Key), command.DeleteOp{}) // a swap would move it
@@ -237,7 +237,7 @@ func (s *stream) idle(ctx context.Context) error {
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
-	timeutil.Sleep(ctx, groupEvery-time.Since(began)) // history.Follow notices the end of ctx
+	timeutil.Sleep(ctx, groupEvery-time.Since(began)) // changelog.Follow notices the end of ctx
 	return nil
 }
 

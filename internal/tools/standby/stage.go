@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -37,7 +37,7 @@ func (t *target) stage(
 
 // addPart appends the ops of a part to the group. staged reports that it was one large value, such as that of a
 // restore at the source.
-func (s *stream) addPart(ctx context.Context, r *history.Record) (staged bool, err error) {
+func (s *stream) addPart(ctx context.Context, r *changelog.Record) (staged bool, err error) {
 	s.ops = command.AppendTime(s.ops, r.Time)
 	var e command.Effect
 	rest, err := e.Decode(r.Ops)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -120,7 +120,7 @@ var errBehind = errors.New("the standby has not caught up in time: does vega-cli
 
 // catchUp waits until the standby has all writes and libraries that the source has now.
 func (s *switcher) catchUp(ctx context.Context) error {
-	var ends history.Position
+	var ends changelog.Position
 	for {
 		done, err := s.reached(ctx, &ends)
 		if done || err != nil && ctx.Err() == nil {
@@ -133,7 +133,7 @@ func (s *switcher) catchUp(ctx context.Context) error {
 }
 
 // reached compares the standby with *ends, which it fetches first if they are nil.
-func (s *switcher) reached(ctx context.Context, ends *history.Position) (bool, error) {
+func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool, error) {
 	t := s.target
 	switch err := t.load(ctx); {
 	case err != nil:
@@ -147,7 +147,7 @@ func (s *switcher) reached(ctx context.Context, ends *history.Position) (bool, e
 	if err == nil && *ends == nil {
 		*ends, err = s.source.EndsAfter(ctx, position) // on another timeline, a higher index means nothing
 	}
-	if err != nil || !history.NewMerger(position).Reached(*ends) {
+	if err != nil || !changelog.NewMerger(position).Reached(*ends) {
 		return false, err
 	}
 	dump, err := missingLibraries(ctx, s.source.Client, t.db)

@@ -11,14 +11,14 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Key has the state of a standby, in database 0. Promote deletes it.
-const Key = history.StandbyKey
+const Key = changelog.StandbyKey
 
 // state is the value of Key, as JSON.
 type state struct {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -25,7 +25,7 @@ func Latest() Target { return Target{time: math.MaxInt64} }
 // archivedEvents has the flushes and swaps of an archive, as commands.
 type archivedEvents struct{ *archive.Reader }
 
-func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (history.Page, error) {
+func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
 	page, err := a.ReadEvents(partition, after)
 	if err == nil {
 		err = redo.AsCommands(types.Table(), &page)
@@ -37,7 +37,7 @@ func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (hi
 // tell, because the other parts may never have been uploaded. So each base says what it needs.
 func (p *Plan) lateInArchive() (late []int) {
 	cut := byPartition(p.Cut)
-	unmet := func(need history.Cursor) bool { return !archive.Reaches(cut[need.Partition], need) }
+	unmet := func(need changelog.Cursor) bool { return !archive.Reaches(cut[need.Partition], need) }
 	for partition, b := range p.bases {
 		if slices.ContainsFunc(p.past.archive.Base(b).Needs, unmet) {
 			late = append(late, partition)

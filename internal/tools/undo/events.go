@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // Event is a flush or a swap.
@@ -26,7 +26,7 @@ type Event struct {
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
 
-	batch history.Batch
+	batch changelog.Batch
 }
 
 // Before returns the target just before an event.
@@ -41,7 +41,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 	// Each flush and swap has a record in partition 0.
 	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
 		page, err := p.events.Read(ctx, 0, after)
-		if _, gap := errors.AsType[*history.GapError](err); gap || err == nil && page.Last == after {
+		if _, gap := errors.AsType[*changelog.GapError](err); gap || err == nil && page.Last == after {
 			for i := range events {
 				events[i].GapFollows = !p.isRepeated(&events[i])
 			}
@@ -66,8 +66,8 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 // one. The hold itself may have caused a gap after it, which must not stop the same command.
 func (p *Past) isRepeated(e *Event) bool {
 	at := e.Time.UnixMilli()
-	return slices.ContainsFunc(p.Holds, func(h history.Hold) bool { return h.Time == at }) &&
-		!slices.ContainsFunc(p.Requests, func(r history.Request) bool { return r.Time > at })
+	return slices.ContainsFunc(p.Holds, func(h changelog.Hold) bool { return h.Time == at }) &&
+		!slices.ContainsFunc(p.Requests, func(r changelog.Request) bool { return r.Time > at })
 }
 
 // spanFrom returns the beginning of the first span of partition 0 that begins at an index or later.
@@ -81,8 +81,8 @@ func (p *Past) spanFrom(index uint64) (after uint64, ok bool) {
 	return after, ok
 }
 
-func appendEvent(events []Event, r *history.Record) ([]Event, error) {
-	commands, err := history.DecodeCommands(r.Ops)
+func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
+	commands, err := changelog.DecodeCommands(r.Ops)
 	var texts []string
 	for _, c := range commands {
 		if len(c.Keys) > 0 {
@@ -101,7 +101,7 @@ func appendEvent(events []Event, r *history.Record) ([]Event, error) {
 	return append(events, e), err
 }
 
-// flushesOf describes history.Record.Flushed.
+// flushesOf describes changelog.Record.Flushed.
 func flushesOf(databases uint16) string {
 	if databases == 1<<database.Count-1 {
 		return "FLUSHALL"

@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
 	var past Past
-	past.Requests = []history.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}
+	past.Requests = []changelog.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}
 	events := past.withUsers([]Event{
 		{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"},
 		{ID: 2, Time: time.UnixMilli(5000), Command: "FLUSHALL"},
@@ -21,7 +21,7 @@ func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
 
 func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
 	var past Past
-	past.Requests = []history.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
+	past.Requests = []changelog.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
 	events := past.withUsers([]Event{{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"}})
 	if len(events) != 1 || events[0].User != "ann" {
 		t.Errorf("the events are %+v", events)
@@ -32,9 +32,9 @@ func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}
 	before := p.isRepeated(event)
-	p.Holds = []history.Hold{{Time: 1000}}
+	p.Holds = []changelog.Hold{{Time: 1000}}
 	held := p.isRepeated(event)
-	p.Requests = []history.Request{{Time: 2000}}
+	p.Requests = []changelog.Request{{Time: 2000}}
 	if flushedAgain := p.isRepeated(event); before || !held || flushedAgain {
 		t.Errorf("without a hold: %v, with one: %v, after another flush: %v", before, held, flushedAgain)
 	}

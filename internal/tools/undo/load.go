@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/types"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
@@ -23,21 +23,21 @@ const askWithin = 10 * time.Second
 
 // Source has the records and the bases of a cluster.
 type Source interface {
-	history.Source
-	OpenBase(ctx context.Context, base history.Base) (snapshot.File, error)
+	changelog.Source
+	OpenBase(ctx context.Context, base changelog.Base) (snapshot.File, error)
 	// Functions returns the payload of FUNCTION DUMP; nil: there are no libraries.
 	Functions(ctx context.Context) ([]byte, error)
 }
 
 // Past is the history of a cluster, as far as it went when it was opened.
 type Past struct {
-	Source            Source
-	history.Inventory // of all nodes
+	Source              Source
+	changelog.Inventory // of all nodes
 	// In a running cluster, Ends are after all transactions of which a base has a part.
-	Ends history.Position
+	Ends changelog.Position
 
-	events  history.Source  // has only the flushes and swaps, as commands
-	archive *archive.Reader // nil: the source is a running cluster
+	events  changelog.Source // has only the flushes and swaps, as commands
+	archive *archive.Reader  // nil: the source is a running cluster
 }
 
 // Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
@@ -53,11 +53,11 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	p.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
-			var one history.Inventory
+			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
 				return nil, fmt.Errorf("the list of a node's history: %w", err)
 			}
-			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, history.MaxPartitions)
+			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, changelog.MaxPartitions)
 			p.Oldest = min(p.Oldest, one.Oldest)
 			p.VersionOffset = max(p.VersionOffset, one.VersionOffset)
 			p.Holds = append(p.Holds, one.Holds...)
@@ -131,7 +131,7 @@ func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody)
 	return pieces, err
 }
 
-func (r *running) OpenBase(ctx context.Context, base history.Base) (snapshot.File, error) {
+func (r *running) OpenBase(ctx context.Context, base changelog.Base) (snapshot.File, error) {
 	name := fmt.Sprintf("the base of partition %d at index %d on node %08x", base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
 		pieces, err := r.askAll(ctx, wire.HistoryBase, wire.HistoryBody{

@@ -9,21 +9,21 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // Target is the state to restore.
 type Target struct {
-	time  int64         // unix ms
-	event uint64        // Event.ID; 0: the state at time
-	batch history.Batch // of the event
+	time  int64           // unix ms
+	event uint64          // Event.ID; 0: the state at time
+	batch changelog.Batch // of the event
 }
 
 // At returns the target at the end of a millisecond.
 func At(t time.Time) Target { return Target{time: t.UnixMilli()} }
 
 // excludes reports whether a record is after the target. An event's batch stops the other partitions.
-func (t Target) excludes(partition int, r *history.Record) bool {
+func (t Target) excludes(partition int, r *changelog.Record) bool {
 	if t.event != 0 {
 		return partition == 0 && r.Index >= t.event
 	}
@@ -31,9 +31,9 @@ func (t Target) excludes(partition int, r *history.Record) bool {
 }
 
 // allows reports whether a base seems to be before the target.
-func (t Target) allows(b *history.Base) bool {
+func (t Target) allows(b *changelog.Base) bool {
 	// The time cannot tell this for a base that was written right after the event.
-	hasEvent := func(m history.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
+	hasEvent := func(m changelog.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
 		return false
 	}
@@ -43,7 +43,7 @@ func (t Target) allows(b *history.Base) bool {
 
 // Plan says how to make a state. Its records have been read once.
 type Plan struct {
-	Cut history.Position
+	Cut changelog.Position
 	// Time is that of the last write in the state; zero: it has none.
 	Time time.Time
 
@@ -52,11 +52,11 @@ type Plan struct {
 
 	past    *Past
 	target  Target
-	bases   map[int]history.Base // the other partitions begin with a split
-	splitAt map[int]int64        // the time of each split in the records, by the new partition; unix ms
+	bases   map[int]changelog.Base // the other partitions begin with a split
+	splitAt map[int]int64          // the time of each split in the records, by the new partition; unix ms
 }
 
-// Plan finds the cut for a target. If the history does not reach it, the error is a *history.GapError.
+// Plan finds the cut for a target. If the history does not reach it, the error is a *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	left := p.candidates(target)
 	for {
@@ -77,7 +77,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 }
 
 // candidates are the bases of each partition that may serve, newest first.
-type candidates map[int][]history.Base
+type candidates map[int][]changelog.Base
 
 func (p *Past) candidates(target Target) candidates {
 	c := candidates{}
@@ -87,10 +87,10 @@ func (p *Past) candidates(target Target) candidates {
 		}
 	}
 	for _, bases := range c {
-		slices.SortStableFunc(bases, func(a, b history.Base) int { return cmp.Compare(b.Index, a.Index) })
+		slices.SortStableFunc(bases, func(a, b changelog.Base) int { return cmp.Compare(b.Index, a.Index) })
 	}
 	for root := range p.Roots {
-		c[root] = append(c[root], history.Base{Cursor: history.Cursor{Partition: root}})
+		c[root] = append(c[root], changelog.Base{Cursor: changelog.Cursor{Partition: root}})
 	}
 	return c
 }
@@ -98,7 +98,7 @@ func (p *Past) candidates(target Target) candidates {
 // drop gives up the newest base of a partition. Only damaged records can speak against the empty base.
 func (c candidates) drop(partition int) error {
 	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
-		return history.ErrDamaged
+		return changelog.ErrDamaged
 	}
 	c[partition] = c[partition][1:]
 	return nil
@@ -106,10 +106,10 @@ func (c candidates) drop(partition int) error {
 
 // newest returns the newest base of each partition. It first drops the bases that lack the keys of a child,
 // if that has no base of its own.
-func (c candidates) newest() map[int]history.Base {
+func (c candidates) newest() map[int]changelog.Base {
 	lacksBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
-		chosen, dropped := map[int]history.Base{}, false
+		chosen, dropped := map[int]changelog.Base{}, false
 		for partition, bases := range c {
 			switch {
 			case len(bases) == 0:
@@ -127,7 +127,7 @@ func (c candidates) newest() map[int]history.Base {
 
 // cut sets Cut and Time. late are the partitions whose base has something that is after the cut.
 func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
-	var from history.Position
+	var from changelog.Position
 	var latest int64
 	born := map[int]bool{}
 	p.splitAt = map[int]int64{}
@@ -140,12 +140,12 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 		}
 	}
 	ends := byPartition(p.past.Ends)
-	beyondEnd := func(partition int, r *history.Record) bool { return r.Index > ends[partition].Index }
-	m := history.NewMerger(from)
-	m.Stop = func(partition int, r *history.Record) bool {
+	beyondEnd := func(partition int, r *changelog.Record) bool { return r.Index > ends[partition].Index }
+	m := changelog.NewMerger(from)
+	m.Stop = func(partition int, r *changelog.Record) bool {
 		return target.excludes(partition, r) || beyondEnd(partition, r)
 	}
-	err = history.Drain(ctx, p.past.Source, m, func(t *history.Transaction) error {
+	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
 		latest = max(latest, t.Time())
 		if split := t.Parts[0].Split; split.At != 0 {
 			born[split.Into] = true
@@ -175,8 +175,8 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 	return p.lookBeyond(ctx, m, latest)
 }
 
-func byPartition(p history.Position) map[int]history.Cursor {
-	all := map[int]history.Cursor{}
+func byPartition(p changelog.Position) map[int]changelog.Cursor {
+	all := map[int]changelog.Cursor{}
 	for _, c := range p {
 		all[c.Partition] = c
 	}
@@ -192,8 +192,8 @@ var errFound = errors.New("the search has ended")
 // lookBeyond continues a merge after the cut, while a base could have a part of a later transaction. It returns
 // the partitions with such a base. In a cluster, the ids of batches limit the search. A single node has no ids, and
 // its clock may have gone back. So a partition is read to its end, unless it shows a batch of a cluster.
-func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (late []int, err error) {
-	var newest history.BatchID
+func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (late []int, err error) {
+	var newest changelog.BatchID
 	var horizon int64 // by a right clock, no base has a part of a later transaction
 	for _, b := range p.bases {
 		if b.Index > 0 {
@@ -206,27 +206,27 @@ func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (la
 	if horizon == 0 || len(p.past.Ends) == 1 {
 		return nil, nil
 	}
-	open := map[int]history.BatchID{} // the batch that a partition has to pass
-	withoutID := map[int]bool{}       // the partitions that may still be in their time on a single node
+	open := map[int]changelog.BatchID{} // the batch that a partition has to pass
+	withoutID := map[int]bool{}         // the partitions that may still be in their time on a single node
 	cut := byPartition(p.Cut)
 	for _, end := range p.past.Ends {
-		last := slices.MinFunc([]history.BatchID{newest, end.Passed}, history.BatchID.Compare)
+		last := slices.MinFunc([]changelog.BatchID{newest, end.Passed}, changelog.BatchID.Compare)
 		passed := cut[end.Partition].Passed
 		if passed.Compare(last) < 0 {
 			open[end.Partition] = last
 		}
-		if passed == (history.BatchID{}) {
+		if passed == (changelog.BatchID{}) {
 			withoutID[end.Partition] = true
 		}
 	}
 	if len(open) == 0 && len(withoutID) == 0 {
 		return nil, nil
 	}
-	err = history.Drain(ctx, p.past.Source, m, func(t *history.Transaction) error {
+	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
 		now = t.Time()
 		batch := &t.Parts[0].Batch
 		for _, member := range batch.Members {
-			isMember := func(part history.Part) bool { return part.Partition == member.Partition }
+			isMember := func(part changelog.Part) bool { return part.Partition == member.Partition }
 			// A part is also missing if it had no ops and is no longer kept. An empty base cannot have it.
 			if !slices.ContainsFunc(t.Parts, isMember) && p.bases[member.Partition].Index > 0 {
 				late = append(late, member.Partition)
@@ -235,7 +235,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (la
 			if batch.ID.Compare(open[member.Partition]) >= 0 {
 				delete(open, member.Partition)
 			}
-			if batch.ID != (history.BatchID{}) {
+			if batch.ID != (changelog.BatchID{}) {
 				delete(withoutID, member.Partition)
 			}
 		}
@@ -246,7 +246,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (la
 		}
 		return nil
 	})
-	if _, gap := errors.AsType[*history.GapError](err); gap && len(open) == 0 && now > horizon {
+	if _, gap := errors.AsType[*changelog.GapError](err); gap && len(open) == 0 && now > horizon {
 		err = nil // a later gap must not prevent a restore
 	}
 	if err == errFound {

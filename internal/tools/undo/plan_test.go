@@ -6,28 +6,28 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // records is a Source with one record at each index, whose time is given. nil is a gap. A batch without members
 // stands for a part that had no ops and is no longer kept.
 type records struct {
 	Source
-	all [][]*history.Record
+	all [][]*changelog.Record
 }
 
-func (s records) Read(_ context.Context, partition int, after uint64) (history.Page, error) {
-	page := history.Page{After: after, Last: after}
+func (s records) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
+	page := changelog.Page{After: after, Last: after}
 	if all := s.all[partition]; after < uint64(len(all)) {
 		if all[after] == nil {
-			return page, &history.GapError{Partition: partition, After: after}
+			return page, &changelog.GapError{Partition: partition, After: after}
 		}
 		page.Last++
-		if batch := all[after].Batch; batch.ID != (history.BatchID{}) && batch.Members == nil {
+		if batch := all[after].Batch; batch.ID != (changelog.BatchID{}) && batch.Members == nil {
 			page.Passed = batch.ID
 			return page, nil
 		}
-		page.Records = []history.Record{*all[after]}
+		page.Records = []changelog.Record{*all[after]}
 		page.Records[0].Index = page.Last
 	}
 	return page, nil
@@ -35,61 +35,63 @@ func (s records) Read(_ context.Context, partition int, after uint64) (history.P
 
 func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	const second = 1000
-	write := func(at int64) *history.Record { return &history.Record{Time: at * second} }
-	part := func(at int64, b history.Batch) *history.Record { return &history.Record{Time: at * second, Batch: b} }
-	base := func(partition int, index uint64, at int64, passed history.BatchID, children ...int) history.Base {
-		cursor := history.Cursor{Partition: partition, Index: index, Passed: passed}
-		return history.Base{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
+	write := func(at int64) *changelog.Record { return &changelog.Record{Time: at * second} }
+	part := func(at int64, b changelog.Batch) *changelog.Record {
+		return &changelog.Record{Time: at * second, Batch: b}
 	}
-	id, none := history.BatchID{Epoch: 1, Counter: 5}, history.BatchID{}
-	ofCluster := history.Batch{ID: id, Members: []history.Member{{Partition: 0}, {Partition: 1}}}
-	flush := history.Batch{ID: history.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
-	ofNode := history.Batch{Members: []history.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
-	split := &history.Record{Time: 21 * second, Split: history.Split{Into: 1, At: 8192}}
+	base := func(partition int, index uint64, at int64, passed changelog.BatchID, children ...int) changelog.Base {
+		cursor := changelog.Cursor{Partition: partition, Index: index, Passed: passed}
+		return changelog.Base{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
+	}
+	id, none := changelog.BatchID{Epoch: 1, Counter: 5}, changelog.BatchID{}
+	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
+	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
+	ofNode := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
+	split := &changelog.Record{Time: 21 * second, Split: changelog.Split{Into: 1, At: 8192}}
 	for name, c := range map[string]struct {
 		roots   int
-		records [][]*history.Record
-		bases   []history.Base
-		passed  history.BatchID
+		records [][]*changelog.Record
+		bases   []changelog.Base
+		passed  changelog.BatchID
 		want    string // the cut at second 20; "": a gap
 	}{
 		"a base has a part of a batch that ends much later": {2,
-			[][]*history.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
-			[]history.Base{base(0, 2, 2, id)}, id, "0:1,1:1"},
+			[][]*changelog.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
+			[]changelog.Base{base(0, 2, 2, id)}, id, "0:1,1:1"},
 		"the same on a single node": {2,
-			[][]*history.Record{{write(1), part(20, ofNode)}, {write(16), write(21), part(21, ofNode)}},
-			[]history.Base{base(0, 2, 20, none)}, none, "0:1,1:1"},
+			[][]*changelog.Record{{write(1), part(20, ofNode)}, {write(16), write(21), part(21, ofNode)}},
+			[]changelog.Base{base(0, 2, 20, none)}, none, "0:1,1:1"},
 		"the same after the clock was set back": {2,
-			[][]*history.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
-			[]history.Base{base(0, 3, 19, none)}, none, "0:0,1:0"},
+			[][]*changelog.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
+			[]changelog.Base{base(0, 3, 19, none)}, none, "0:0,1:0"},
 		"a partition without a base has only read in a later batch": {2,
-			[][]*history.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, history.Batch{ID: id})}},
-			[]history.Base{base(0, 1, 1, none)}, id, "0:1,1:1"},
+			[][]*changelog.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, changelog.Batch{ID: id})}},
+			[]changelog.Base{base(0, 1, 1, none)}, id, "0:1,1:1"},
 		"a gap long after the target": {2,
-			[][]*history.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
-			[]history.Base{base(0, 1, 1, none)}, none, "0:1,1:1"},
+			[][]*changelog.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
+			[]changelog.Base{base(0, 1, 1, none)}, none, "0:1,1:1"},
 		"a flush, a gap and a split after the target": {2,
-			[][]*history.Record{{part(1, ofCluster), part(30, flush), nil}, {part(1, ofCluster), part(30, flush)}, {nil}},
-			[]history.Base{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
+			[][]*changelog.Record{{part(1, ofCluster), part(30, flush), nil}, {part(1, ofCluster), part(30, flush)}, {nil}},
+			[]changelog.Base{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
 		"a child's clock is behind its split": {1,
-			[][]*history.Record{{write(1), split}, {nil, nil, write(19)}},
-			[]history.Base{base(1, 3, 19, none)}, none, "0:1"},
+			[][]*changelog.Record{{write(1), split}, {nil, nil, write(19)}},
+			[]changelog.Base{base(1, 3, 19, none)}, none, "0:1"},
 		"a child has no base": {1,
-			[][]*history.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
-			[]history.Base{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
+			[][]*changelog.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
+			[]changelog.Base{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
 		"a base is after the target": {1,
-			[][]*history.Record{{write(1), write(30)}}, []history.Base{base(0, 2, 30, none)}, none, "0:1"},
+			[][]*changelog.Record{{write(1), write(30)}}, []changelog.Base{base(0, 2, 30, none)}, none, "0:1"},
 		"a gap before the base": {1,
-			[][]*history.Record{{nil, write(2), write(3), write(30)}}, []history.Base{base(0, 2, 2, none)}, none, "0:3"},
+			[][]*changelog.Record{{nil, write(2), write(3), write(30)}}, []changelog.Base{base(0, 2, 2, none)}, none, "0:3"},
 		"a gap after the base": {1,
-			[][]*history.Record{{write(1), nil, write(3), write(30)}}, []history.Base{base(0, 1, 1, none)}, none, ""},
+			[][]*changelog.Record{{write(1), nil, write(3), write(30)}}, []changelog.Base{base(0, 1, 1, none)}, none, ""},
 	} {
-		past := &Past{Source: records{all: c.records}, Inventory: history.Inventory{Roots: c.roots, Bases: c.bases}}
+		past := &Past{Source: records{all: c.records}, Inventory: changelog.Inventory{Roots: c.roots, Bases: c.bases}}
 		for partition, all := range c.records {
-			past.Ends = append(past.Ends, history.Cursor{Partition: partition, Index: uint64(len(all)), Passed: c.passed})
+			past.Ends = append(past.Ends, changelog.Cursor{Partition: partition, Index: uint64(len(all)), Passed: c.passed})
 		}
 		plan, err := past.Plan(t.Context(), At(time.UnixMilli(20*second)))
-		_, gap := errors.AsType[*history.GapError](err)
+		_, gap := errors.AsType[*changelog.GapError](err)
 		if gap != (c.want == "") || !gap && (err != nil || plan.Cut.Text("") != "/"+c.want) {
 			t.Errorf("%s: %+v, %v; want %q", name, plan, err, c.want)
 		}
@@ -98,19 +100,19 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 
 // The base of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
 func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
-	id := history.BatchID{Epoch: 1, Counter: 5}
-	for _, batch := range []history.Batch{
-		{ID: id, Members: []history.Member{{Partition: 0}, {Partition: 1}}},
-		{Members: []history.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
+	id := changelog.BatchID{Epoch: 1, Counter: 5}
+	for _, batch := range []changelog.Batch{
+		{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}},
+		{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
 	} {
-		write, flush := &history.Record{Time: 1}, &history.Record{Time: 2, Batch: batch}
+		write, flush := &changelog.Record{Time: 1}, &changelog.Record{Time: 2, Batch: batch}
 		past := &Past{
-			Source: records{all: [][]*history.Record{{write, flush}, {write, flush, nil}}},
-			Ends:   history.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},
+			Source: records{all: [][]*changelog.Record{{write, flush}, {write, flush, nil}}},
+			Ends:   changelog.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},
 		}
 		past.Roots = 2
-		past.Bases = []history.Base{{Cursor: history.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
-		events, _ := appendEvent(nil, &history.Record{Index: 2, Time: 2, Batch: batch})
+		past.Bases = []changelog.Base{{Cursor: changelog.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
+		events, _ := appendEvent(nil, &changelog.Record{Index: 2, Time: 2, Batch: batch})
 		plan, err := past.Plan(t.Context(), events[0].Before())
 		if err != nil || plan.Cut.Text("") != "/0:1,1:1" {
 			t.Errorf("%+v: %+v, %v", batch, plan, err)

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -52,7 +52,7 @@ func (p *Plan) Write(
 			return m, err
 		}
 		past := *p.past
-		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b history.Base) bool {
+		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b changelog.Base) bool {
 			return b.Cursor == bad.base.Cursor && b.Holder == bad.base.Holder
 		})
 		next, noOther := past.Plan(ctx, p.target)
@@ -66,7 +66,7 @@ func (p *Plan) Write(
 
 // baseError says that a base cannot be read.
 type baseError struct {
-	base history.Base
+	base changelog.Base
 	error
 }
 
@@ -112,11 +112,11 @@ type writer struct {
 	*Plan
 	out     output
 	only    Selection
-	cut     map[int]history.Cursor
+	cut     map[int]changelog.Cursor
 	applier *redo.Applier
 }
 
-func (w *writer) fromBase(ctx context.Context, base history.Base) error {
+func (w *writer) fromBase(ctx context.Context, base changelog.Base) error {
 	table := store.New(store.Options{})
 	defer func() { table.Close() }()
 	if base.Index > 0 {
@@ -142,12 +142,12 @@ func (w *writer) fromBase(ctx context.Context, base history.Base) error {
 
 // replay applies the records from a cursor to the cut, and writes the partition's file. It also writes those
 // of the children without a base.
-func (w *writer) replay(ctx context.Context, table *store.Table, at history.Cursor) error {
+func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cursor) error {
 	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
 	for last := w.cut[at.Partition].Index; at.Index < last; {
 		page, err := w.past.Source.Read(ctx, at.Partition, at.Index)
 		if err == nil && page.Last == at.Index {
-			err = &history.GapError{Partition: at.Partition, After: at.Index}
+			err = &changelog.GapError{Partition: at.Partition, After: at.Index}
 		}
 		if err != nil {
 			return err
@@ -179,7 +179,7 @@ func (w *writer) replay(ctx context.Context, table *store.Table, at history.Curs
 // checkStandby refuses the state of a standby that has writes after the target. A standby's log time is
 // behind that of its source.
 func (w *writer) checkStandby(table *store.Table) error {
-	key := []byte(history.StandbyKey)
+	key := []byte(changelog.StandbyKey)
 	hash := table.Hash(key)
 	stripe := table.Stripe(hash)
 	stripe.Lock()
@@ -198,7 +198,7 @@ func (w *writer) checkStandby(table *store.Table) error {
 }
 
 // split replays a new partition, unless it has a base. It gets the parent's slots below end.
-func (w *writer) split(ctx context.Context, parent *store.Table, r *history.Record, end uint16) (err error) {
+func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Record, end uint16) (err error) {
 	if _, ok := w.bases[r.Split.Into]; ok {
 		return nil
 	}
@@ -215,7 +215,7 @@ func (w *writer) split(ctx context.Context, parent *store.Table, r *history.Reco
 	if err != nil {
 		return err
 	}
-	return w.replay(ctx, child, history.Cursor{Partition: r.Split.Into, Index: r.Index})
+	return w.replay(ctx, child, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
 }
 
 // filtered is an image with only some keys.

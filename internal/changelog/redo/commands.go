@@ -6,17 +6,17 @@ import (
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// AsCommands replaces the ops of all records by commands, for history.DecodeCommands.
-func AsCommands(commands *command.Table, page *history.Page) error {
+// AsCommands replaces the ops of all records by commands, for changelog.DecodeCommands.
+func AsCommands(commands *command.Table, page *changelog.Page) error {
 	var all []byte
 	for i := range page.Records {
 		r, start := &page.Records[i], len(all)
-		if err := EachCommand(commands, r, func(c *history.Command) { all = c.Append(all) }); err != nil {
+		if err := EachCommand(commands, r, func(c *changelog.Command) { all = c.Append(all) }); err != nil {
 			return err
 		}
 		r.Ops = all[start:len(all):len(all)]
@@ -25,9 +25,9 @@ func AsCommands(commands *command.Table, page *history.Page) error {
 }
 
 // EachCommand calls each with the ops of a record as a client would send them. A command is valid during the call.
-func EachCommand(commands *command.Table, r *history.Record, each func(*history.Command)) (err error) {
+func EachCommand(commands *command.Table, r *changelog.Record, each func(*changelog.Command)) (err error) {
 	var e command.Effect
-	var c history.Command
+	var c changelog.Command
 	now := r.Time
 	for ops := r.Ops; len(ops) > 0; {
 		ops, err = e.Decode(ops)
@@ -51,19 +51,19 @@ func number[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n),
 
 func words(name string, args ...[]byte) [][]byte { return append([][]byte{[]byte(name)}, args...) }
 
-func commandOf(commands *command.Table, e *command.Effect) (c history.Command, err error) {
+func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command, err error) {
 	db, key := database.Split(e.Key)
-	c = history.Command{Database: db, Keys: []int{1}}
+	c = changelog.Command{Database: db, Keys: []int{1}}
 	switch e.Name {
 	case "call":
 		return callOf(commands, e.Args)
 	case "flush":
-		c = history.Command{Database: e.A, Args: words("FLUSHDB")}
+		c = changelog.Command{Database: e.A, Args: words("FLUSHDB")}
 		if e.A == database.All {
 			c.Args = words("FLUSHALL")
 		}
 	case "swap":
-		c = history.Command{Database: database.All, Args: words("SWAPDB", number(e.A), number(e.B))}
+		c = changelog.Command{Database: database.All, Args: words("SWAPDB", number(e.A), number(e.B))}
 	case "delete":
 		c.Args = words("DEL", key)
 	case "append":
@@ -86,7 +86,7 @@ func commandOf(commands *command.Table, e *command.Effect) (c history.Command, e
 }
 
 // callOf takes the databases out of the keys of a call.
-func callOf(commands *command.Table, args [][]byte) (c history.Command, err error) {
+func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err error) {
 	spec, err := commands.Resolve(args)
 	if err != nil {
 		return c, err

@@ -1,8 +1,8 @@
-// Package history is the stream of committed changes: its records, their encoding, and the Merger that
+// Package changelog is the stream of committed changes: its records, their encoding, and the Merger that
 // joins the records of all partitions into whole transactions. It does no I/O, and knows no command.
 //
-//	m := history.NewMerger(position)
-//	err := history.Drain(ctx, source, m, func(t *history.Transaction) error { … })
+//	m := changelog.NewMerger(position)
+//	err := changelog.Drain(ctx, source, m, func(t *changelog.Transaction) error { … })
 //
 // The Raft log does not say what took effect: it also has retries, failed checks and aborted batches.
 // So each replica makes a [Record] when it applies an entry (package recorder). All replicas make the same
@@ -43,4 +43,4 @@
 //
 //	header   "VegaHist" | version u32 | partition u32
 //	block    length u32 | CRC-32C of the page u32 | page
-package history
+package changelog

@@ -3,8 +3,8 @@ package redo
 import (
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -25,7 +25,7 @@ func NewApplier(commands *command.Table) *Applier {
 //
 // The table's own time (store.Table.SetTime) must not advance between records, because an op may be older than
 // the record before it. So the table keeps the keys that expire meanwhile: judge them by the time of the last record.
-func (a *Applier) Apply(t *store.Table, r *history.Record) error {
+func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 	if r.TimeBefore != 0 {
 		t.SetTime(r.TimeBefore)
 		t.SetTime(r.Time)

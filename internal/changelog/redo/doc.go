@@ -1,3 +1,3 @@
-// Package redo gives the records of package history their meaning: it applies them to a table, or
+// Package redo gives the records of package changelog their meaning: it applies them to a table, or
 // converts them to commands. It is separate because the client must not depend on tables and commands.
 package redo

@@ -9,22 +9,22 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
-	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/history/redo"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // record executes a command, and returns its record.
-func record(x *commandtest.Executor, line string) *history.Record {
+func record(x *commandtest.Executor, line string) *changelog.Record {
 	var e command.Effects
 	e.Reset(x.Now)
 	x.Applier.SetEffects(&e)
 	x.Line(line)
-	return &history.Record{Index: x.Index, Time: x.Now, Ops: e.Ops}
+	return &changelog.Record{Index: x.Index, Time: x.Now, Ops: e.Ops}
 }
 
 func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
@@ -54,7 +54,7 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 		{`VEGA MOVE "\x00db3l" "\x00db4l"`, "3 MOVE l 4"},
 	} {
 		got := ""
-		err := redo.EachCommand(x.Commands, record(x, c[0]), func(c *history.Command) {
+		err := redo.EachCommand(x.Commands, record(x, c[0]), func(c *changelog.Command) {
 			switch string(c.Args[0]) {
 			case "RESTORE":
 				c.Args[3] = []byte("…")
@@ -117,7 +117,7 @@ func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
 				if err := applier.Apply(byOps.Data, r); err != nil {
 					t.Fatal(err)
 				}
-				if err := redo.EachCommand(table, r, func(c *history.Command) { byCommands.Run(c.Args) }); err != nil {
+				if err := redo.EachCommand(table, r, func(c *changelog.Command) { byCommands.Run(c.Args) }); err != nil {
 					t.Fatal(err)
 				}
 			}
