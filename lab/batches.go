@@ -146,7 +146,7 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	if a == nil || a.leader != n.at {
 		return
 	}
-	const code = "replica.Group.Apply"
+	const code = "statemachine.Group.Apply"
 	name, was := nodeName(n.at), a.locked
 	a.locked, a.Value = e.Locked, e.Values[e.Partition-1]
 	if t.now < 0 { // the first values

@@ -61,12 +61,12 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 			if t.commitsInMemory() {
 				log = "its log, without waiting for the disk"
 			}
-			t.detail(0, "", "replica.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
+			t.detail(0, "", "raftgroup.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
 				nodeName(n.at), text, log)
 		}
 	}
 	if !leads && changes >= missedEntries {
-		t.detail(0, "good", "replica.Host.Receive", "%s gets the %d changes that it has missed.",
+		t.detail(0, "good", "raftgroup.Host.Receive", "%s gets the %d changes that it has missed.",
 			nodeName(n.at), changes)
 	}
 }
@@ -274,11 +274,11 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		t.markAt(-.2, n.at, "value", t.order.Key+" = "+value, !leads)
 		switch {
 		case leads && n.change.Index <= n.inherited:
-			t.detail(-.2, "", "replica.Group.Apply",
+			t.detail(-.2, "", "statemachine.Group.Apply",
 				"%s carries out a change that was in its log before it led: **%s = %s**.",
 				nodeName(n.at), t.order.Key, value)
 		case leads:
-			t.detail(-.2, "", "replica.Group.Apply", "%s carries it out: **%s = %s**.%s",
+			t.detail(-.2, "", "statemachine.Group.Apply", "%s carries it out: **%s = %s**.%s",
 				nodeName(n.at), t.order.Key, value, when(t.awaited(n), " It sends the answer."))
 		}
 		return
@@ -286,7 +286,7 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	if _, number, ok := strings.Cut(text, " #"); ok && t.repeated(n, text) {
 		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
 		if leads {
-			t.stepAt(-.2, "good", "replica.Sessions.begin",
+			t.stepAt(-.2, "good", "statemachine.Sessions.begin",
 				"%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.",
 				nodeName(n.at), number)
 		}

@@ -37,7 +37,7 @@ func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 		return
 	}
 	t.markAt(0, n.at, "down", "ends", false)
-	t.step("odd", "replica.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
+	t.step("odd", "raftgroup.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
 		nodeName(n.at), why)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -16,7 +16,7 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	text := ""
 	minor := true
 	ours := false
-	_ = replica.DecodeMessages(f.Data, func(m *replica.Message) {
+	_ = raftgroup.DecodeMessages(f.Data, func(m *raftgroup.Message) {
 		ours = ours || t.concerns(a, m)
 		said, matters := t.describe(a, m)
 		if matters || text == "" {
@@ -33,7 +33,7 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 
 // concerns reports whether a message belongs to the group of the story. The leader of the meta
 // group has ReadIndex rounds too, and may be a follower here.
-func (t *narrator) concerns(a *Arrow, m *replica.Message) bool {
+func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	switch {
 	case m.Round == nil:
 		return m.Group == t.group
@@ -54,7 +54,7 @@ func (t *narrator) reader(node int) *person {
 }
 
 // describe returns a text for a message between nodes, and whether the message is important for the story.
-func (t *narrator) describe(a *Arrow, m *replica.Message) (text string, matters bool) {
+func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matters bool) {
 	r, from := m.Raft, t.nodes[a.From-1]
 	switch {
 	case !t.concerns(a, m):
@@ -108,7 +108,7 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 		return
 	}
 	p.told["still leads"] = true
-	t.detail(0, "", "replica.Host.Read",
+	t.detail(0, "", "raftgroup.Host.Read",
 		"Before it answers, %s asks the others whether it **still leads**: an old leader could show an old value.",
 		nodeName(a.From))
 }
@@ -153,14 +153,14 @@ func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
 		if t.accounts != nil {
 			t.tellCoordinator(n)
 		} else if n.succeeds != now.Term {
-			t.step("good", "replica.Host",
+			t.step("good", "raftgroup.Host",
 				"%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
 		}
 	case n.yields == now.Term:
 	case now.Term > n.state.Term:
 		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", name, now.Term)
 	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
-		t.step("odd", "replica.Group",
+		t.step("odd", "statemachine.Group",
 			"%s learns that it is not in the list of nodes any more, and stops leading.", name)
 	default:
 		t.step("odd", "raft CheckQuorum",

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -277,7 +277,7 @@ func (a *admin) handleTransfer(body []byte) error {
 			return
 		}
 		for _, rep := range st.Conf.Replicas() {
-			if rep.Node == r.Node && rep.Role == replica.Voter {
+			if rep.Node == r.Node && rep.Role == raftgroup.Voter {
 				a.pinLeader(group)
 				a.worker.transfer(group, rep.ID)
 				return

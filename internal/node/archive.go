@@ -12,8 +12,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -181,7 +181,7 @@ func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b O
 
 // needsOf returns a place after all transactions of which a snapshot has a part. In a cluster, the group knows
 // its last batch with each partition. A single node applies all parts at once, so they are before its present indexes.
-func (n *Node) needsOf(m snapshot.Meta, g *replica.Group) (needs changelog.Position) {
+func (n *Node) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
 		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})
 	}

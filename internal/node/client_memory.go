@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -14,8 +14,8 @@ import (
 // so the leader limits this memory with a command.Room in the entry. See docs/decisions/0048.
 
 // The limit of each kind is buffer-limit divided by these numbers.
-var limitDivisors = replica.Kept{
-	replica.KeptLarge: 4, replica.KeptSmall: 32, replica.KeptSessions: 32, replica.KeptChanges: 16,
+var limitDivisors = statemachine.Kept{
+	statemachine.KeptLarge: 4, statemachine.KeptSmall: 32, statemachine.KeptSessions: 32, statemachine.KeptChanges: 16,
 }
 
 const (
@@ -28,8 +28,8 @@ const (
 	reclaimEvery = 250 * time.Millisecond
 )
 
-// clientBytes is a replica.Kept that is safe for concurrent use.
-type clientBytes [len(replica.Kept{})]atomic.Int64
+// clientBytes is a statemachine.Kept that is safe for concurrent use.
+type clientBytes [len(statemachine.Kept{})]atomic.Int64
 
 // clientMemory is the memory that all replicas of a node keep for clients.
 type clientMemory struct {
@@ -61,7 +61,7 @@ func (n *Node) ChargeTo(b *budget.Budget) {
 func (n *Node) FreeReplies() bool {
 	k := &n.clientMemory
 	b := k.budget.Load()
-	if b == nil || k.bytes[replica.KeptLarge].Load() < b.Limit()/pressureDivisor {
+	if b == nil || k.bytes[statemachine.KeptLarge].Load() < b.Limit()/pressureDivisor {
 		return false
 	}
 	k.pressure.Store(pressureRounds)
@@ -85,14 +85,14 @@ func (k *clientMemory) setReplicas(replicas, partitions int) {
 // The last quarter is for the oldest write of each session: a client cannot acknowledge later writes
 // before that one, so it must not wait for their room.
 func (k *clientMemory) freeForLarge(bufferLimit int64, oldest bool) int64 {
-	limit := bufferLimit / limitDivisors[replica.KeptLarge]
+	limit := bufferLimit / limitDivisors[statemachine.KeptLarge]
 	if k.pressure.Load() > 0 {
 		limit = bufferLimit / pressureDivisor
 	}
 	if !oldest {
 		limit -= limit / 4
 	}
-	return limit - k.bytes[replica.KeptLarge].Load()
+	return limit - k.bytes[statemachine.KeptLarge].Load()
 }
 
 // full reports whether the node has no room for large replies.
@@ -107,7 +107,7 @@ func (k *clientMemory) scarce() bool {
 	if peers != nil && peers.anyHasFlag(repliesFull) {
 		return true
 	}
-	return b != nil && k.freeForLarge(b.Limit(), false) <= k.bytes[replica.KeptLarge].Load()
+	return b != nil && k.freeForLarge(b.Limit(), false) <= k.bytes[statemachine.KeptLarge].Load()
 }
 
 // countClientBytes updates the counters and the budget after the group has changed. p.mu is held.
@@ -146,14 +146,14 @@ func (p *Partition) room(id command.Session) (r command.Room) {
 	limit, replicas := b.Limit(), k.replicas.Load()
 	r = command.Room{
 		Small: command.NoRoom, Large: command.NoRoom,
-		FewerSessions: p.aboveShare(replica.KeptSessions, limit),
-		NoMoreChanges: p.aboveShare(replica.KeptChanges, limit),
+		FewerSessions: p.aboveShare(statemachine.KeptSessions, limit),
+		NoMoreChanges: p.aboveShare(statemachine.KeptChanges, limit),
 	}
-	if !p.aboveShare(replica.KeptSmall, limit) {
-		r.Small = p.clientBytes[replica.KeptSmall].Load() + limit/limitDivisors[replica.KeptSmall]/replicas + 1
+	if !p.aboveShare(statemachine.KeptSmall, limit) {
+		r.Small = p.clientBytes[statemachine.KeptSmall].Load() + limit/limitDivisors[statemachine.KeptSmall]/replicas + 1
 	}
 	if free := k.freeForLarge(limit, id.Seq == id.Acked+1); free > 0 && !p.followerFull() {
-		r.Large = p.clientBytes[replica.KeptLarge].Load() + free/replicas + 1
+		r.Large = p.clientBytes[statemachine.KeptLarge].Load() + free/replicas + 1
 	}
 	return r
 }
@@ -178,7 +178,7 @@ func (p *Partition) needsRoom(entry []byte) bool {
 }
 
 // HasWatches reports whether p records the changes of some keys for clients.
-func (p *Partition) HasWatches() bool { return p.clientBytes[replica.KeptChanges].Load() > 0 }
+func (p *Partition) HasWatches() bool { return p.clientBytes[statemachine.KeptChanges].Load() > 0 }
 
 // setRoom completes a stamped entry of p with its room.
 func (p *Partition) setRoom(entry []byte) {
@@ -192,6 +192,6 @@ func (p *Partition) setRoom(entry []byte) {
 // mustReclaim reports whether an entry would let p drop replies or sessions, if they are old enough.
 func (p *Partition) mustReclaim() bool {
 	r := p.room(command.Session{})
-	noLarge := r.Large == command.NoRoom && p.clientBytes[replica.KeptLarge].Load() > 0
+	noLarge := r.Large == command.NoRoom && p.clientBytes[statemachine.KeptLarge].Load() > 0
 	return noLarge || r.Small == command.NoRoom || r.FewerSessions
 }

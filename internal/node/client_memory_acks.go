@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -55,7 +55,7 @@ func (s *sweeper) forwardAcks(all []*Partition) {
 	}
 	var until uint64
 	for _, p := range all {
-		if p.clientBytes[replica.KeptLarge].Load() == 0 || !n.Leads(p) || p.Stalled() {
+		if p.clientBytes[statemachine.KeptLarge].Load() == 0 || !n.Leads(p) || p.Stalled() {
 			continue
 		}
 		p.mu.Lock()

@@ -15,9 +15,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -113,7 +113,7 @@ type cluster struct {
 // can take more data. Only the worker writes it, except for stopping and overdueScripts.
 type ownState struct {
 	stopping       atomic.Bool
-	impeded        atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
+	impeded        atomic.Bool  // groups that were led here could not commit: see raftgroup.Host.Impeded
 	diskStalled    atomic.Bool  // the disk does not respond
 	diskFull       atomic.Bool  // the disk is full; see space.go in package raftloop
 	diskFullSince  atomic.Int64 // time on the worker's clock
@@ -426,10 +426,10 @@ func (c *cluster) refusedByPeer(err *transport.RefusedError) {
 }
 
 // addMeta adds the meta group's replica to the host.
-func (c *cluster) addMeta(hard replica.HardState, tail []replica.Entry, diverged bool) error {
+func (c *cluster) addMeta(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
 	m := c.meta
 	st, conf := m.group.State(), m.group.Configuration()
-	return c.worker.host.Add(replica.RaftConfig{
+	return c.worker.host.Add(raftgroup.RaftConfig{
 		Group:       0,
 		Hard:        hard,
 		Conf:        conf,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -159,7 +159,7 @@ func (c *controller) fillView(v *meta.View) bool {
 		return false
 	}
 	v.MetaCaughtUp[st.Replica] = true
-	c.worker.host.Progress(0, func(p replica.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
+	c.worker.host.Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
 	for i, p := range c.present() {
 		if leader, _ := c.leaders.get(groupID(i)); leader.IsZero() && !p.isSolo() {
 			v.Leaderless[i] = true

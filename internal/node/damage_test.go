@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -219,7 +219,7 @@ func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	}
 	for range 3 {
 		err := refused(t, disk)
-		if !errors.Is(err, replica.ErrGap) || !strings.Contains(err.Error(), "group ") || !strings.Contains(err.Error(), "vega-server check") {
+		if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group ") || !strings.Contains(err.Error(), "vega-server check") {
 			t.Fatalf("the node refuses with: %v", err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -35,7 +35,7 @@ import (
 
 // damagedReplica is a damaged replica that was not loaded.
 type damagedReplica struct {
-	hard       replica.HardState
+	hard       raftgroup.HardState
 	unreadable []string // snapshots that could not be read and are not marked yet; used by discard
 	discarding bool     // used by the worker
 }
@@ -159,7 +159,7 @@ func (w *worker) removeDamaged(group uint32, pl *meta.Placement) {
 	c := w.n.cluster
 	damaged := c.lost.damagedIn(group)
 	if damaged == nil || damaged.discarding || !c.metaCurrent.Load() ||
-		!reconfig.Unwanted(&replica.Status{Group: group, Replica: damaged.hard.Replica}, pl, c.self) {
+		!reconfig.Unwanted(&raftgroup.Status{Group: group, Replica: damaged.hard.Replica}, pl, c.self) {
 		return
 	}
 	damaged.discarding = true
@@ -209,7 +209,7 @@ func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedRepli
 func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damagedReplica) (err error) {
 	group, id := groupID(p.Number), damaged.hard.Replica
 	ran := r.worker.doAndWait(func() {
-		if err = r.worker.driver.Record(replica.GoneRecord(group, id)); err != nil {
+		if err = r.worker.driver.Record(raftgroup.GoneRecord(group, id)); err != nil {
 			return
 		}
 		r.lost.dropped.Add(1)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -95,7 +95,7 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 	if len(n.withCopies(upTo)) == 0 {
 		return true, nil
 	}
-	if n.Now()-upTo < replica.ProtectedMs { // a client may still repeat its write
+	if n.Now()-upTo < statemachine.ProtectedMs { // a client may still repeat its write
 		return false, nil
 	}
 	body, err := json.Marshal(upTo)

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -51,7 +51,7 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 
 func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 	const leader = 1_000_000
-	for logTime, want := range map[replica.LogTime]int64{
+	for logTime, want := range map[statemachine.LogTime]int64{
 		leader - 5:                       leader,
 		leader + 5:                       leader + 5,
 		leader + monoclock.Tolerance + 1: leader,

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -13,7 +13,7 @@ import (
 // Splits make new partitions from the upper slots of others.
 //
 // The new partition, the child, is born on the nodes of the old one, the parent, by one entry of the parent's
-// log (replica.Group.Fork). No key passes through the log or the network.
+// log (statemachine.Group.Fork). No key passes through the log or the network.
 //
 //  1. When the meta group has reserved the split, each replica copies the moving keys to the child's table,
 //     and keeps the copies up to date (split_copy.go). The parent serves them meanwhile.
@@ -22,7 +22,7 @@ import (
 //     on, and starts the child's replica. That has the id of the parent's replica, and its first index is
 //     that of the split. The leader's node starts the election, and requests wait for its end.
 //  4. In the background, the node writes the child's first snapshot. Until then a restart gets the child's
-//     first data from the parent's snapshot and log (replica.RecordFork, replayer.addFork).
+//     first data from the parent's snapshot and log (raftgroup.RecordFork, replayer.addFork).
 //  5. When the child has applied a later entry, a majority has it. The parent deletes the moved keys.
 //
 // A replica may meet the entry without a copy: after a restart, or if it lags.
@@ -43,9 +43,9 @@ import (
 // fork is a new partition until its replica begins.
 type fork struct {
 	command.Split
-	First replica.State  // the position of the split, with which it begins
-	Group *replica.Group // its state
-	Image *store.Image   // of the parent's table at the split; the owner of the fork closes it
+	First statemachine.State  // the position of the split, with which it begins
+	Group *statemachine.Group // its state
+	Image *store.Image        // of the parent's table at the split; the owner of the fork closes it
 	// filled is set if the child's table has its first data, and restored if recovery has started the child too.
 	filled, restored bool
 	copies           duplicates
@@ -53,12 +53,12 @@ type fork struct {
 }
 
 // movingKeys returns a function that reports whether a key of a group has a slot from at on.
-func movingKeys(at uint16, g *replica.Group) func(key []byte) bool {
+func movingKeys(at uint16, g *statemachine.Group) func(key []byte) bool {
 	moved := g.Moved()
 	return func(key []byte) bool { return ring.Slot(key) >= at && !moved(key) }
 }
 
-// applyAndFork is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
+// applyAndFork is statemachine.Group.Apply. f is the partition that begins with the entry; nil: none.
 func (p *Partition) applyAndFork(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	if group := p.group.Fork(); group != nil {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -25,7 +25,7 @@ func BenchmarkForkFill(b *testing.B) {
 		s.Unlock()
 	}
 	for b.Loop() {
-		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: replica.NewGroup(types.Table(), 2, replica.State{}), Image: parent.Image()}
+		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: parent.Image()}
 		child := store.New(store.Options{Stripes: 16})
 		if err := f.fill(child, func() error { return nil }); err != nil {
 			b.Fatal(err)

@@ -6,8 +6,9 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -19,8 +20,8 @@ func TestSplit_DividesTheEntries(t *testing.T) {
 	parent, child := store.New(store.Options{}), store.New(store.Options{})
 	defer parent.Close()
 	defer child.Close()
-	g := replica.NewGroup(types.Table(), 1, replica.State{})
-	g.SetConfiguration(replica.Among(replica.Replica{ID: 1, Node: ring.NodeID{1}, Role: replica.Voter}))
+	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
 	index := uint64(0)
 	apply := func(entry []byte) (*fork, error) {
 		index++
@@ -78,7 +79,7 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	s.Lock()
 	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
 	s.Unlock()
-	f := &fork{Group: replica.NewGroup(types.Table(), 2, replica.State{}), Image: table.Image()}
+	f := &fork{Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: table.Image()}
 	defer f.Image.Close()
 	into := store.New(store.Options{})
 	defer into.Close()
@@ -92,8 +93,8 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 
 func TestPartition_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	p, child := &Partition{Table: store.New(store.Options{})}, store.New(store.Options{})
-	p.group = replica.NewGroup(types.Table(), 1, replica.State{})
-	p.group.SetConfiguration(replica.Among(replica.Replica{ID: 1, Node: ring.NodeID{1}, Role: replica.Voter}))
+	p.group = statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	p.group.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
 	split := command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1})
 	if err := p.group.Apply(p.Table, 1, 1, split, nil); err != nil {
 		t.Fatal(err)

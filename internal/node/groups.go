@@ -9,8 +9,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
@@ -33,7 +34,7 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 		View:          g.meta.view.Load(),
 		Founding:      g.dir.Partitions,
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
-		Configuration: func(group uint32) *replica.Configuration { return g.partitions[group-1].group.Configuration() },
+		Configuration: func(group uint32) *raftgroup.Configuration { return g.partitions[group-1].group.Configuration() },
 	}
 	if err := state.CheckGroups(recovered); err != nil {
 		return err
@@ -72,7 +73,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		p.setMode(modeAbsent)
 		g.clustered.Store(true)
 	case statusRaft:
-		return g.addRaft(p, replica.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
+		return g.addRaft(p, raftgroup.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
 	case statusAbsent:
 		if p.Number >= g.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
 			return nil // the partition does not exist yet, at least on this node
@@ -88,18 +89,18 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
 // Of start, it uses Hard, Entries, Diverged, Parent and Campaign.
-func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
+func (g *groups) addRaft(p *Partition, start raftgroup.RaftConfig) error {
 	p.mu.Lock()
 	st := p.group.State()
 	conf := p.group.Configuration()
 	stamp := p.group.Stamp()
 	p.batch.update(p.group)
 	p.mu.Unlock()
-	p.reading.Start(st.Index, conf, replica.LogTime(stamp))
+	p.reading.Start(st.Index, conf, statemachine.LogTime(stamp))
 	p.reading.shared.Now = g.now.Now
 	p.setMode(modeRaft)
 	g.clustered.Store(true)
-	return g.worker.host.Add(replica.RaftConfig{
+	return g.worker.host.Add(raftgroup.RaftConfig{
 		Group:       p.group.ID(),
 		Hard:        start.Hard,
 		Conf:        conf,
@@ -130,7 +131,7 @@ func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool)
 		if joined {
 			return nil // join will create it
 		}
-		hard = replica.HardState{Replica: replica.FirstReplica}
+		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
 		if g.meta.state == nil {
 			if err := g.beginCluster(ctx); err != nil {
 				return err
@@ -150,7 +151,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 	if g.autoSplit {
 		state.Settings = []meta.Setting{{Key: settingAutoSplit, Value: switchOn}}
 	}
-	g.meta.bootstrap(state, replica.Alone(g.self), g.meta.now())
+	g.meta.bootstrap(state, raftgroup.Alone(g.self), g.meta.now())
 	if err := g.files.writeMeta(ctx); err != nil {
 		return fmt.Errorf("begin the cluster's state: %w", err)
 	}
@@ -159,7 +160,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 
 // createOnFirstMessage creates an empty replica when a group first contacts this node, if the
 // group's placement includes this node. On the worker.
-func (g *groups) createOnFirstMessage(m *replica.Message) {
+func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
 	view := g.meta.view.Load()
 	to := m.Raft.GetTo()
 	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil {
@@ -177,7 +178,7 @@ func (g *groups) createOnFirstMessage(m *replica.Message) {
 		return
 	}
 	p.open()
-	if err := g.addRaft(p, replica.RaftConfig{Hard: replica.HardState{Replica: to}}); err != nil {
+	if err := g.addRaft(p, raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: to}}); err != nil {
 		g.fatal("create a replica", err)
 	}
 }

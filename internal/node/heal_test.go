@@ -15,7 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -173,7 +173,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			c.start(i)
 			n := c.nodes[i]
 			c.nodes[i] = nil
-			var st replica.Status
+			var st raftgroup.Status
 			here := false
 			n.worker.doAndWait(func() { st, here = n.worker.host.Status(group) })
 			damaged := n.cluster.lost.damagedIn(group)
@@ -387,18 +387,18 @@ func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T
 		told := time.Now()
 		n.cluster.receiveDamaged(peer, frame)
 		n.cluster.receiveDamaged(peer, frame) // it says so every second
-		if early := n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
+		if early := n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
 			t.Error("it was acted on at once")
 		}
-		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) })
+		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) })
 		if since := time.Since(told); since < damageReportDelay {
 			t.Errorf("it was acted on after %v", since)
 		}
-		if n.cluster.peers.isDamaged(1, replica.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, replica.Replica{ID: 7, Node: peer}) {
+		if n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, raftgroup.Replica{ID: 7, Node: peer}) {
 			t.Error("another replica counts as damaged")
 		}
 		n.cluster.receiveDamaged(peer, nil)
-		if n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) {
+		if n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) {
 			t.Error("it is damaged although its node does not say so any more")
 		}
 	})
@@ -425,7 +425,7 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 			}
 			err = n.Load(t.Context())
 			n.Close()
-			if !errors.Is(err, replica.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
+			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
 				!strings.Contains(err.Error(), "vega-server check") {
 				t.Fatalf("it refuses with: %v", err)
 			}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -100,15 +100,15 @@ func (p *Partition) track() *recorder.Track {
 	return t
 }
 
-// applyAndRecord is replica.Group.Apply. p.mu is held, or no other goroutine uses p.
+// applyAndRecord is statemachine.Group.Apply. p.mu is held, or no other goroutine uses p.
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
 	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
 	p.joined = nil
 	return p.track().Apply(p.group, p.Table, e, sink)
 }
 
-// advance is replica.Group.Advance. p.mu is held, or no other goroutine uses p.
-func (p *Partition) advance(index, term uint64, conf *replica.Configuration) {
+// advance is statemachine.Group.Advance. p.mu is held, or no other goroutine uses p.
+func (p *Partition) advance(index, term uint64, conf *raftgroup.Configuration) {
 	p.group.Advance(index, term, conf)
 	p.track().Advance(p.group)
 }

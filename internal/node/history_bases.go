@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -26,15 +26,15 @@ func (n *Node) describeBase(m snapshot.Meta) (b changelog.Base, oldestCopy int64
 }
 
 // groupOf returns the state of the group in a snapshot.
-func (n *Node) groupOf(m snapshot.Meta) (*replica.Group, error) {
+func (n *Node) groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	if m.Cluster != n.dir.Cluster {
 		return nil, snapshot.ErrForeign
 	}
-	state := replica.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
-	return replica.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
+	state := statemachine.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
+	return statemachine.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
 }
 
-func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) changelog.Base {
+func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.Base {
 	// Not m.Stamp: that stands still while a batch is pending, but writes to other keys go on.
 	b := changelog.Base{Time: g.Stamp(), Holder: n.Holder()}
 	b.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -68,7 +68,7 @@ func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
 func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 	group := groupID(p.Number)
 	for pause := time.Duration(0); ; pause = time.Millisecond {
-		var st replica.Status
+		var st raftgroup.Status
 		queued := false
 		ran := n.worker.doAndWait(func() {
 			st, _ = n.worker.host.Status(group)

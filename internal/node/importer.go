@@ -10,8 +10,9 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -136,7 +137,7 @@ func (i *importer) run(ctx context.Context, loaded []snapshot.Loaded) error {
 
 // publish writes the snapshot of a partition.
 func (i *importer) publish(ctx context.Context, p *Partition, loaded *snapshot.Loaded) error {
-	p.group.SetConfiguration(replica.Alone(i.dir.Node))
+	p.group.SetConfiguration(raftgroup.Alone(i.dir.Node))
 	m, img := i.files.imageOf(p, noSnapshot)
 	defer img.Close()
 	info, err := snapshot.Write(ctx, i.fs, i.dir.SnapshotDir(), m, img, snapshot.WriteOptions{Now: i.files.opts.Clock})
@@ -168,7 +169,7 @@ func (i *importer) read(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
 	for _, p := range i.partitions {
-		p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{
+		p.group = statemachine.NewGroup(p.commands, p.group.ID(), statemachine.State{
 			Term:  p.group.Term(),
 			Index: importIndex,
 			Stamp: i.now,

@@ -10,7 +10,8 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -113,7 +114,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 			if err := r.partitions[i].replay(e); err != nil {
 				return nil, err
 			}
-			if e.Type == replica.RecordEntry && command.TimelineOf(e.Payload) == 0 {
+			if e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
 				report.Unconfirmed++
 			}
 		}
@@ -128,7 +129,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 		Joined:        !r.dir.Joined.IsZero(),
 		Clustered:     r.dir.Clustered(),
 		Founding:      r.dir.Partitions,
-		Configuration: func(group uint32) *replica.Configuration { return r.partitions[group-1].group.Configuration() },
+		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].group.Configuration() },
 	}
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.group.Configuration().Voters)
@@ -248,10 +249,10 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	if err := dir.MarkInUse(); err != nil {
 		return err
 	}
-	self := replica.Alone(dir.Node)
+	self := raftgroup.Alone(dir.Node)
 	for _, p := range f.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.group.State().Index == 0 { // without a snapshot it would not begin
-			p.group = replica.NewGroup(p.commands, groupID(p.Number), replica.State{Term: 1, Index: 1})
+			p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{Term: 1, Index: 1})
 		}
 		p.group.SetConfiguration(self)
 		p.snapshotIndex.Store(0)
@@ -269,7 +270,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 // bootstrapMeta writes the state of the new cluster: this node is its only member, and settings and
 // users are the old ones.
 func (f *snapshotFiles) bootstrapMeta(
-	ctx context.Context, was datadir.ID, self *replica.Configuration, splitOff []*meta.SplitFrom,
+	ctx context.Context, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
 ) error {
 	old := f.meta.state
 	if old == nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -104,7 +104,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 		return nil, err
 	}
 	for group := range len(n.present()) + 1 {
-		var st replica.Status
+		var st raftgroup.Status
 		here := false
 		n.worker.doAndWait(func() { st, here = n.worker.host.Status(uint32(group)) })
 		if group > 0 && n.partitions[group-1].mode.Load() <= modeConverting || here && len(st.Conf.Voters) == 1 {

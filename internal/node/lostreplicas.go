@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -70,7 +70,7 @@ func (l *lostReplicas) records(runs func(group uint32) bool) (recs []wal.Record)
 	defer l.mu.Unlock()
 	for group, damaged := range l.damaged {
 		if l.gone[group] < damaged.hard.Replica {
-			recs = append(recs, replica.StateRecord(group, damaged.hard))
+			recs = append(recs, raftgroup.StateRecord(group, damaged.hard))
 		}
 	}
 	for group, id := range l.gone {
@@ -78,7 +78,7 @@ func (l *lostReplicas) records(runs func(group uint32) bool) (recs []wal.Record)
 			continue // treat it like a normal replica
 		}
 		if id > 0 && !runs(group) {
-			recs = append(recs, replica.GoneRecord(group, id))
+			recs = append(recs, raftgroup.GoneRecord(group, id))
 		}
 	}
 	return recs

@@ -12,8 +12,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
@@ -105,7 +105,7 @@ func (s *membership) join(ctx context.Context) error {
 			var addErr error
 			if !s.worker.doAndWait(func() {
 				if _, here := s.worker.host.Has(0); !here {
-					addErr = s.addMeta(replica.HardState{Replica: reply.Replica}, nil, false)
+					addErr = s.addMeta(raftgroup.HardState{Replica: reply.Replica}, nil, false)
 				}
 			}) {
 				return ErrClosed

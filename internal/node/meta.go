@@ -11,7 +11,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -21,9 +22,9 @@ import (
 // A log entry is the log time (8 bytes) and a command, encoded by package meta.
 type metaReplica struct {
 	mu    sync.Mutex
-	group *replica.Group // guarded by mu
-	state *meta.State    // guarded by mu; nil: the node does not know its cluster yet
-	stamp int64          // guarded by mu; log time of the last applied entry
+	group *statemachine.Group // guarded by mu
+	state *meta.State         // guarded by mu; nil: the node does not know its cluster yet
+	stamp int64               // guarded by mu; log time of the last applied entry
 	// waiting holds the proposals of this node without a result yet. Guarded by mu.
 	waiting map[meta.RequestID]chan meta.Result
 
@@ -47,7 +48,7 @@ const metaStampBytes = 8
 
 func newMetaReplica() *metaReplica {
 	return &metaReplica{
-		group:   replica.NewGroup(nil, 0, replica.State{}),
+		group:   statemachine.NewGroup(nil, 0, statemachine.State{}),
 		waiting: make(map[meta.RequestID]chan meta.Result),
 		changed: func() {},
 	}
@@ -55,11 +56,11 @@ func newMetaReplica() *metaReplica {
 
 // snapshotState returns the contents of a meta group snapshot: the length and data of the group's state,
 // then the cluster's state.
-func (m *metaReplica) snapshotState() (replica.State, []byte) {
+func (m *metaReplica) snapshotState() (statemachine.State, []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.state == nil {
-		return replica.State{}, nil
+		return statemachine.State{}, nil
 	}
 	group := m.group.AppendState(nil)
 	b := le.AppendUint32(nil, uint32(len(group)))
@@ -70,7 +71,7 @@ func (m *metaReplica) snapshotState() (replica.State, []byte) {
 }
 
 // restore replaces the state with the result of snapshotState. An empty b changes nothing.
-func (m *metaReplica) restore(at replica.State, b []byte) error {
+func (m *metaReplica) restore(at statemachine.State, b []byte) error {
 	if at.Index == 0 {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 		return errors.New("the state of the meta group is incomplete")
 	}
 	n := le.Uint32(b)
-	group, err := replica.RestoreGroup(nil, 0, at, b[4:4+n])
+	group, err := statemachine.RestoreGroup(nil, 0, at, b[4:4+n])
 	if err != nil {
 		return err
 	}
@@ -99,10 +100,10 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 
 // bootstrap creates the state of a new cluster with one member. This counts as the entry at index 1, so a
 // node that joins gets the state as a snapshot.
-func (m *metaReplica) bootstrap(state *meta.State, conf *replica.Configuration, now int64) {
+func (m *metaReplica) bootstrap(state *meta.State, conf *raftgroup.Configuration, now int64) {
 	m.mu.Lock()
 	m.state, m.stamp = state, now
-	m.group = replica.NewGroup(nil, 0, replica.State{Term: 1, Index: 1, Stamp: now})
+	m.group = statemachine.NewGroup(nil, 0, statemachine.State{Term: 1, Index: 1, Stamp: now})
 	m.group.SetConfiguration(conf)
 	m.view.Store(state.Clone())
 	m.mu.Unlock()
@@ -112,13 +113,13 @@ func (m *metaReplica) bootstrap(state *meta.State, conf *replica.Configuration, 
 // reset empties the replica.
 func (m *metaReplica) reset() {
 	m.mu.Lock()
-	m.group, m.state = replica.NewGroup(nil, 0, replica.State{}), nil
+	m.group, m.state = statemachine.NewGroup(nil, 0, statemachine.State{}), nil
 	m.view.Store(nil)
 	m.mu.Unlock()
 }
 
 // replay applies a log entry during recovery.
-func (m *metaReplica) replay(e replica.Entry) error {
+func (m *metaReplica) replay(e raftgroup.Entry) error {
 	err := replayEntry(m.group.Configuration(), e, func() error {
 		return m.Apply(e.Index, e.Term, e.Payload, nil)
 	}, m.group.Advance)
@@ -165,7 +166,7 @@ func (m *metaReplica) answerProposer(encoded []byte, result meta.Result) {
 }
 
 // Advance records an entry without a command.
-func (m *metaReplica) Advance(index, term uint64, conf *replica.Configuration) {
+func (m *metaReplica) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.mu.Lock()
 	m.group.Advance(index, term, conf)
 	m.mu.Unlock()

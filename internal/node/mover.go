@@ -8,8 +8,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -135,7 +135,7 @@ func (c *cluster) peerDeclinesLeadership(node ring.NodeID) bool {
 // advanceMove executes the next step for a group that this node leads. It returns the group's configuration if
 // the meta state does not have it yet.
 func (w *worker) advanceMove(
-	st *replica.Status, pl *meta.Placement, others *reconfig.View, now time.Time,
+	st *raftgroup.Status, pl *meta.Placement, others *reconfig.View, now time.Time,
 ) *meta.GroupReport {
 	a := w.n.cluster.mover.Drive(st, pl, others, now)
 	if a.Lost != 0 {
@@ -222,8 +222,8 @@ func (c *cluster) toHandOver() (count int) {
 			return
 		}
 		able := map[uint64]bool{}
-		c.worker.host.Progress(group, func(p replica.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
-		if slices.ContainsFunc(st.Conf.Replicas(), func(r replica.Replica) bool {
+		c.worker.host.Progress(group, func(p raftgroup.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
+		if slices.ContainsFunc(st.Conf.Replicas(), func(r raftgroup.Replica) bool {
 			return able[r.ID] && !c.peerDeclinesLeadership(r.Node)
 		}) {
 			count++
@@ -253,7 +253,7 @@ func (c *cluster) report(groups []meta.GroupReport) {
 // node can still lose.
 func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 	n := w.n
-	alone := len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == replica.FirstReplica
+	alone := len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == raftgroup.FirstReplica
 	if alone && !n.clustered.Load() { // in a cluster, only Raft groups can take part in transactions
 		return
 	}
@@ -294,8 +294,8 @@ func (w *worker) startRaft(p *Partition) error {
 	p.mu.Lock()
 	p.group.Prepare(&rec, w.n.Now(), command.AppendClock(command.Begin(nil)))
 	p.mu.Unlock()
-	hard := replica.HardState{Replica: replica.FirstReplica, Term: rec.Term, Commit: rec.Index}
-	if err := w.driver.Record(rec, replica.StateRecord(rec.Group, hard)); err != nil {
+	hard := raftgroup.HardState{Replica: raftgroup.FirstReplica, Term: rec.Term, Commit: rec.Index}
+	if err := w.driver.Record(rec, raftgroup.StateRecord(rec.Group, hard)); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -307,17 +307,17 @@ func (w *worker) startRaft(p *Partition) error {
 	if err != nil {
 		return err
 	}
-	return w.n.groups.addRaft(p, replica.RaftConfig{Hard: hard})
+	return w.n.groups.addRaft(p, raftgroup.RaftConfig{Hard: hard})
 }
 
 // removeReplica removes a replica that its group has removed.
-func (w *worker) removeReplica(st *replica.Status, pl *meta.Placement) {
+func (w *worker) removeReplica(st *raftgroup.Status, pl *meta.Placement) {
 	n := w.n
 	p := n.partitions[st.Group-1]
 	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || p.splitting.Load() > 0 || p.unsaved.Load() > 0 {
 		return
 	}
-	err := w.driver.Record(replica.GoneRecord(st.Group, st.Replica))
+	err := w.driver.Record(raftgroup.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {
 		return // try again later
 	}

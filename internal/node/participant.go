@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
@@ -20,7 +20,7 @@ import (
 // messages, and package replica applies them and delays the writes that meet a lock.
 
 // Locks are the keys and sessions that a pending batch protects in a partition.
-type Locks = replica.Locks
+type Locks = statemachine.Locks
 
 // ErrLocked refuses a request that has waited too long for a pending batch. It was not executed.
 var ErrLocked = errors.New(
@@ -105,7 +105,7 @@ func (w *messageWaiter) Failed(err error) { w.done(txn.Answer{}, err) }
 
 // pendingBatch shows the pending batch of a replica to readers, and to those that wait for its end.
 type pendingBatch struct {
-	replica.PublishedLocks
+	statemachine.PublishedLocks
 	firstEpoch func() // is called when the replica has seen its first coordinator; may be nil
 	// The number of batches that have ended, and the time for which they were pending.
 	locks, lockedMicros atomic.Uint64
@@ -116,7 +116,7 @@ type pendingBatch struct {
 }
 
 // update copies the state of the partition's group. Partition.mu is held.
-func (b *pendingBatch) update(g *replica.Group) {
+func (b *pendingBatch) update(g *statemachine.Group) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	was, high := b.Pending(), b.High()
@@ -180,7 +180,7 @@ func (p *Partition) Pending() PendingBatch {
 }
 
 // MaxLockWait is how long a request waits for a pending batch, as in package replica.
-const MaxLockWait = replica.MaxLockWaitMs * time.Millisecond
+const MaxLockWait = statemachine.MaxLockWaitMs * time.Millisecond
 
 // AwaitUnlocked is AwaitProposed that also waits for the end of a pending batch, and for the writes that the
 // batch has delayed. The error is ErrLocked if that takes too long. The caller has a Hold, so that no

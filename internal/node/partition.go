@@ -8,7 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -25,9 +25,9 @@ type Partition struct {
 	opened sync.Once // see open
 
 	mu        sync.Mutex
-	group     *replica.Group // guarded by mu
-	rec       wal.Record     // guarded by mu; reused, so that an append allocates no memory
-	sweepable sweepable      // guarded by mu
+	group     *statemachine.Group // guarded by mu
+	rec       wal.Record          // guarded by mu; reused, so that an append allocates no memory
+	sweepable sweepable           // guarded by mu
 	// replacing is set while a received snapshot is loaded into Table. The table is incomplete then.
 	// Guarded by mu.
 	replacing bool
@@ -95,7 +95,7 @@ type Partition struct {
 
 // Values of mode.
 const (
-	modeSolo       = iota // single node without Raft: see replica.Group
+	modeSolo       = iota // single node without Raft: see statemachine.Group
 	modeConverting        // changing to Raft; writes wait
 	modeRaft              // Raft group with other replicas
 	modeAbsent            // this node has no replica
@@ -139,7 +139,7 @@ func (n *Node) unstalled() []*Partition {
 }
 
 // State returns the position of the last entry that was applied to p.
-func (p *Partition) State() replica.State {
+func (p *Partition) State() statemachine.State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.group.State()

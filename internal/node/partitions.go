@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -23,7 +23,7 @@ func (n *Node) makePartitions(count int) {
 	tables := &tableMaker{memory: n.memory, observation: &n.observation, founding: n.opts.Partitions}
 	tables.unused = store.New(store.Options{Stripes: 1})
 	tables.unused.Close()
-	unused := replica.NewGroup(n.opts.Commands, 0, replica.State{})
+	unused := statemachine.NewGroup(n.opts.Commands, 0, statemachine.State{})
 	nowMs := func() int64 { return n.worker.nowMs() }
 	n.partitions = make([]*Partition, count)
 	for i := range n.partitions {
@@ -55,7 +55,7 @@ func (p *Partition) open() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.Table = p.newTable(0)
-		p.group = replica.NewGroup(p.commands, groupID(p.Number), replica.State{})
+		p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{})
 		p.estimator = command.NewEstimator(p.commands)
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -260,7 +260,7 @@ func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {
 }
 
 // isDamaged reports whether the replica's node has reported damage for long enough.
-func (s *peerStates) isDamaged(group uint32, r replica.Replica) bool {
+func (s *peerStates) isDamaged(group uint32, r raftgroup.Replica) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.damaged[r.Node][group]

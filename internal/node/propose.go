@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -58,7 +59,7 @@ var ErrUnknownOutcome = errors.New("leadership was lost, and the write may or ma
 // a put without conditions and session, because only its result is known before it is applied.
 type LeaderWaiter interface {
 	Waiter
-	replica.EarlyWaiter
+	raftgroup.EarlyWaiter
 	LeaderAcks() bool
 }
 
@@ -66,12 +67,12 @@ type LeaderWaiter interface {
 // methods must not block and must not call the node. A partition without Raft does not call them.
 type OrderedWaiter interface {
 	Waiter
-	replica.OrderedWaiter
+	raftgroup.OrderedWaiter
 }
 
 // StreamWaiter is the Waiter of a client's write. Its entry waits for Node.FlushProposals, so that the writes
 // of a pipeline reach their group together.
-type StreamWaiter = replica.StreamWaiter
+type StreamWaiter = statemachine.StreamWaiter
 
 // submitEach is SubmitAll for a node in a cluster: each part is a separate write. If any part would
 // be refused now, all are refused. If a part fails later, only its own sink gets the error; an
@@ -160,7 +161,7 @@ func (c *cluster) leaderOf(p *Partition) error {
 	return &NotLeaderError{Partition: p.Number, Leader: leader, Addr: m.Addr, RedisClusterAddr: m.RedisClusterAddr}
 }
 
-// partitionMachine implements replica.Machine for a partition.
+// partitionMachine implements raftgroup.Machine for a partition.
 type partitionMachine struct {
 	*cluster
 	splitter *splitter
@@ -177,7 +178,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	stamp := p.group.Stamp()
 	p.countClientBytes()
 	p.mu.Unlock()
-	p.reading.EndApply(replica.LogTime(stamp))
+	p.reading.EndApply(statemachine.LogTime(stamp))
 	p.endReservations(func() {
 		for member := range command.Members(entry) {
 			p.reserved.applied(m.limit, member)
@@ -186,7 +187,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	if f != nil {
 		m.splitter.begin(p, f)
 	}
-	if err != nil && !replica.Refused(err) {
+	if err != nil && !statemachine.Refused(err) {
 		return fmt.Errorf("partition %d: written by a newer version? Start that version: %w", p.Number, err)
 	}
 	p.reading.SetApplied(index)
@@ -195,7 +196,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 }
 
 // Advance records an entry without data.
-func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configuration) {
+func (m *partitionMachine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.p.mu.Lock()
 	m.p.advance(index, term, conf)
 	m.p.mu.Unlock()
@@ -207,16 +208,16 @@ func (m *partitionMachine) Lease(until int64) { m.p.reading.SetLease(until) }
 
 // Refusal returns the error for the client.
 func (m *partitionMachine) Refusal(err error) error {
-	if errors.Is(err, replica.ErrUnknown) {
+	if errors.Is(err, raftgroup.ErrUnknown) {
 		return ErrUnknownOutcome
 	}
-	if errors.Is(err, replica.ErrLocked) {
+	if errors.Is(err, statemachine.ErrLocked) {
 		return LockedError(m.p.Locks())
 	}
 	if to := m.leaderOf(m.p); to != nil {
 		return to
 	}
-	if errors.Is(err, replica.ErrMoved) {
+	if errors.Is(err, statemachine.ErrMoved) {
 		return ErrNoLeader // the key's new partition is about to elect one
 	}
 	return NoLeaderError(m.p.Number)

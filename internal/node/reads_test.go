@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -12,7 +12,7 @@ import (
 // Between the grant and the look a reader may stand still for as long as it takes others to elect a leader, and to
 // begin to replace what is here.
 func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
-	conf := replica.Alone(ring.NodeID{1})
+	conf := raftgroup.Alone(ring.NodeID{1})
 	for _, c := range []struct {
 		meanwhile string
 		happens   func(p *Partition)
@@ -20,12 +20,12 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 	}{
 		{"nothing happens", func(*Partition) {}, true},
 		{"the lease ends", func(p *Partition) { p.reading.SetLease(0) }, false},
-		{"leadership is lost and won again", func(p *Partition) { p.reading.SetStatus(&replica.Status{Term: 4, Leads: true, Conf: conf}) }, false},
+		{"leadership is lost and won again", func(p *Partition) { p.reading.SetStatus(&raftgroup.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
 		n, p := &Node{clusterParts: clusterParts{worker: &worker{clock: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
 		p.mode.Store(modeRaft)
 		p.reading.Init(n.worker.nowMs, func() bool { return true })
-		p.reading.SetStatus(&replica.Status{Term: 3, Leads: true, Conf: conf})
+		p.reading.SetStatus(&raftgroup.Status{Term: 3, Leads: true, Conf: conf})
 		p.reading.SetLease(time.Hour.Milliseconds())
 		grant, err := n.BeginRead(p, wire.Lease, 0, nil)
 		if err != nil || grant.Wait || grant.Level != wire.Lease {

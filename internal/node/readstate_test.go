@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -20,10 +20,10 @@ func led() bool         { return false }
 
 // followerStatus, leaderStatus and emptyStatus are statuses of a replica with a state, and of one without.
 var (
-	oneVoter       = replica.Alone(ring.NodeID{1})
-	followerStatus = &replica.Status{Term: 3, Conf: oneVoter}
-	leaderStatus   = &replica.Status{Term: 3, Leads: true, Conf: oneVoter}
-	emptyStatus    = &replica.Status{Term: 3, Conf: replica.Among()}
+	oneVoter       = raftgroup.Alone(ring.NodeID{1})
+	followerStatus = &raftgroup.Status{Term: 3, Conf: oneVoter}
+	leaderStatus   = &raftgroup.Status{Term: 3, Leads: true, Conf: oneVoter}
+	emptyStatus    = &raftgroup.Status{Term: 3, Conf: raftgroup.Among()}
 )
 
 func TestReadState_EachLevelHasItsConditions(t *testing.T) {
@@ -47,11 +47,11 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		{"a lease that was given up", func(r *readState) { r.SetStatus(leaderStatus); r.SetLease(readTime * 2); r.SetLease(0) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
 		{"a follower's own", func(r *readState) { r.SetStatus(followerStatus) }, wire.Local, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Local}},
 		{"one that is empty", func(r *readState) { r.SetStatus(emptyStatus) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has begun empty", func(r *readState) { r.Start(0, &replica.Configuration{}, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that is about to install a snapshot", func(r *readState) { r.SetStatus(&replica.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that has begun empty", func(r *readState) { r.Start(0, &raftgroup.Configuration{}, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that is about to install a snapshot", func(r *readState) { r.SetStatus(&raftgroup.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
 		{"one that is being replaced", func(r *readState) { r.SetStatus(followerStatus); r.BeginReplace() }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has what the client has seen", func(r *readState) { r.Start(7, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
-		{"one that has not", func(r *readState) { r.Start(6, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
+		{"one that has what the client has seen", func(r *readState) { r.Start(7, &raftgroup.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
+		{"one that has not", func(r *readState) { r.Start(6, &raftgroup.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
 		{"one of an unknown age", func(r *readState) { r.SetStatus(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
 		{"one that is fresh enough", func(r *readState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
 		{"one that is not", func(r *readState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
@@ -80,7 +80,7 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 		{wire.Lease, "the lease is renewed", func(r *readState) { r.SetLease(3 * readTime) }, readNow},
 		{wire.Lease, "the lease is given up", func(r *readState) { r.SetLease(0) }, readNotLeader},
 		{wire.Lease, "leadership is lost", func(r *readState) { r.SetStatus(followerStatus) }, readNotLeader},
-		{wire.Lease, "leadership is lost and won again", func(r *readState) { r.SetStatus(&replica.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
+		{wire.Lease, "leadership is lost and won again", func(r *readState) { r.SetStatus(&raftgroup.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
 		{wire.Local, "nothing", func(*readState) {}, readNow},
 		{wire.Local, "leadership is lost", func(r *readState) { r.SetStatus(followerStatus) }, readNow},
 		{wire.Local, "a snapshot begins to replace it", func(r *readState) { r.BeginReplace() }, readNotHere},

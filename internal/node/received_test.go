@@ -14,7 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -30,7 +30,7 @@ type sending struct {
 
 func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	t.Helper()
-	var st replica.Status
+	var st raftgroup.Status
 	n.worker.doAndWait(func() { st, _ = n.worker.host.Status(groupID(p.Number)) })
 	p.mu.Lock()
 	state, replicated := p.group.State(), p.group.AppendState(nil)

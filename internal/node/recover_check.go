@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -15,7 +15,7 @@ import (
 // of its log must not start, for example after an operator has deleted one of its files. Otherwise
 // a group without any records would look like the group of a single node, and this node would serve
 // it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery
-// of each group finds gaps (replica.Recovery.Finish). CheckGroups compares the groups with each
+// of each group finds gaps (raftgroup.Recovery.Finish). CheckGroups compares the groups with each
 // other, with the cluster's placement, and with the markers at the end of this file.
 
 // recoveredNode contains the information about the whole node after the recovery of its groups.
@@ -31,7 +31,7 @@ type recoveredNode struct {
 	// Damaged reports whether a partition's replica is in quarantine. nil: none is.
 	Damaged func(group uint32) bool
 	// Configuration returns the present configuration of a partition's replica.
-	Configuration func(group uint32) *replica.Configuration
+	Configuration func(group uint32) *raftgroup.Configuration
 }
 
 // CheckGroups checks the groups together, after each has been recovered and before any of them starts.
@@ -52,7 +52,7 @@ func (n *recoveredNode) CheckGroups(groups []*recoveringGroup) error {
 	}
 	// The meta group is the first Raft group of a node, and is never removed.
 	if _, raft := groups[0].Raft(); !raft && hasPeers {
-		errs = append(errs, replica.StateLost(0,
+		errs = append(errs, raftgroup.StateLost(0,
 			"the node belongs to a cluster, but the log has no record of its replica of the meta group"))
 	}
 	return errors.Join(errs...)
@@ -64,7 +64,7 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 	// A snapshot of a later replica than the one whose removal is in the log.
 	for _, r := range n.Configuration(g.Group()).Replicas() {
 		if g.Gone() > 0 && r.Node == n.ID && r.ID > g.Gone() {
-			return replica.StateLost(g.Group(),
+			return raftgroup.StateLost(g.Group(),
 				fmt.Sprintf(
 					"its snapshot contains replica %d of this node, but the log only records the removal of replica %d",
 					r.ID, g.Gone()))
@@ -78,7 +78,7 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 	}
 	// The group had peers when its leader reported this configuration.
 	if pl := n.View.Group(uint64(g.Group())); pl != nil && pl.ActualIndex > 0 {
-		return replica.StateLost(g.Group(),
+		return raftgroup.StateLost(g.Group(),
 			fmt.Sprintf("the cluster has recorded its configuration at index %d, "+
 				"but the log has no replica except this node's own",
 				pl.ActualIndex))

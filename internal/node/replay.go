@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -18,11 +18,11 @@ import (
 
 // recoveringGroup is a group during its recovery.
 type recoveringGroup struct {
-	*replica.Recovery
+	*raftgroup.Recovery
 	// Apply applies an entry of any type; see replayEntry.
-	Apply func(e replica.Entry) error
+	Apply func(e raftgroup.Entry) error
 	// Damage decides what to do if the history is incomplete. nil: no snapshot of the group is damaged.
-	Damage *replica.Damage
+	Damage *raftgroup.Damage
 	// Reset empties the replica, because its data belonged to a replica that was removed.
 	Reset func()
 }
@@ -31,11 +31,11 @@ type recoveringGroup struct {
 // truncated up to floor. alone means that no other node has ever relied on this replica.
 func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoveringGroup {
 	reach := max(l.MustReach, floor, l.Meta.Index)
-	g := &recoveringGroup{Recovery: replica.NewRecovery(l.Group, replica.Base{
+	g := &recoveringGroup{Recovery: raftgroup.NewRecovery(l.Group, raftgroup.Base{
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
 	})}
 	if l.Bad > l.Meta.Index && l.Group > 0 {
-		g.Damage = replica.NewDamage(l.Group, l.Bad, reach)
+		g.Damage = raftgroup.NewDamage(l.Group, l.Bad, reach)
 	}
 	return g
 }
@@ -63,7 +63,7 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 		}
 	}
 	if now {
-		return g.Apply(replica.Entry{Type: rec.Type, Index: rec.Index, Term: rec.Term, Payload: rec.Payload})
+		return g.Apply(raftgroup.Entry{Type: rec.Type, Index: rec.Index, Term: rec.Term, Payload: rec.Payload})
 	}
 	for e := g.Next(); e != nil; e = g.Next() {
 		if err := g.Apply(*e); err != nil {
@@ -76,15 +76,15 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 // replayEntry applies an entry of any type to a group with configuration conf. It calls apply for entries with
 // data, and advance for others.
 func replayEntry(
-	conf *replica.Configuration,
-	e replica.Entry,
+	conf *raftgroup.Configuration,
+	e raftgroup.Entry,
 	apply func() error,
-	advance func(index, term uint64, conf *replica.Configuration),
+	advance func(index, term uint64, conf *raftgroup.Configuration),
 ) error {
 	switch e.Type {
-	case replica.RecordEntry:
+	case raftgroup.RecordEntry:
 		return apply()
-	case replica.RecordConf:
+	case raftgroup.RecordConf:
 		conf, err := conf.Replay(&e)
 		if err != nil {
 			return err

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -18,7 +18,7 @@ func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *recoveri
 	t.Helper()
 	g := newRecoveringGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
 	g.Reset = func() {}
-	g.Apply = func(replica.Entry) error { return nil }
+	g.Apply = func(raftgroup.Entry) error { return nil }
 	for i := range records {
 		if err := g.Add(&records[i]); err != nil {
 			t.Fatal(err)
@@ -28,7 +28,7 @@ func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *recoveri
 }
 
 func stateRecord(number uint32, id uint64) wal.Record {
-	return replica.StateRecord(number, replica.HardState{Replica: id, Term: 1})
+	return raftgroup.StateRecord(number, raftgroup.HardState{Replica: id, Term: 1})
 }
 
 // reportedView is what a cluster that has had a group's configuration reported agrees on.
@@ -44,29 +44,29 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 		name    string
 		node    recoveredNode
 		meta    []wal.Record
-		records []wal.Record      // of partition 0
-		has     []replica.Replica // as its snapshot says
-		finds   string            // "": nothing
+		records []wal.Record        // of partition 0
+		has     []raftgroup.Replica // as its snapshot says
+		finds   string              // "": nothing
 		fate    replicaStatus
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusSolo},
 		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
 		{"a member", recoveredNode{Joined: true, Clustered: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", statusRaft},
-		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3)}, nil, "", statusAbsent},
-		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), replica.GoneRecord(1, 1)}, nil, "", statusAbsent},
+		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
+		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent},
 		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, statusRaft},
-		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{replica.GoneRecord(1, 3)}, nil, lost, statusAbsent},
+		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{raftgroup.GoneRecord(1, 3)}, nil, lost, statusAbsent},
 		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, statusSolo},
 		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", statusSolo},
-		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
-			[]replica.Replica{{ID: 5, Node: recoveredID, Role: replica.Voter}}, "its snapshot contains replica 5", statusAbsent},
+		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
+			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
 		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
 		{"a damaged replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, statusDamaged},
-		{"a snapshot of the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
-			[]replica.Replica{{ID: 3, Node: recoveredID, Role: replica.Voter}}, "", statusAbsent},
+		{"a snapshot of the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
+			[]raftgroup.Replica{{ID: 3, Node: recoveredID, Role: raftgroup.Voter}}, "", statusAbsent},
 	} {
 		c.node.ID = recoveredID
-		c.node.Configuration = func(uint32) *replica.Configuration { return replica.Among(c.has...) }
+		c.node.Configuration = func(uint32) *raftgroup.Configuration { return raftgroup.Among(c.has...) }
 		groups := []*recoveringGroup{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
 		if err == nil != (c.finds == "") || err != nil && !strings.Contains(err.Error(), c.finds) {
@@ -82,8 +82,8 @@ func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing
 	var events []string
 	g := newRecoveringGroup(&snapshot.Loaded{Group: 1}, 0, false)
 	g.Reset = func() { events = append(events, "void") }
-	g.Apply = func(e replica.Entry) error { events = append(events, "apply"); return nil }
-	for _, rec := range []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3), stateRecord(1, 4)} {
+	g.Apply = func(e raftgroup.Entry) error { events = append(events, "apply"); return nil }
+	for _, rec := range []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3), stateRecord(1, 4)} {
 		if err := g.Add(&rec); err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -70,7 +71,7 @@ func newReplayer(
 // add takes the next record of the log. The parts of a write wait for the last one, because the history needs
 // all their indexes.
 func (r *replayer) add(rec *wal.Record) error {
-	if replica.Unjoin(rec) {
+	if raftgroup.Unjoin(rec) {
 		part := *rec
 		part.Payload = bytes.Clone(rec.Payload)
 		r.joined = append(r.joined, part)
@@ -117,11 +118,11 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if rec.Group > 0 {
 		r.partitions[rec.Group-1].open()
 	}
-	if rec.Type == replica.RecordFork && rec.Group > 0 {
+	if rec.Type == raftgroup.RecordFork && rec.Group > 0 {
 		return r.addFork(rec)
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
-	ops := replica.Sideloads(rec)
+	ops := statemachine.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
 		w.drain()
 		if failed := r.failed.Load(); failed != nil {
@@ -164,7 +165,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		return *failed
 	}
 	g, q := r.groups[rec.Group], r.partitions[rec.Group-1]
-	origin, err := replica.DecodeOrigin(rec)
+	origin, err := raftgroup.DecodeOrigin(rec)
 	if err != nil || !g.NeedsParent(rec) {
 		return g.Add(rec)
 	}
@@ -172,7 +173,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	if f == nil { // the parent is damaged, or a later record removes this replica
 		g.SetMissingParent(origin)
 		if g.Damage == nil {
-			g.Damage = replica.NewDamage(rec.Group, origin.Index, origin.Index)
+			g.Damage = raftgroup.NewDamage(rec.Group, origin.Index, origin.Index)
 		}
 		return g.Add(rec)
 	}
@@ -189,7 +190,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 }
 
 // forkOf returns the replayed split that has made q; nil: none.
-func (r *replayer) forkOf(origin replica.Origin, q *Partition) *fork {
+func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}

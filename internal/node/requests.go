@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -70,7 +70,7 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	}
 	reserve.stamp, reserve.at = command.Stamp(entry), now
 	p.reserved.add(r.limit, reserve)
-	var waiter replica.Waiter // a nil Waiter must not become a non-nil interface
+	var waiter raftgroup.Waiter // a nil Waiter must not become a non-nil interface
 	if sink != nil {
 		waiter = sink
 	}

@@ -6,7 +6,8 @@ import (
 	"log/slog"
 	"runtime"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -46,7 +47,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		for _, problem := range l.Problems {
 			r.logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
 		}
-		state := replica.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Stamp}
+		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Stamp}
 		if l.Group == 0 {
 			if err := r.meta.restore(state, l.Meta.State); err != nil {
 				return nil, fmt.Errorf("%s: %w", l.Path, err)
@@ -57,12 +58,12 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		if p.Table == p.tables.unused {
 			continue
 		}
-		p.group, err = replica.RestoreGroup(p.commands, l.Group, state, l.Meta.State)
+		p.group, err = statemachine.RestoreGroup(p.commands, l.Group, state, l.Meta.State)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
 		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
-			p.group.SetConfiguration(replica.Alone(r.dir.Node))
+			p.group.SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
 		p.snapshotIndex.Store(l.Meta.Index)
 	}
@@ -124,19 +125,19 @@ func (p *Partition) reset() {
 	p.splitting.Store(0)
 	p.Table.Clear()
 	p.Table.SetTime(0)
-	p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{})
+	p.group = statemachine.NewGroup(p.commands, p.group.ID(), statemachine.State{})
 	p.batch.update(p.group)
 	p.snapshotIndex.Store(0)
 }
 
 // replay applies a log entry during recovery. No other goroutine may use p.
-func (p *Partition) replay(e replica.Entry) error {
+func (p *Partition) replay(e raftgroup.Entry) error {
 	err := replayEntry(p.group.Configuration(), e, func() error {
 		f, err := p.apply(e.Index, e.Term, e.Payload, nil)
 		if f != nil {
 			p.forks = append(p.forks, f)
 		}
-		if replica.Refused(err) {
+		if statemachine.Refused(err) {
 			err = nil
 		}
 		return err

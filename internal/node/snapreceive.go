@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -56,7 +57,7 @@ func (t *snapshotReceiver) receive(
 	if err := t.checkWanted(group, to, term, math.MaxUint64); err != nil {
 		return err
 	}
-	var conf *replica.Configuration
+	var conf *raftgroup.Configuration
 	release := func() {}
 	defer func() { release() }()
 	info, err := t.store(ctx, group, size, body, func(ctx context.Context, info snapshot.Info) (err error) {
@@ -168,7 +169,7 @@ func (t *snapshotReceiver) unwantedError(group uint32, to uint64) error {
 }
 
 // configurationOf returns the group's configuration in a snapshot.
-func configurationOf(group uint32, m snapshot.Meta) (*replica.Configuration, error) {
+func configurationOf(group uint32, m snapshot.Meta) (*raftgroup.Configuration, error) {
 	state := m.State
 	if group == 0 {
 		if len(state) < 4 || uint64(le.Uint32(state)) > uint64(len(state)-4) {
@@ -176,7 +177,7 @@ func configurationOf(group uint32, m snapshot.Meta) (*replica.Configuration, err
 		}
 		state = state[4 : 4+le.Uint32(state)]
 	}
-	g, err := replica.RestoreGroup(nil, group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
+	g, err := statemachine.RestoreGroup(nil, group, statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +185,7 @@ func configurationOf(group uint32, m snapshot.Meta) (*replica.Configuration, err
 }
 
 // install loads a received snapshot in the background. On the worker.
-func (t *snapshotReceiver) install(in replica.Install) {
+func (t *snapshotReceiver) install(in raftgroup.Install) {
 	a := t.arrived[in.Group]
 	delete(t.arrived, in.Group)
 	if a.meta.Index != in.Index {
@@ -213,7 +214,7 @@ func (t *snapshotReceiver) install(in replica.Install) {
 func (t *snapshotReceiver) load(a receivedSnapshot) error {
 	m := a.meta
 	if m.Group == 0 {
-		return t.meta.restore(replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+		return t.meta.restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
 	}
 	p := t.partitions[m.Group-1]
 	p.mu.Lock()
@@ -227,8 +228,8 @@ func (t *snapshotReceiver) load(a receivedSnapshot) error {
 		func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}
-	g, err := replica.RestoreGroup(p.commands, m.Group,
-		replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+	g, err := statemachine.RestoreGroup(p.commands, m.Group,
+		statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
 	if err != nil {
 		return err
 	}

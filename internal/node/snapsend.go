@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -41,7 +41,7 @@ const maxSending = 2
 const sendAgainAfter = time.Second
 
 // start sends a snapshot in the background. On the worker.
-func (t *snapshotSender) start(s replica.SendSnapshot) {
+func (t *snapshotSender) start(s raftgroup.SendSnapshot) {
 	t.wg.Go(func() {
 		err := t.send(t.ctx, s)
 		if err == nil {
@@ -60,7 +60,7 @@ func (t *snapshotSender) start(s replica.SendSnapshot) {
 	})
 }
 
-func (t *snapshotSender) send(ctx context.Context, s replica.SendSnapshot) error {
+func (t *snapshotSender) send(ctx context.Context, s raftgroup.SendSnapshot) error {
 	select {
 	case t.slots <- struct{}{}:
 		defer func() { <-t.slots }()

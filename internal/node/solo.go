@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -134,7 +134,7 @@ func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
 		if i < len(parts)-1 {
-			records[i].Type = replica.SoloRecordJoined
+			records[i].Type = raftgroup.SoloRecordJoined
 		}
 	}
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -37,10 +37,10 @@ type earlyCopy struct {
 	asking   sync.Once     // starts awaitPeers
 
 	// Used by the worker.
-	owns      bool             // the child is in modeForming for this copy
-	room      int64            // reserved bytes: see splitter.reserved
-	overdueAt time.Time        // when it is given up, because the split has happened elsewhere
-	vote      *replica.Message // the newest request for a vote of the child's replica; nil: none
+	owns      bool               // the child is in modeForming for this copy
+	room      int64              // reserved bytes: see splitter.reserved
+	overdueAt time.Time          // when it is given up, because the split has happened elsewhere
+	vote      *raftgroup.Message // the newest request for a vote of the child's replica; nil: none
 }
 
 // mirror is the running copy of a parent's table.
@@ -144,7 +144,7 @@ func (s *splitter) stopCopy(into int) {
 
 // keepVote keeps a request for a vote until the replica begins. The leader's node applies a split
 // first, so its request nearly always arrives too early. On the worker.
-func (s *splitter) keepVote(m *replica.Message) {
+func (s *splitter) keepVote(m *raftgroup.Message) {
 	if c := s.copies[int(m.Group)-1]; c != nil && len(m.Raft.GetEntries()) == 0 {
 		c.vote = m.Clone()
 	}
@@ -258,7 +258,7 @@ func (c *earlyCopy) copyChanged(ctx context.Context, m *mirror, duty *snapshot.D
 
 // awaitPeers sets allReady when this node leads the parent, and no other replica is still copying.
 func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
-	copying := func(r replica.Replica) bool {
+	copying := func(r raftgroup.Replica) bool {
 		if r.Node == s.self || s.peers.silent(r.Node) {
 			return false
 		}

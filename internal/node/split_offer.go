@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -30,7 +30,7 @@ const (
 
 // offer offers a snapshot of a partition that was split off, if it has had no leader for
 // offerAfter. On the worker.
-func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
+func (t *snapshotSender) offer(st *raftgroup.Status, now time.Time) {
 	p := t.partitions[st.Group-1]
 	if st.Leader != 0 || p.lastLeaderAt.IsZero() || p.offers.Load() > 0 || !p.reading.Readable() {
 		p.lastLeaderAt = now
@@ -40,10 +40,10 @@ func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	}
 	p.lastLeaderAt = now
 	for _, r := range st.Conf.Replicas() {
-		if r.Node == t.self || r.Role != replica.Voter || t.peers.silent(r.Node) {
+		if r.Node == t.self || r.Role != raftgroup.Voter || t.peers.silent(r.Node) {
 			continue
 		}
-		s := replica.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
+		s := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
 		p.offers.Add(1)
 		t.wg.Go(func() {
 			defer p.offers.Add(-1)
@@ -104,7 +104,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 	q := t.partitions[group-1]
 	q.snapshotIndex.Store(0) // load has counted the offered file
 	if !t.splitter.writeFirst(q) ||
-		!t.splitter.run(q, replica.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
+		!t.splitter.run(q, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
 		return ErrClosed
 	}
 	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -16,11 +16,11 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 	q := s.partitions[f.Into]
 	q.open()
 	var room int64
-	var vote *replica.Message
+	var vote *raftgroup.Message
 	if c := s.copies[f.Into]; c != nil {
 		room, vote = c.release(), c.vote
 	}
-	hard := replica.HardState{
+	hard := raftgroup.HardState{
 		Replica: f.Group.Configuration().ReplicaOn(s.self), Term: f.First.Term, Commit: f.First.Index,
 	}
 	forms := s.mayForm(q, hard.Replica)
@@ -57,11 +57,11 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 
 // switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
 // request that has arrived for it; nil: none. On the worker.
-func (s *splitter) switchOver(parent, q *Partition, f *fork, hard replica.HardState, vote *replica.Message) {
+func (s *splitter) switchOver(parent, q *Partition, f *fork, hard raftgroup.HardState, vote *raftgroup.Message) {
 	q.setFork(f)
 	parent.moved.add(q.Table, f.generations)
 	q.reading.BeginTransfer(s.worker.nowMs() + electionTicks*tickMs) // requests wait for the first leader
-	start := replica.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
+	start := raftgroup.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
 		s.fatal("begin a new partition", err)
 		return
@@ -94,7 +94,7 @@ func (s *splitter) saveLater(parent, q *Partition) {
 }
 
 // form makes this node's replica of a new partition in the background. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *fork, hard replica.HardState) bool {
+func (s *splitter) form(parent, q *Partition, f *fork, hard raftgroup.HardState) bool {
 	copied := func() error {
 		f.copies.set(q.Table.Stats().Data)
 		return s.ctx.Err()
@@ -133,9 +133,9 @@ func (s *splitter) writeFirst(q *Partition) bool {
 
 // run starts the replica of a new partition, whose first snapshot is durable. It returns false if
 // the node closes.
-func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
+func (s *splitter) run(q *Partition, hard raftgroup.HardState, leads bool) bool {
 	return s.worker.do(func() {
-		if err := s.groups.addRaft(q, replica.RaftConfig{Hard: hard, Campaign: leads}); err != nil {
+		if err := s.groups.addRaft(q, raftgroup.RaftConfig{Hard: hard, Campaign: leads}); err != nil {
 			s.fatal("begin a new partition", err)
 		}
 	})

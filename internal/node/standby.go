@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -104,7 +104,7 @@ func (s *standby) expiryTime(now int64) int64 {
 }
 
 // stampTime returns the time for the stamp of an entry.
-func (s *standby) stampTime(logTime replica.LogTime, now int64) int64 {
+func (s *standby) stampTime(logTime statemachine.LogTime, now int64) int64 {
 	if !s.on.Load() || logTime.Ahead(now) {
 		return now
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -90,7 +90,7 @@ func (c *statusCollector) local() nodeReport {
 			if mode != modeRaft {
 				r.Node.Leads++
 				part.Replicas = []wire.ReplicaStatus{
-					{Node: c.self.String(), ID: replica.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index},
+					{Node: c.self.String(), ID: raftgroup.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index},
 				}
 				part.Commit = p.State().Index
 				r.Partitions = append(r.Partitions, part)
@@ -112,12 +112,12 @@ func (c *statusCollector) local() nodeReport {
 }
 
 // fillPartition adds the leader's view of a partition. On the worker.
-func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.Status) {
+func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *raftgroup.Status) {
 	part.Term = st.Term
 	part.Commit = st.Commit
 	part.Epoch = st.Conf.Index
-	progress := map[uint64]replica.Progress{}
-	c.worker.host.Progress(st.Group, func(p replica.Progress) { progress[p.ID] = p })
+	progress := map[uint64]raftgroup.Progress{}
+	c.worker.host.Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
 	for _, rep := range st.Conf.Replicas() {
 		s := wire.ReplicaStatus{
 			Node:  rep.Node.String(),
@@ -125,7 +125,7 @@ func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.
 			Role:  wire.ReplicaVoter,
 			Match: progress[rep.ID].Match,
 		}
-		if rep.Role == replica.Learner {
+		if rep.Role == raftgroup.Learner {
 			s.Role = wire.ReplicaLearner
 		}
 		switch p := progress[rep.ID]; {

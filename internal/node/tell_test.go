@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -82,7 +82,7 @@ func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 					continue
 				}
 				n.worker.doAndWait(func() {
-					n.worker.host.Progress(groupID(0), func(p replica.Progress) {
+					n.worker.host.Progress(groupID(0), func(p raftgroup.Progress) {
 						if p.Probing {
 							probing++
 						}

@@ -1,12 +1,12 @@
 package node
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Changes are changes of a watched key or prefix.
-type Changes = replica.Changes
+type Changes = statemachine.Changes
 
 // Changes returns the changes of a watched key or prefix after a place in p, up to about most
 // bytes. It returns false if this replica does not have all changes since then. They may not be

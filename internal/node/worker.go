@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -25,14 +25,14 @@ import (
 // its one group, and ends.
 type worker struct {
 	n      *Node
-	host   *replica.Host
+	host   *raftgroup.Host
 	driver *raftloop.Driver // set by setUpGroups
 	clock  alignedClock
 	done   chan struct{} // closed when the worker has ended
 
 	applies  *watchdog.Watchdog
-	detached int                 // batches that former workers still apply
-	applied  chan *replica.Batch // receives these batches when they are done
+	detached int                   // batches that former workers still apply
+	applied  chan *raftgroup.Batch // receives these batches when they are done
 
 	mu     sync.Mutex
 	in     inbox      // guarded by mu
@@ -76,7 +76,7 @@ const (
 	tickMs         = 50
 	electionTicks  = 12 // 600 ms to 1.2 s without a message from the leader
 	heartbeatTicks = 2
-	spareDelayMs   = 5         // see replica.Options
+	spareDelayMs   = 5         // see raftgroup.Options
 	keepBytes      = 256 << 10 // default of ClusterOptions.KeepBytes
 	keepBytesTotal = 256 << 20
 	// sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
@@ -92,10 +92,10 @@ func newWorker(n *Node, seed uint64) *worker {
 	w := &worker{n: n, clock: n.clock, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	w.room = sync.NewCond(&w.mu)
 	w.applies = watchdog.New(maxApplyTime, w.takeOver)
-	w.applied = make(chan *replica.Batch)
+	w.applied = make(chan *raftgroup.Batch)
 	w.alarm = time.AfterFunc(time.Hour, w.notify)
 	w.alarm.Stop()
-	w.host = replica.NewHost(replica.Options{
+	w.host = raftgroup.NewHost(raftgroup.Options{
 		TickMs:         tickMs,
 		ElectionTicks:  electionTicks,
 		HeartbeatTicks: heartbeatTicks,
@@ -129,7 +129,7 @@ func (w *worker) notify() {
 // propose queues an entry for the group. It copies the entry, unless copied is set. It returns
 // false if the worker has ended; then the waiter is not called. The same is true for read, do and
 // doAndWait.
-func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica.Waiter, early bool) bool {
+func (w *worker) propose(group uint32, entry []byte, copied bool, waiter raftgroup.Waiter, early bool) bool {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
@@ -220,7 +220,7 @@ func (w *worker) frame(from ring.NodeID, data []byte) {
 	w.in.Frames = append(w.in.Frames, raftloop.Frame{From: from, Data: data})
 	w.in.bytes += len(data)
 	w.mu.Unlock()
-	if !replica.OnlyHeartbeats(data) {
+	if !raftgroup.OnlyHeartbeats(data) {
 		w.notify()
 	}
 }

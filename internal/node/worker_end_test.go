@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -28,12 +28,12 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 		p := n.partitions[0]
 		for i := range c.nodes {
 			if c.nodes[i] == n {
-				c.fatal = func(node int, err error) bool { return node == i && errors.Is(err, replica.ErrAmnesia) }
+				c.fatal = func(node int, err error) bool { return node == i && errors.Is(err, raftgroup.ErrAmnesia) }
 			}
 		}
 		n.worker.do(func() {
 			st, _ := n.worker.host.Status(groupID(0))
-			n.worker.host.Receive(n.cluster.self, &replica.Message{Group: groupID(0), Raft: &raftpb.Message{
+			n.worker.host.Receive(n.cluster.self, &raftgroup.Message{Group: groupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})
@@ -45,7 +45,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 				return false
 			}
 		})
-		p.reading.SetStatus(&replica.Status{Leads: true, Conf: replica.Alone(n.cluster.self)}) // a session may have looked before
+		p.reading.SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.cluster.self)}) // a session may have looked before
 		answered := make(chan string)
 		go func() {
 			defer close(answered)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -57,7 +57,7 @@ func (s *raftloopNode) Take(keepProposals bool) *raftloop.Inbox {
 	return &s.taken.Inbox
 }
 
-func (s *raftloopNode) UnknownGroup(m *replica.Message) { s.n.groups.createOnFirstMessage(m) }
+func (s *raftloopNode) UnknownGroup(m *raftgroup.Message) { s.n.groups.createOnFirstMessage(m) }
 
 func (s *raftloopNode) BadFrame(from ring.NodeID, err error) {
 	s.n.logger.Error("a frame from a peer cannot be read", "peer", from, "err", err)
@@ -82,11 +82,11 @@ func (s *raftloopNode) SendLarge(to ring.NodeID, head, data []byte) bool {
 	return s.n.cluster.transport.SendLarge(to, slices.Concat(frameMessages, head), data)
 }
 
-func (s *raftloopNode) SendSnapshot(what replica.SendSnapshot) { s.n.sender.start(what) }
-func (s *raftloopNode) Install(what replica.Install)           { s.n.receiver.install(what) }
-func (s *raftloopNode) Changed(group uint32)                   { s.n.cluster.groupChanged(group) }
+func (s *raftloopNode) SendSnapshot(what raftgroup.SendSnapshot) { s.n.sender.start(what) }
+func (s *raftloopNode) Install(what raftgroup.Install)           { s.n.receiver.install(what) }
+func (s *raftloopNode) Changed(group uint32)                     { s.n.cluster.groupChanged(group) }
 
-func (s *raftloopNode) Apply(b *replica.Batch) (owner bool) {
+func (s *raftloopNode) Apply(b *raftgroup.Batch) (owner bool) {
 	if mutant.On(mutant.ApplyStopsRaft) { // bug: no heartbeat is sent until the entries are applied
 		b.Apply()
 		return true

@@ -66,7 +66,7 @@ func damage() *Experiment {
 			"But a node that **knows** about the damage can stop, and the other copies are still right.",
 		Code: []Source{
 			{"internal/storage/wal/format.go", "verifyBatch", "compares the checksums of the log"},
-			{"internal/cluster/replica/damage.go", "Damage", "decides what a damaged replica may still do"},
+			{"internal/cluster/raftgroup/damage.go", "Damage", "decides what a damaged replica may still do"},
 		},
 		Read: []Link{
 			{"When a disk is damaged", "docs/operations.md"},

@@ -64,8 +64,8 @@ func elections() *Experiment {
 			"that keeps an old leader from doing harm. But one node that was cut off can then " +
 			"stop a good leader. **Pre-vote** prevents this with one additional question.",
 		Code: []Source{
-			{"internal/cluster/replica/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/replica/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
+			{"internal/cluster/raftgroup/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
 		},
 		Read: []Link{
 			{"How a cluster elects its leaders", "docs/cluster.md"},
@@ -117,8 +117,8 @@ func halfPartition() *Experiment {
 			"and both are right. Partial failures of a network have stopped real clusters for hours. " +
 			"Two rules help: ask before you begin an election, and do not vote against a leader that you hear.",
 		Code: []Source{
-			{"internal/cluster/replica/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/replica/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
+			{"internal/cluster/raftgroup/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
 		},
 		Read: []Link{
 			{"How a cluster elects its leaders", "docs/cluster.md"},

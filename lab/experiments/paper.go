@@ -30,7 +30,7 @@ var papers = []Paper{
 				"app was not told “done” before, and why “unknown” is an honest answer.",
 		},
 		Break: []Break{
-			{"early-ack", "Host.respond", "./internal/cluster/replica",
+			{"early-ack", "Host.respond", "./internal/cluster/raftgroup",
 				"TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls"},
 		},
 		Puzzles: []string{
@@ -87,9 +87,9 @@ var papers = []Paper{
 				"that clocks run about equally fast. VegaDB allows for a difference of ten percent.",
 		},
 		Break: []Break{
-			{"local-read", "Host.Read", "./internal/cluster/replica",
+			{"local-read", "Host.Read", "./internal/cluster/raftgroup",
 				"TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads"},
-			{"long-lease", "Host.leaseMs", "./internal/cluster/replica", "TestLease_EndsBeforeAVoterForgetsTheLeader"},
+			{"long-lease", "Host.leaseMs", "./internal/cluster/raftgroup", "TestLease_EndsBeforeAVoterForgetsTheLeader"},
 		},
 		Puzzles: []string{
 			"With the bug, how long after the cut can Ben still read an old price? " +
@@ -105,7 +105,7 @@ var papers = []Paper{
 				"answers to recent numbers. That memory is part of the replicated data: a new leader has it too.",
 		},
 		Break: []Break{
-			{"retry-without-session", "Group.Apply", "./internal/cluster/replica",
+			{"retry-without-session", "Group.Apply", "./internal/cluster/raftgroup",
 				"TestGroup_IncrementsRetriedThroughFaultsCountOnce"},
 			{"repeat-as-new", "State.Resend", "./internal/retry", "TestRetry_NothingIsExecutedTwice"},
 		},
@@ -125,7 +125,7 @@ var papers = []Paper{
 				"“would you vote for me?” Only if a majority would, the term goes up.",
 		},
 		Break: []Break{
-			{"no-pre-vote", "Host.raftConfig", "./internal/cluster/replica",
+			{"no-pre-vote", "Host.raftConfig", "./internal/cluster/raftgroup",
 				"TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm"},
 		},
 		Puzzles: []string{
@@ -141,7 +141,7 @@ var papers = []Paper{
 				"hears its leader refuses to help another one. The second rule is also what makes leases safe.",
 		},
 		Break: []Break{
-			{"vote-after-restart", "Raft.acceptable", "./internal/cluster/replica",
+			{"vote-after-restart", "Raft.acceptable", "./internal/cluster/raftgroup",
 				"TestLease_ReplicaThatHasJustStartedGivesNoVote"},
 		},
 		Puzzles: []string{
@@ -160,7 +160,7 @@ var papers = []Paper{
 				"A new node is a **learner** before that: it receives the data and does not count.",
 		},
 		Break: []Break{
-			{"naive-swap", "Raft.applyConfChange", "./internal/cluster/replica",
+			{"naive-swap", "Raft.applyConfChange", "./internal/cluster/raftgroup",
 				"TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"},
 		},
 		Puzzles: []string{

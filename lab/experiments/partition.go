@@ -75,8 +75,8 @@ func partition() *Experiment {
 			"or a **late** one from somebody else. VegaDB never gives the wrong one. A **lease** " +
 			"makes the right answer fast, if the clocks of all nodes run at about the same speed.",
 		Code: []Source{
-			{"internal/cluster/replica/reads.go", "Host.Read", "asks a majority before a read"},
-			{"internal/cluster/replica/lease.go", "LeaseHolds", "decides whether the lease still counts"},
+			{"internal/cluster/raftgroup/reads.go", "Host.Read", "asks a majority before a read"},
+			{"internal/cluster/raftgroup/lease.go", "LeaseHolds", "decides whether the lease still counts"},
 		},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},

@@ -72,8 +72,8 @@ func replication() *Experiment {
 			"then it is **committed**. Any two of three nodes share one with any other two, " +
 			"so the next leader always has what was committed. That is the heart of **Raft**.",
 		Code: []Source{
-			{"internal/cluster/replica/proposals.go", "Host.Propose", "adds a change to the leader's log"},
-			{"internal/cluster/replica/group.go", "Group.Apply", "carries out what is committed"},
+			{"internal/cluster/raftgroup/proposals.go", "Host.Propose", "adds a change to the leader's log"},
+			{"internal/cluster/raftgroup/group.go", "Group.Apply", "carries out what is committed"},
 		},
 		Read: []Link{
 			{"What a cluster promises", "docs/cluster.md"},

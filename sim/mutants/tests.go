@@ -37,7 +37,7 @@ func buildTests(chosen []entry) (*tests, error) {
 		return nil, err
 	}
 	t := &tests{filepath.Dir(world.Path), world}
-	packages := map[string]bool{"cluster/replica": true}
+	packages := map[string]bool{"cluster/raftgroup": true}
 	for _, e := range chosen {
 		packages[e.pkg] = true
 	}
@@ -85,7 +85,7 @@ var timedOut = []byte("panic: test timed out")
 
 // groups runs random histories of a group, from seed 0 on.
 func (t *tests) groups(b mutant.Bug, limit time.Duration) (s search, err error) {
-	failed, out, err := t.fails("cluster/replica", histories, b, limit, fmt.Sprint("-seeds=", mostSeeds))
+	failed, out, err := t.fails("cluster/raftgroup", histories, b, limit, fmt.Sprint("-seeds=", mostSeeds))
 	if err != nil {
 		return s, err
 	}

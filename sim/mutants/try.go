@@ -33,7 +33,7 @@ func control(chosen []entry, tests *tests) error {
 		}
 		fmt.Printf("  %-22s %s\n", e.bug, "its clusters and its test keep their promises")
 	}
-	failed, out, err := tests.fails("cluster/replica", histories,
+	failed, out, err := tests.fails("cluster/raftgroup", histories,
 		mutant.None, testPatience, fmt.Sprint("-seeds=", controlGroups))
 	if err != nil || failed {
 		return fmt.Errorf("histories of a group fail without a mutant (%v):\n%s", err, out)

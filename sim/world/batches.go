@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
@@ -51,7 +51,7 @@ func messageOf(entry []byte) txn.Message {
 }
 
 // applied is called when a replica has applied a message. before are the locks that it had before.
-func (v *batches) applied(g *replica.Group, m txn.Message, before *replica.Locks) {
+func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
 	partition, after := int(g.ID())-1, g.Locks()
 	switch m := m.(type) {
 	case *txn.Prepare:
@@ -70,7 +70,7 @@ func (v *batches) applied(g *replica.Group, m txn.Message, before *replica.Locks
 }
 
 // appliedEarly is called when the only replica of a group has applied a message.
-func (v *batches) appliedEarly(g *replica.Group, m txn.Message) {
+func (v *batches) appliedEarly(g *statemachine.Group, m txn.Message) {
 	prepare, ok := m.(*txn.Prepare)
 	if locks := g.Locks(); ok && locks != nil && locks.ID == prepare.ID {
 		v.early[prepare.ID] = append(v.early[prepare.ID], int(g.ID())-1)

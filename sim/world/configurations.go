@@ -5,18 +5,18 @@ package world
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // lineage is the history of a group's configurations.
 type lineage struct {
-	last  *replica.Configuration
+	last  *raftgroup.Configuration
 	nodes map[uint64]ring.NodeID // of every replica that the group has had
 }
 
 // reconfigures checks a configuration when the first replica applies it.
-func (w *World) reconfigures(group uint32, next *replica.Configuration) {
+func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
 	l := w.lineages[group]
 	if l == nil {
 		l = &lineage{nodes: map[uint64]ring.NodeID{}}
@@ -34,7 +34,7 @@ func (w *World) reconfigures(group uint32, next *replica.Configuration) {
 }
 
 // objection returns the rule that the next configuration breaks, or "".
-func (l *lineage) objection(next *replica.Configuration) string {
+func (l *lineage) objection(next *raftgroup.Configuration) string {
 	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
 		return "two majorities need not have a replica in common"
 	}
@@ -49,7 +49,7 @@ func (l *lineage) objection(next *replica.Configuration) string {
 	return ""
 }
 
-func majoritiesOverlap(last, next *replica.Configuration) bool {
+func majoritiesOverlap(last, next *raftgroup.Configuration) bool {
 	differences := func(ids []uint64) int { return len(except(ids, last.Voters)) + len(except(last.Voters, ids)) }
 	switch {
 	case last.Joint():

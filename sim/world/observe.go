@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -24,7 +24,7 @@ const mostEvents = 1 << 20
 // observer records the events of a run. It never waits, starts no goroutine and draws no random
 // number, so the run is the same without it.
 type observer struct {
-	replica.Witness // the world's own
+	raftgroup.Witness // the world's own
 
 	w       *World
 	events  []Event
@@ -43,7 +43,7 @@ func (w *World) observe() {
 	}
 	o := &observer{
 		applier: command.NewApplier(types.Table()),
-		Witness: replica.TheWitness,
+		Witness: raftgroup.TheWitness,
 		w:       w,
 		places:  map[ring.NodeID]int{},
 		frames:  map[frameID][]sentFrame{},
@@ -51,7 +51,7 @@ func (w *World) observe() {
 		talks:   map[talkID]*talk{},
 	}
 	w.observer = o
-	replica.TheWitness = o
+	raftgroup.TheWitness = o
 	raftloop.TheWitness = o
 	exchange.TheWitness = exchangeObserver{o, map[exchangeID]*Exchange{}}
 	w.net.Tap(o.segment)

@@ -5,8 +5,8 @@ package world
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -63,7 +63,7 @@ func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 }
 
 // participated records that a replica has applied a message of a coordinator.
-func (o *observer) participated(n *observed, g *replica.Group, t *store.Table, m txn.Message) {
+func (o *observer) participated(n *observed, g *statemachine.Group, t *store.Table, m txn.Message) {
 	e := Participated{Partition: int(g.ID()) - 1, Message: m, Locked: g.Locks() != nil}
 	if o.w.stage != nil {
 		for _, account := range o.w.stage.Accounts {

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -74,7 +75,7 @@ func (o *observer) Receives(f raftloop.Frame) {
 }
 
 // Worked implements raftloop.Witness.
-func (o *observer) Worked(h *replica.Host, records []wal.Record, log raftloop.Log) {
+func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftloop.Log) {
 	n := o.caller()
 	if n == nil {
 		return
@@ -110,11 +111,11 @@ func (n *observed) append(records []wal.Record, log raftloop.Log) (entries Appen
 	}
 	n.unsynced = slices.DeleteFunc(n.unsynced, func(u unsynced) bool { return u.end <= log.DurablePos() })
 	for _, r := range records {
-		if r.Group == 0 || !replica.IsEntry(r.Type) {
+		if r.Group == 0 || !raftgroup.IsEntry(r.Type) {
 			continue
 		}
 		e := Entry{Group: r.Group, Index: r.Index}
-		if r.Type == replica.RecordEntry {
+		if r.Type == raftgroup.RecordEntry {
 			e.Write = writeOf(r.Payload)
 		}
 		entries, n.unsynced = append(entries, e), append(n.unsynced, unsynced{Entry: e})
@@ -122,7 +123,7 @@ func (n *observed) append(records []wal.Record, log raftloop.Log) (entries Appen
 	return entries
 }
 
-func (n *observed) state(group uint32, st *replica.Status) Replica {
+func (n *observed) state(group uint32, st *raftgroup.Status) Replica {
 	r := Replica{
 		Group:     group,
 		Leads:     st.Leads,
@@ -141,9 +142,9 @@ func (n *observed) state(group uint32, st *replica.Status) Replica {
 	return r
 }
 
-// Applies implements replica.Witness.
+// Applies implements raftgroup.Witness.
 func (o *observer) Applies(
-	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
+	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
 	if n := o.caller(); n != nil {
 		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, writeOf(entry)}}
@@ -156,8 +157,8 @@ func (o *observer) Applies(
 	return o.Witness.Applies(g, t, index, term, entry, sink)
 }
 
-// Advances implements replica.Witness.
-func (o *observer) Advances(g *replica.Group, index, term uint64, conf *replica.Configuration) {
+// Advances implements raftgroup.Witness.
+func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raftgroup.Configuration) {
 	o.Witness.Advances(g, index, term, conf)
 	n := o.caller()
 	if n == nil || g.ID() == 0 {
@@ -182,7 +183,7 @@ func (o *observer) Advances(g *replica.Group, index, term uint64, conf *replica.
 	}
 }
 
-func (o *observer) placesOf(conf *replica.Configuration, replicas []uint64) (places []int) {
+func (o *observer) placesOf(conf *raftgroup.Configuration, replicas []uint64) (places []int) {
 	for _, id := range replicas {
 		node, _ := conf.Node(id)
 		places = append(places, o.places[node])

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -37,7 +37,7 @@ func (c *Config) splits() bool {
 }
 
 // reachSplitSteps is called when a replica applies an entry.
-func (v *witness) reachSplitSteps(g *replica.Group, entry []byte) {
+func (v *witness) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
 		v.splitAt = time.Now()
 		v.batches.reached(stepSwitch)

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -20,11 +21,11 @@ import (
 type witness struct {
 	w        *World
 	entries  map[logPlace]*seenEntry
-	tables   []*store.Table                  // in the order in which they were first seen
-	byGroup  map[uint32][]*store.Table       // the same for each group
-	replicas map[*store.Table]*replica.Group // the replica that uses a table
-	owners   map[*store.Table]seeded.Machine // its process
-	open     map[*replica.Group]*watched     // the entry that a replica is applying
+	tables   []*store.Table                       // in the order in which they were first seen
+	byGroup  map[uint32][]*store.Table            // the same for each group
+	replicas map[*store.Table]*statemachine.Group // the replica that uses a table
+	owners   map[*store.Table]seeded.Machine      // its process
+	open     map[*statemachine.Group]*watched     // the entry that a replica is applying
 	batches  batches
 	splitAt  time.Time // when a replica has last applied a split
 	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
@@ -42,9 +43,9 @@ func newWitness(w *World) *witness {
 		w:        w,
 		entries:  map[logPlace]*seenEntry{},
 		byGroup:  map[uint32][]*store.Table{},
-		replicas: map[*store.Table]*replica.Group{},
+		replicas: map[*store.Table]*statemachine.Group{},
 		owners:   map[*store.Table]seeded.Machine{},
-		open:     map[*replica.Group]*watched{},
+		open:     map[*statemachine.Group]*watched{},
 		batches:  batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
 	}
 }
@@ -52,9 +53,9 @@ func newWitness(w *World) *witness {
 // ignores reports whether the calling goroutine applies another log than the one that the witness knows.
 func (v *witness) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
-// Applies implements replica.Witness.
+// Applies implements raftgroup.Witness.
 func (v *witness) Applies(
-	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
+	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
 	if v.ignores() {
 		return sink
@@ -102,7 +103,7 @@ func (v *witness) Applies(
 // checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one
 // operation can be a part of a batch whose first attempt had more. The session cannot tell which of
 // its results belongs to that part, so an unknown outcome is correct.
-func (v *witness) checkUnknownOutcome(g *replica.Group, index uint64) {
+func (v *witness) checkUnknownOutcome(g *statemachine.Group, index uint64) {
 	for _, t := range v.tables {
 		if len(v.replicas[t].Splits()) > 0 {
 			return
@@ -112,7 +113,7 @@ func (v *witness) checkUnknownOutcome(g *replica.Group, index uint64) {
 }
 
 // note compares an entry with what other replicas have applied at its index.
-func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
+func (v *witness) note(g *statemachine.Group, index, term, hash uint64) *seenEntry {
 	place := logPlace{g.ID(), index}
 	e := v.entries[place]
 	if e == nil || e.early {
@@ -127,8 +128,8 @@ func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
 	return e
 }
 
-// Advances implements replica.Witness.
-func (v *witness) Advances(g *replica.Group, index, _ uint64, conf *replica.Configuration) {
+// Advances implements raftgroup.Witness.
+func (v *witness) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
 		v.w.reconfigures(g.ID(), conf)
 	}
@@ -221,7 +222,7 @@ func (v *witness) compare() {
 }
 
 // contents returns a hash of the entries in a table that have neither expired nor gone to another partition.
-func contents(t *store.Table, g *replica.Group) uint64 {
+func contents(t *store.Table, g *statemachine.Group) uint64 {
 	now, moved := g.State().Stamp, g.Moved()
 	var sum uint64 // it does not depend on the order of the keys
 	for cursor := uint64(0); ; {

@@ -67,7 +67,7 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 		{"the client reaching the server", file("client", module+"/internal/server"), "may only import"},
 		{"an unknown folder", file("internal/shiny", module+"/internal/node"), "has no rule"},
 		{"an unknown import", file("internal/node", module+"/internal/shiny"), "may only import"},
-		{"a socket in the replicated core", file("internal/cluster/replica", "net"), "do without"},
+		{"a socket in the replicated core", file("internal/cluster/raftgroup", "net"), "do without"},
 		{"a file past vfs", sourceFile{Path: "internal/storage/wal/x.go", Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
 		{"a test reaching up", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
 		{"a test importing a command", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module + "/cmd/server"}}, "as processes"},

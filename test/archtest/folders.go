@@ -64,15 +64,16 @@ var mayImport = map[string]string{
 
 	// Replication and storage.
 	"node":     "node/... cluster/... command changelog/... storage/...",
-	"node/...": "cluster/replica cluster/ring cluster/txn command changelog/... storage/...",
+	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
-	"cluster/...":         "cluster/ring",
-	"cluster/coordinator": "cluster/exchange cluster/txn",
-	"cluster/nodeapi":     "cluster/ring storage/store",
-	"cluster/raftloop":    "cluster/replica cluster/ring cluster/txn command storage/wal",
-	"cluster/reconfig":    "cluster/meta cluster/replica cluster/ring",
-	"cluster/replica":     "cluster/ring cluster/txn command changelog node/monoclock storage/store storage/wal",
-	"cluster/txn":         "cluster/exchange cluster/ring",
+	"cluster/...":          "cluster/ring",
+	"cluster/coordinator":  "cluster/exchange cluster/txn",
+	"cluster/nodeapi":      "cluster/ring storage/store",
+	"cluster/raftloop":     "cluster/raftgroup cluster/ring cluster/txn command storage/wal",
+	"cluster/reconfig":     "cluster/meta cluster/raftgroup cluster/ring",
+	"cluster/raftgroup":    "cluster/ring cluster/txn command changelog node/monoclock storage/store storage/wal",
+	"cluster/statemachine": "cluster/raftgroup",
+	"cluster/txn":          "cluster/exchange cluster/ring",
 
 	"changelog":      "",
 	"changelog/redo": "command changelog storage/store",
@@ -114,7 +115,7 @@ const (
 // mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
 // They receive these through constructors and arguments. Test files are not checked.
 var mustNotImport = map[string]string{
-	"command types/... script/... cluster/replica":        sockets + diskFiles + randomness,
+	"command types/... script/... cluster/raftgroup":      sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                         sockets + diskFiles + randomness,
 	"cluster/raftloop cluster/reconfig":                   sockets + diskFiles + randomness + "sync",
 	"cluster/relay":                                       sockets + diskFiles + randomness + "time sync",
@@ -126,7 +127,7 @@ var mustNotImport = map[string]string{
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/replica command engine/... node node/recorder auth storage/... " +
+const noDirectFiles = "cluster/raftgroup command engine/... node node/recorder auth storage/... " +
 	"tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.

@@ -29,7 +29,7 @@ const messagesFile = "testdata/messages.txt"
 var messages = []struct{ dir, names string }{
 	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
 	{"internal/node", `^(kind|call([A-Z][a-z]+)+$|leaders[A-Z]|leaderBytes|damagedBytes|snapHeaderBytes|clusterInfo$|verdict$|joinReply$|peerInfo$|transferRequest$)`},
-	{"internal/cluster/replica", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
+	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOp|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
 	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Answer$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -34,7 +34,7 @@ type Node interface {
 	Take(keepProposals bool) *Inbox
 	// UnknownGroup is called before a message for a group without a replica on this node reaches the host. The
 	// node may then create a replica.
-	UnknownGroup(m *replica.Message)
+	UnknownGroup(m *raftgroup.Message)
 	// BadFrame reports a frame that cannot be decoded.
 	BadFrame(from ring.NodeID, err error)
 	// Refusal returns the error for a request that a group on this node could not execute.
@@ -56,12 +56,12 @@ type Node interface {
 	// instead of a copy.
 	SendLarge(to ring.NodeID, head, data []byte) bool
 	// SendSnapshot and Install start these actions. Changed reports a change of a group.
-	SendSnapshot(replica.SendSnapshot)
-	Install(replica.Install)
+	SendSnapshot(raftgroup.SendSnapshot)
+	Install(raftgroup.Install)
 	Changed(group uint32)
 	// Apply calls b.Apply. It returns false if that took so long that another goroutine calls Turn now.
 	// The node then passes b to Host.Applied itself.
-	Apply(b *replica.Batch) (owner bool)
+	Apply(b *raftgroup.Batch) (owner bool)
 	// Pause waits for d. If it returns an error, the turn ends with this error.
 	Pause(d time.Duration) error
 }
@@ -89,23 +89,23 @@ type Frame struct {
 	Data []byte
 }
 
-// Proposal is an entry for a group; see replica.Host.Propose.
+// Proposal is an entry for a group; see raftgroup.Host.Propose.
 type Proposal struct {
 	Group  uint32
 	Entry  []byte
-	Waiter replica.Waiter // nil: no goroutine waits for the result
+	Waiter raftgroup.Waiter // nil: no goroutine waits for the result
 	Early  bool
 }
 
 // Read is a request to read. At is the index that must be applied. If At is 0, a ReadIndex round must
 // confirm the leader; with Lease, the round also begins a lease. AtFollower asks the leader for the index
-// instead: see replica.Host.ReadAtFollower.
+// instead: see raftgroup.Host.ReadAtFollower.
 type Read struct {
 	Group      uint32
 	At         uint64
 	Lease      bool
 	AtFollower bool
-	Waiter     replica.ReadWaiter
+	Waiter     raftgroup.ReadWaiter
 }
 
 // Clear empties the inbox.
@@ -122,11 +122,11 @@ func (b *Inbox) Clear() {
 
 // Driver drives one host. It is not safe for concurrent use.
 type Driver struct {
-	host *replica.Host
+	host *raftgroup.Host
 	log  Log
 	node Node
 	o    Options
-	fx   replica.Effects
+	fx   raftgroup.Effects
 
 	bytes    int64   // size of the records that were appended since the last batch
 	unsynced []batch // not known to be durable, oldest first
@@ -178,7 +178,7 @@ const (
 const StallTimeout = stallTimeoutMs * time.Millisecond
 
 // New returns a Driver for host. The log must have been opened with LogReserve as its reserve.
-func New(host *replica.Host, log Log, node Node, o Options) *Driver {
+func New(host *raftgroup.Host, log Log, node Node, o Options) *Driver {
 	if o.GroupCommitFrom == 0 {
 		o.GroupCommitFrom = defaultGroupCommitFrom
 	}
@@ -279,7 +279,7 @@ func (d *Driver) reportDurable() bool {
 func (d *Driver) receive(in *Inbox) {
 	for _, f := range in.Frames {
 		witnessReceive(f)
-		err := replica.DecodeMessages(f.Data, func(m *replica.Message) {
+		err := raftgroup.DecodeMessages(f.Data, func(m *raftgroup.Message) {
 			if d.mustDrop(m) {
 				return
 			}
@@ -330,10 +330,10 @@ func (d *Driver) receive(in *Inbox) {
 // processes the messages that have arrived meanwhile.
 func (d *Driver) tick() {
 	due := d.node.NowMs()/d.o.TickMs - d.ticks
-	for range min(due, replica.MaxTicks) {
+	for range min(due, raftgroup.MaxTicks) {
 		d.host.Tick()
 	}
-	d.skipped += uint64(max(due-replica.MaxTicks, 0))
+	d.skipped += uint64(max(due-raftgroup.MaxTicks, 0))
 	d.ticks += due
 }
 
@@ -406,7 +406,7 @@ func (d *Driver) sendTo(node ring.NodeID) bool {
 
 func (d *Driver) sendFrames(node ring.NodeID, messages []byte) bool {
 	for len(messages) > 0 {
-		n, urgent := replica.CutMessages(messages, SendBytes)
+		n, urgent := raftgroup.CutMessages(messages, SendBytes)
 		witnessSend(node, messages[:n])
 		if !d.node.Send(node, urgent, messages[:n]) {
 			return false
@@ -417,7 +417,7 @@ func (d *Driver) sendFrames(node ring.NodeID, messages []byte) bool {
 }
 
 // persist makes records as durable as the policy requires (the policy is not always). If sync is true, the
-// records are synced with every policy: see replica.Effects.
+// records are synced with every policy: see raftgroup.Effects.
 func (d *Driver) persist(pos uint64, sync bool) error {
 	if sync {
 		return d.log.Sync(context.Background()) // returns at the latest when the log is closed

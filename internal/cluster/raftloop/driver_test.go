@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -77,7 +77,7 @@ func (w *world) Take(hold bool) *Inbox {
 	w.held = hold
 	return &w.in
 }
-func (w *world) UnknownGroup(*replica.Message)     {}
+func (w *world) UnknownGroup(*raftgroup.Message)   {}
 func (w *world) BadFrame(_ ring.NodeID, err error) { w.tell("bad frame") }
 func (w *world) Refusal(uint32) error              { return errors.New("not here") }
 func (w *world) NoSpace(_ uint32, lacks bool) error {
@@ -89,8 +89,8 @@ func (w *world) Stalled(stalled bool)                       { w.tell("stalled %v
 func (w *world) Maintain()                                  { w.tell("maintain") }
 func (w *world) Send(to ring.NodeID, _ bool, _ []byte) bool { w.tell("send %d", to[0]); return true }
 func (w *world) SendLarge(to ring.NodeID, _, _ []byte) bool { w.tell("send %d", to[0]); return true }
-func (w *world) SendSnapshot(replica.SendSnapshot)          {}
-func (w *world) Install(replica.Install)                    {}
+func (w *world) SendSnapshot(raftgroup.SendSnapshot)        {}
+func (w *world) Install(raftgroup.Install)                  {}
 func (w *world) Changed(uint32)                             {}
 func (w *world) Pause(time.Duration) error {
 	w.tell("pause")
@@ -110,9 +110,9 @@ func (m *machine) Apply(index, _ uint64, _ []byte, sink command.Sink) error {
 	}
 	return nil
 }
-func (m *machine) Advance(uint64, uint64, *replica.Configuration) {}
-func (m *machine) Lease(int64)                                    {}
-func (m *machine) Refusal(err error) error                        { return err }
+func (m *machine) Advance(uint64, uint64, *raftgroup.Configuration) {}
+func (m *machine) Lease(int64)                                      {}
+func (m *machine) Refusal(err error) error                          { return err }
 
 type waiter struct {
 	done   bool
@@ -127,16 +127,16 @@ func (w *waiter) Failed(err error)            { w.failed = err }
 func drive(t testing.TB, w *world, voters int, o Options) (*Driver, *machine) {
 	t.Helper()
 	o.TickMs, o.Partitions = 50, 1
-	host := replica.NewHost(replica.Options{
+	host := raftgroup.NewHost(raftgroup.Options{
 		TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20, Seed: 1, Logger: &raft.DefaultLogger{Logger: discard},
 	}, 0)
 	m := &machine{}
-	var all []replica.Replica
+	var all []raftgroup.Replica
 	for i := range voters {
-		all = append(all, replica.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: replica.Voter})
+		all = append(all, raftgroup.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: raftgroup.Voter})
 	}
-	err := host.Add(replica.RaftConfig{
-		Group: 1, Hard: replica.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: replica.Among(all...), Machine: m,
+	err := host.Add(raftgroup.RaftConfig{
+		Group: 1, Hard: raftgroup.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: raftgroup.Among(all...), Machine: m,
 		Applied: 1, AppliedTerm: 1, StampAt: 8, Campaign: voters == 1,
 	})
 	if err != nil {
@@ -178,7 +178,7 @@ func TestDriver_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
 	}
 	w.now += 1000
 	w.turn(t, d)
-	if n := d.SkippedTicks(); n != 20-replica.MaxTicks {
+	if n := d.SkippedTicks(); n != 20-raftgroup.MaxTicks {
 		t.Errorf("%d ticks skipped in a pause of 20", n)
 	}
 }
@@ -264,7 +264,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 			t.Fatal("nothing waits")
 		}
 	}
-	if err := d.Record(replica.GoneRecord(2, 1)); !errors.Is(err, wal.ErrNoSpace) {
+	if err := d.Record(raftgroup.GoneRecord(2, 1)); !errors.Is(err, wal.ErrNoSpace) {
 		t.Errorf("a record of the node's own overtakes what waits: %v", err)
 	}
 	w.durable = w.pos
@@ -280,7 +280,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 	indexes := []uint64{}
 	for _, r := range w.appends[logged:] {
-		if r.Type == replica.RecordEntry {
+		if r.Type == raftgroup.RecordEntry {
 			indexes = append(indexes, r.Index)
 		}
 	}
@@ -351,11 +351,11 @@ func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 }
 
 func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
-	var all []replica.Replica
+	var all []raftgroup.Replica
 	for i := range 3 {
-		all = append(all, replica.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: replica.Voter})
+		all = append(all, raftgroup.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: raftgroup.Voter})
 	}
-	conf := replica.Among(all...)
+	conf := raftgroup.Among(all...)
 	for _, c := range []struct {
 		full   []byte // nodes
 		fullMs int64
@@ -399,7 +399,7 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	for i, data := range entries {
 		m.Entries = append(m.Entries, &raftpb.Entry{Term: &term, Index: proto.Uint64(index + uint64(i) + 1), Data: data})
 	}
-	return Frame{From: ring.NodeID{2}, Data: replica.AppendMessage(nil, 1, m)}
+	return Frame{From: ring.NodeID{2}, Data: raftgroup.AppendMessage(nil, 1, m)}
 }
 
 func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
@@ -435,7 +435,7 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	for _, r := range w.appends[before:] {
 		types = append(types, r.Type)
 	}
-	if !slices.Contains(types, replica.RecordEmpty) || slices.Contains(types, replica.RecordEntry) {
+	if !slices.Contains(types, raftgroup.RecordEmpty) || slices.Contains(types, raftgroup.RecordEntry) {
 		t.Errorf("records of types %v were appended", types)
 	}
 	w.events, w.durable = nil, w.pos
@@ -445,7 +445,7 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	}
 }
 
-func (w *world) Apply(b *replica.Batch) bool {
+func (w *world) Apply(b *raftgroup.Batch) bool {
 	b.Apply()
 	return true
 }

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -106,7 +106,7 @@ type Disks struct {
 
 // Refusal returns the error for a write to a group if disks are full. It returns wal.ErrBusy while a node
 // with space may take over the group, and then wal.ErrNoSpace.
-func (k *Disks) Refusal(conf *replica.Configuration) error {
+func (k *Disks) Refusal(conf *raftgroup.Configuration) error {
 	most := k.majorityHasSpace(conf, conf.Voters) && (!conf.Joint() || k.majorityHasSpace(conf, conf.Outgoing))
 	switch {
 	case most && !k.Full:
@@ -118,7 +118,7 @@ func (k *Disks) Refusal(conf *replica.Configuration) error {
 }
 
 // majorityHasSpace reports whether a majority of the voters' nodes have space on their disks.
-func (k *Disks) majorityHasSpace(conf *replica.Configuration, voters []uint64) bool {
+func (k *Disks) majorityHasSpace(conf *raftgroup.Configuration, voters []uint64) bool {
 	have := 0
 	for _, id := range voters {
 		node, _ := conf.Node(id)
@@ -162,7 +162,7 @@ func (d *Driver) ProposeMeta(entry []byte) {
 
 // mustDrop reports whether a message must be dropped, because the answer needs a record and other
 // records already wait for room. Raft repeats important messages.
-func (d *Driver) mustDrop(m *replica.Message) bool {
+func (d *Driver) mustDrop(m *raftgroup.Message) bool {
 	if len(d.backlog) == 0 {
 		return false
 	}
@@ -179,7 +179,7 @@ func (d *Driver) mustDrop(m *replica.Message) bool {
 // The message itself is still useful. The answer shows the leader up to which index both logs are
 // the same, and the committed entries up to there can be applied here. Snapshots then include them,
 // so the log can be truncated.
-func (d *Driver) limitEntries(m *replica.Message) {
+func (d *Driver) limitEntries(m *raftgroup.Message) {
 	if m.Group == 0 || m.Raft.GetType() != raftpb.MsgApp {
 		return
 	}

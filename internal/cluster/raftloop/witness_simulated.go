@@ -3,7 +3,7 @@
 package raftloop
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -14,7 +14,7 @@ type Witness interface {
 	Sends(to ring.NodeID, messages []byte)
 	Receives(f Frame)
 	// Worked is called after each Work of a host, before its records are appended to the log.
-	Worked(h *replica.Host, records []wal.Record, log Log)
+	Worked(h *raftgroup.Host, records []wal.Record, log Log)
 }
 
 // TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the

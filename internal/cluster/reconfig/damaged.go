@@ -1,6 +1,6 @@
 package reconfig
 
-import "github.com/prakashpandey/vegadb/internal/cluster/replica"
+import "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 
 // damaged returns the id of a replica that its own node has reported as damaged, if the group can work
 // without it, or 0. Such a replica neither votes nor acknowledges writes. So it can be removed before there
@@ -9,12 +9,12 @@ import "github.com/prakashpandey/vegadb/internal/cluster/replica"
 // then an operator can restore the files.
 //
 // If most voters of a group are damaged or unavailable, the group has no leader, so no replica is removed.
-func damaged(st *replica.Status, v *View) uint64 {
+func damaged(st *raftgroup.Status, v *View) uint64 {
 	if v.Damaged == nil || st.Group == 0 {
 		return 0
 	}
 	live := map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p replica.Progress) { live[p.ID] = p.Active })
+	v.Progress(st.Group, func(p raftgroup.Progress) { live[p.ID] = p.Active })
 	voters := 0
 	healthy := 0
 	found := uint64(0)
@@ -23,7 +23,7 @@ func damaged(st *replica.Status, v *View) uint64 {
 		if broken && found == 0 {
 			found = r.ID
 		}
-		if r.Role == replica.Voter {
+		if r.Role == raftgroup.Voter {
 			voters++
 			if live[r.ID] && !broken {
 				healthy++

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -17,7 +17,7 @@ func (s *scene) hurt(ids ...uint64) {
 			}
 		}
 	}
-	s.v.Damaged = func(_ uint32, r replica.Replica) bool {
+	s.v.Damaged = func(_ uint32, r raftgroup.Replica) bool {
 		for _, id := range ids {
 			if r.ID == id {
 				return true
@@ -28,7 +28,7 @@ func (s *scene) hurt(ids ...uint64) {
 }
 
 func gives(id, revision uint64) Action {
-	return Action{Change: &replica.Change{Remove: []uint64{id}, Revision: revision}, Damaged: id}
+	return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: revision}, Damaged: id}
 }
 
 func TestDamagedReplica_IsRemovedBeforeAnotherIsMade(t *testing.T) {
@@ -51,7 +51,7 @@ func TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *
 	s.hurt(3)
 	s.pl.Target = append(target(1, 2), meta.Replica{Node: node(3), ID: 4})
 	s.pl.Revision = 4
-	s.wants(t, "the new one on the same node", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(3)}}}))
+	s.wants(t, "the new one on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
 }
 
 func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
@@ -66,7 +66,7 @@ func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	s.progress(2).Active = false
 	s.wants(t, "one of the two that stay is away", Action{})
 	s = newScene([]int{1, 2, 3})
-	s.st.Group, s.v.Damaged = 0, func(uint32, replica.Replica) bool { return true }
+	s.st.Group, s.v.Damaged = 0, func(uint32, raftgroup.Replica) bool { return true }
 	s.wants(t, "the meta group is none of this", Action{})
 }
 
@@ -82,10 +82,10 @@ func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T)
 	s.progress(4).Active, s.progress(4).CaughtUp = false, false
 	s.wants(t, "without a split, the learner may return", Action{})
 	splitting = true
-	s.wants(t, "the learner is removed", change(replica.Change{Remove: []uint64{4}}))
+	s.wants(t, "the learner is removed", change(raftgroup.Change{Remove: []uint64{4}}))
 
 	s = silent(newScene([]int{1, 2}))
 	s.wants(t, "it is not added again", Action{})
 	s.v.Heard = func(ring.NodeID) bool { return true }
-	s.wants(t, "until its node answers", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "until its node answers", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 }

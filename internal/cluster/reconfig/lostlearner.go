@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
 // defaultLearnerTimeout is usually long enough for a restarted node to load its data. If a learner
@@ -20,12 +20,12 @@ const defaultLearnerTimeout = 15 * time.Second
 // has been removed from the configuration, the meta group gives the replica in the target a new id
 // (meta.Report), and the move starts again.
 func (m *Mover) lostLearner(
-	st *replica.Status, pl *meta.Placement, v *View, live map[uint64]bool, now time.Time,
+	st *raftgroup.Status, pl *meta.Placement, v *View, live map[uint64]bool, now time.Time,
 ) uint64 {
 	s := m.steps[st.Group]
 	silent := uint64(0)
 	for _, r := range st.Conf.Replicas() {
-		if st.Group > 0 && r.Role == replica.Learner && !live[r.ID] && find(pl.Target, r.ID) != nil && v.Heard(r.Node) {
+		if st.Group > 0 && r.Role == raftgroup.Learner && !live[r.ID] && find(pl.Target, r.ID) != nil && v.Heard(r.Node) {
 			silent = r.ID
 			break
 		}

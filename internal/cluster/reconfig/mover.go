@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -63,8 +63,8 @@ func New(partitions int) *Mover {
 // View is the node's information in addition to a group's status and placement.
 type View struct {
 	// Progress calls f for every other replica of a group of which this node is the leader; see
-	// replica.Host.
-	Progress func(group uint32, f func(replica.Progress))
+	// raftgroup.Host.
+	Progress func(group uint32, f func(raftgroup.Progress))
 	// Declines is set if this node should lead no group. PeerDeclines reports the same for another node.
 	Declines     bool
 	PeerDeclines func(node ring.NodeID) bool
@@ -72,7 +72,7 @@ type View struct {
 	Heard func(node ring.NodeID) bool
 	// Damaged reports whether the node of a replica has reported this replica as damaged. nil: there is
 	// none.
-	Damaged func(group uint32, r replica.Replica) bool
+	Damaged func(group uint32, r raftgroup.Replica) bool
 	// Empty reports whether a group is a partition without keys. nil: none is.
 	Empty func(group uint32) bool
 	// Splitting reports whether a group is a partition with a reserved split. nil: none is.
@@ -82,14 +82,14 @@ type View struct {
 // Action is the next step. The zero Action means that there is nothing to do.
 type Action struct {
 	Report   *meta.GroupReport // send it to the meta group, which does not have this configuration yet
-	Change   *replica.Change   // propose it
+	Change   *raftgroup.Change // propose it
 	Transfer uint64            // transfer the leadership to the replica with this id
 	Lost     uint64            // learner that Change removes although its node is alive
 	Damaged  uint64            // replica that Change removes because its node has reported it as damaged
 }
 
 // Drive returns the next step for a group of which this node is the leader.
-func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.Time) Action {
+func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	if v.Declines {
 		return m.nextTransfer(st, pl, v, now)
 	}
@@ -115,7 +115,7 @@ func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.
 	if id := damaged(st, v); id != 0 {
 		s.conf, s.at = st.Conf.Index, now
 		m.steps[st.Group] = s
-		return Action{Change: &replica.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
+		return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
 	}
 	change, lost, wait := m.next(st, pl, v, now)
 	switch {
@@ -148,11 +148,11 @@ func (m *Mover) PinLeader(group uint32, until time.Time) {
 }
 
 // actual converts a configuration to the format of the meta state.
-func actual(c *replica.Configuration) []meta.Replica {
+func actual(c *raftgroup.Configuration) []meta.Replica {
 	var all []meta.Replica
 	for _, r := range c.Replicas() {
 		role := meta.Voter
-		if r.Role == replica.Learner {
+		if r.Role == raftgroup.Learner {
 			role = meta.Learner
 		}
 		all = append(all, meta.Replica{Node: r.Node, ID: r.ID, Role: role})
@@ -163,27 +163,27 @@ func actual(c *replica.Configuration) []meta.Replica {
 // next returns the next change from a group's configuration towards its target. lost is a learner
 // that the change removes. wait means that replicas must catch up first.
 func (m *Mover) next(
-	st *replica.Status, pl *meta.Placement, v *View, now time.Time,
-) (c replica.Change, lost uint64, wait bool) {
+	st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time,
+) (c raftgroup.Change, lost uint64, wait bool) {
 	have := st.Conf.Replicas()
 	for _, r := range have {
-		if r.Role == replica.Learner && blocksSplit(st.Group, r.Node, v) {
-			return replica.Change{Remove: []uint64{r.ID}}, 0, false
+		if r.Role == raftgroup.Learner && blocksSplit(st.Group, r.Node, v) {
+			return raftgroup.Change{Remove: []uint64{r.ID}}, 0, false
 		}
 	}
 	for _, t := range pl.Target {
-		missing := !slices.ContainsFunc(have, func(r replica.Replica) bool { return r.ID == t.ID })
+		missing := !slices.ContainsFunc(have, func(r raftgroup.Replica) bool { return r.ID == t.ID })
 		if missing && !blocksSplit(st.Group, t.Node, v) {
-			c.Add = append(c.Add, replica.Replica{ID: t.ID, Node: t.Node})
+			c.Add = append(c.Add, raftgroup.Replica{ID: t.ID, Node: t.Node})
 		}
 	}
 	if len(c.Add) > 0 {
 		return c, 0, false
 	}
 	ready, live := make(map[uint64]bool), map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p replica.Progress) { ready[p.ID], live[p.ID] = p.CaughtUp, p.Active })
+	v.Progress(st.Group, func(p raftgroup.Progress) { ready[p.ID], live[p.ID] = p.CaughtUp, p.Active })
 	if id := m.lostLearner(st, pl, v, live, now); id != 0 {
-		return replica.Change{Remove: []uint64{id}}, id, false
+		return raftgroup.Change{Remove: []uint64{id}}, id, false
 	}
 	voters, alive := 0, 0
 	for _, t := range pl.Target {
@@ -195,7 +195,7 @@ func (m *Mover) next(
 		}
 	}
 	if alive <= voters/2 { // the change could not be committed
-		return replica.Change{}, 0, true
+		return raftgroup.Change{}, 0, true
 	}
 	for _, r := range have {
 		t := find(pl.Target, r.ID)
@@ -204,12 +204,12 @@ func (m *Mover) next(
 			if r.ID != st.Replica {
 				c.Remove = append(c.Remove, r.ID)
 			}
-		case t.Role == meta.Voter && r.Role == replica.Learner:
+		case t.Role == meta.Voter && r.Role == raftgroup.Learner:
 			if !ready[r.ID] {
-				return replica.Change{}, 0, true
+				return raftgroup.Change{}, 0, true
 			}
 			c.Promote = append(c.Promote, r.ID)
-		case t.Role == meta.Learner && r.Role == replica.Voter && r.ID != st.Replica:
+		case t.Role == meta.Learner && r.Role == raftgroup.Voter && r.ID != st.Replica:
 			c.Demote = append(c.Demote, r.ID)
 		}
 	}
@@ -225,12 +225,12 @@ func blocksSplit(group uint32, node ring.NodeID, v *View) bool {
 
 // isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and
 // all are active.
-func isRebalancing(st *replica.Status, pl *meta.Placement, v *View) bool {
+func isRebalancing(st *raftgroup.Status, pl *meta.Placement, v *View) bool {
 	active := map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p replica.Progress) { active[p.ID] = p.Active })
+	v.Progress(st.Group, func(p raftgroup.Progress) { active[p.ID] = p.Active })
 	voters := 0
 	for _, r := range st.Conf.Replicas() {
-		if r.Role == replica.Learner {
+		if r.Role == raftgroup.Learner {
 			continue
 		}
 		if !active[r.ID] {
@@ -248,7 +248,7 @@ func isRebalancing(st *replica.Status, pl *meta.Placement, v *View) bool {
 
 // nextTransfer returns a leader transfer if there should be one: to the preferred replica, away
 // from a replica that will be removed, or away from a node that declines leadership.
-func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, now time.Time) Action {
+func (m *Mover) nextTransfer(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	s := m.steps[st.Group]
 	mine := slices.IndexFunc(pl.Target, func(r meta.Replica) bool { return r.ID == st.Replica && r.Role == meta.Voter })
 	pinned := s.transferred.After(now) && mine >= 0 // see PinLeader; does not apply to a replica that will be removed
@@ -265,7 +265,7 @@ func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, no
 		return Action{}
 	}
 	ready := make(map[uint64]bool)
-	v.Progress(st.Group, func(p replica.Progress) { ready[p.ID] = p.CaughtUp && !p.Learner })
+	v.Progress(st.Group, func(p raftgroup.Progress) { ready[p.ID] = p.CaughtUp && !p.Learner })
 	for i, t := range pl.Target {
 		if i == mine && !v.Declines {
 			return Action{} // the more preferred replicas are not ready
@@ -286,7 +286,7 @@ func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, no
 // removed it. The meta state decides this, because the group may never inform the removed replica.
 // The meta state must be newer than the node's start; an older one may not contain a replica that
 // was added since.
-func Unwanted(st *replica.Status, pl *meta.Placement, self ring.NodeID) bool {
+func Unwanted(st *raftgroup.Status, pl *meta.Placement, self ring.NodeID) bool {
 	mine := func(r meta.Replica) bool { return r.Node == self && r.ID == st.Replica }
 	return !slices.ContainsFunc(pl.Target, mine) && !slices.ContainsFunc(pl.Actual, mine) && !st.Installing
 }

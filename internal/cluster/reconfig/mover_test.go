@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // scene is a group led by replica 1, and a mover that looks at it.
 type scene struct {
 	m    *Mover
-	st   replica.Status
+	st   raftgroup.Status
 	pl   meta.Placement
-	all  []replica.Progress
+	all  []raftgroup.Progress
 	v    View
 	now  time.Time
 	rest map[ring.NodeID]bool
@@ -36,22 +36,22 @@ func target(ids ...int) (list []meta.Replica) {
 // newScene returns a group that has the voters and learners given, and is where it should be.
 func newScene(voters []int, learners ...int) *scene {
 	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), rest: map[ring.NodeID]bool{}, deaf: map[ring.NodeID]bool{}}
-	var list []replica.Replica
+	var list []raftgroup.Replica
 	for _, id := range voters {
-		list = append(list, replica.Replica{ID: uint64(id), Node: node(id)})
+		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id)})
 	}
 	for _, id := range learners {
-		list = append(list, replica.Replica{ID: uint64(id), Node: node(id), Role: replica.Learner})
+		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id), Role: raftgroup.Learner})
 	}
-	conf := replica.Among(list...)
+	conf := raftgroup.Among(list...)
 	conf.Index, conf.Revision = 7, 3
-	s.st = replica.Status{Group: 1, Replica: 1, Leads: true, Sealed: true, Conf: conf}
+	s.st = raftgroup.Status{Group: 1, Replica: 1, Leads: true, Sealed: true, Conf: conf}
 	s.pl = meta.Placement{Target: target(voters...), Revision: 3, ActualIndex: 7}
 	for _, r := range list[1:] {
-		s.all = append(s.all, replica.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == replica.Learner})
+		s.all = append(s.all, raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
 	}
 	s.v = View{
-		Progress: func(_ uint32, f func(replica.Progress)) {
+		Progress: func(_ uint32, f func(raftgroup.Progress)) {
 			for _, p := range s.all {
 				f(p)
 			}
@@ -64,8 +64,8 @@ func newScene(voters []int, learners ...int) *scene {
 
 func (s *scene) drive() Action { return s.m.Drive(&s.st, &s.pl, &s.v, s.now) }
 
-func (s *scene) progress(id uint64) *replica.Progress {
-	i := slices.IndexFunc(s.all, func(p replica.Progress) bool { return p.ID == id })
+func (s *scene) progress(id uint64) *raftgroup.Progress {
+	i := slices.IndexFunc(s.all, func(p raftgroup.Progress) bool { return p.ID == id })
 	return &s.all[i]
 }
 
@@ -76,7 +76,7 @@ func (s *scene) wants(t *testing.T, what string, want Action) {
 	}
 }
 
-func change(c replica.Change) Action {
+func change(c raftgroup.Change) Action {
 	c.Revision = 4
 	return Action{Change: &c}
 }
@@ -96,7 +96,7 @@ func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 	s.m.NotReported(1)
 	s.wants(t, "the report was lost", report)
 	s.pl.ActualIndex = 7
-	s.wants(t, "the state knows it", change(replica.Change{Promote: []uint64{3}}))
+	s.wants(t, "the state knows it", change(raftgroup.Change{Promote: []uint64{3}}))
 	s.pl.ActualIndex = 9
 	s.wants(t, "the state is ahead of this leader", Action{})
 }
@@ -119,17 +119,17 @@ func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
-	s.wants(t, "first the learner", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "first the learner", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 	s.wants(t, "that is under way", Action{})
 	s.now = s.now.Add(stepTimeout)
-	s.wants(t, "it seems to be lost", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "it seems to be lost", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 
 	s = newScene([]int{1, 2, 3}, 4)
 	s.retarget(1, 2, 4)
 	s.progress(4).CaughtUp = false
 	s.wants(t, "it has not caught up", Action{})
 	s.progress(4).CaughtUp = true
-	s.wants(t, "then one change", change(replica.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
+	s.wants(t, "then one change", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 
 func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
@@ -138,7 +138,7 @@ func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
 	s.progress(2).Active = false
 	s.wants(t, "one of two", Action{})
 	s.progress(2).Active = true
-	s.wants(t, "both", change(replica.Change{Remove: []uint64{3}}))
+	s.wants(t, "both", change(raftgroup.Change{Remove: []uint64{3}}))
 }
 
 func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
@@ -154,7 +154,7 @@ func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
 func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
-	add := change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}})
+	add := change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}})
 	s.wants(t, "the first", add)
 	s.st.Group = 2
 	s.wants(t, "another at once", Action{})
@@ -214,7 +214,7 @@ func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	delete(s.deaf, node(3))
 	s.wants(t, "its node is back", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout)
-	want := change(replica.Change{Remove: []uint64{3}})
+	want := change(raftgroup.Change{Remove: []uint64{3}})
 	want.Lost = 3
 	s.wants(t, "its node has been there all the time", want)
 }

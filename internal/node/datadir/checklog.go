@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -17,11 +18,11 @@ const metaGroup = 0
 
 // groupCheck follows one group through its snapshots and the log.
 type groupCheck struct {
-	loaded   snapshot.Loaded   // the newest valid snapshot
-	recovery *replica.Recovery // replay from that snapshot; nil if the log has an unknown version
+	loaded   snapshot.Loaded     // the newest valid snapshot
+	recovery *raftgroup.Recovery // replay from that snapshot; nil if the log has an unknown version
 
 	// decides about damage if the replay is incomplete; nil: no snapshot of the group is damaged
-	damage *replica.Damage
+	damage *raftgroup.Damage
 
 	term     uint64 // term of its last entry in the log
 	last     uint64 // index of its last entry in the log
@@ -190,7 +191,7 @@ func (in *inspection) startRecovery() {
 		!slices.ContainsFunc(in.groups, func(g *groupCheck) bool { return g.id() != metaGroup && g.loaded.Meta.Raft })
 	for _, g := range in.groups {
 		m := &g.loaded.Meta
-		g.recovery = replica.NewRecovery(g.id(), replica.Base{
+		g.recovery = raftgroup.NewRecovery(g.id(), raftgroup.Base{
 			Index:     m.Index,
 			Term:      m.Term,
 			Raft:      m.Raft,
@@ -199,7 +200,7 @@ func (in *inspection) startRecovery() {
 			MustReach: in.mustReach(g),
 		})
 		if g.loaded.Bad > m.Index && g.id() != metaGroup {
-			g.damage = replica.NewDamage(g.id(), g.loaded.Bad, in.mustReach(g))
+			g.damage = raftgroup.NewDamage(g.id(), g.loaded.Bad, in.mustReach(g))
 		}
 	}
 }
@@ -209,7 +210,7 @@ func (in *inspection) startRecovery() {
 func (in *inspection) feed(dir string) error {
 	strays, lent := make(map[uint32]int), make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
-		replica.Unjoin(&r)
+		raftgroup.Unjoin(&r)
 		if g := in.group(r.Group); g != nil {
 			g.add(&r, func() error { return in.sideloads(&r, lent) })
 		} else {
@@ -235,7 +236,7 @@ func (in *inspection) feed(dir string) error {
 // sideloads returns an error if an entry takes a value that no earlier entry has lent, and that has
 // no valid file.
 func (in *inspection) sideloads(r *wal.Record, lent map[uint64]bool) error {
-	for _, op := range replica.Sideloads(r) {
+	for _, op := range statemachine.Sideloads(r) {
 		if op.Lend || lent[op.Number] {
 			lent[op.Number] = true
 		} else if _, err := snapshot.Verify(in.fs,
@@ -252,8 +253,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	if g.unreadable != nil {
 		return
 	}
-	g.replica = g.replica || r.Type == replica.RecordState || r.Type == replica.RecordReset ||
-		r.Type == replica.RecordFork
+	g.replica = g.replica || r.Type == raftgroup.RecordState || r.Type == raftgroup.RecordReset ||
+		r.Type == raftgroup.RecordFork
 	if g.damage != nil {
 		g.damage.Add(r)
 	}
@@ -269,7 +270,7 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	}
 	for g.recovery.Next() != nil { // a check applies nothing
 	}
-	if !replica.IsEntry(r.Type) {
+	if !raftgroup.IsEntry(r.Type) {
 		return
 	}
 	g.term, g.last = max(g.term, r.Term), max(g.last, r.Index)

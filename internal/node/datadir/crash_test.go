@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -183,7 +183,7 @@ func TestCrash_GroupOfWhichNothingIsLeftIsNotAnEmptyGroup(t *testing.T) {
 	w.truncate(map[uint32]uint64{2: 40})
 	w.close()
 	remove(t, fs, path)
-	if _, err := start(fs, 3); !errors.Is(err, replica.ErrGap) {
+	if _, err := start(fs, 3); !errors.Is(err, raftgroup.ErrGap) {
 		t.Errorf("a start without the group's snapshot gives %v", err)
 	}
 }

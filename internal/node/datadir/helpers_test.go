@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -227,7 +227,7 @@ func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 }
 
 // restart does what a node does at start, and gives what each group recovered.
-func restart(fs vfs.FS, partitions int) ([]*replica.Recovery, error) {
+func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	d, err := Open(fs, testDir, want(partitions, 99))
 	if err != nil {
 		return nil, err
@@ -250,9 +250,9 @@ func restart(fs vfs.FS, partitions int) ([]*replica.Recovery, error) {
 		return nil, err
 	}
 	floors := d.Floors()
-	groups := make([]*replica.Recovery, len(loaded))
+	groups := make([]*raftgroup.Recovery, len(loaded))
 	for i, l := range loaded {
-		groups[i] = replica.NewRecovery(l.Group, replica.Base{
+		groups[i] = raftgroup.NewRecovery(l.Group, raftgroup.Base{
 			Index: l.Meta.Index, Term: l.Meta.Term, Raft: l.Meta.Raft, Alone: l.Group == metaGroup && !d.Clustered(),
 			Source: l.Path, MustReach: max(l.MustReach, floors[l.Group]),
 		})

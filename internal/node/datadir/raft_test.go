@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -42,13 +42,13 @@ func (w *world) queue(recs ...wal.Record) {
 // entries are those from first to last of a group, of one term.
 func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	for i := first; i <= last; i++ {
-		out = append(out, wal.Record{Group: group, Type: replica.RecordEntry, Term: term, Index: i, Payload: bytes.Repeat([]byte{byte(i)}, recordBytes)})
+		out = append(out, wal.Record{Group: group, Type: raftgroup.RecordEntry, Term: term, Index: i, Payload: bytes.Repeat([]byte{byte(i)}, recordBytes)})
 	}
 	return out
 }
 
 func hard(group uint32, id, term, vote, commit uint64) wal.Record {
-	return replica.StateRecord(group, replica.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
+	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
 
 // snapshotAt publishes a snapshot of a Raft group's at index and term.
@@ -84,11 +84,11 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 	w.record(append(entries(2, 3, 14, 18), hard(2, 1, 3, 2, 16))...)
 	w.record(hard(3, 5, 2, 0, 0))
 	w.record(append(entries(3, 2, 1, 4), hard(3, 5, 2, 2, 4))...)
-	w.record(replica.GoneRecord(3, 5))
+	w.record(raftgroup.GoneRecord(3, 5))
 	w.record(hard(4, 9, 7, 0, 0))
 	w.record(entries(4, 7, 1, 3)...)
 	w.snapshotAt(4, 50, 8)
-	w.record(append([]wal.Record{replica.ResetRecord(4, 50, 8), hard(4, 9, 8, 0, 50)}, entries(4, 8, 51, 53)...)...)
+	w.record(append([]wal.Record{raftgroup.ResetRecord(4, 50, 8), hard(4, 9, 8, 0, 50)}, entries(4, 8, 51, 53)...)...)
 	w.close()
 }
 
@@ -221,7 +221,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			verdict: OK, starts: true, says: []string{"group 3: raft, replica 6, term 9"},
 		},
 		"of a removed replica only the end is left": {
-			damage:  adding(append(entries(3, 9, 150, 151), replica.GoneRecord(3, 7))...),
+			damage:  adding(append(entries(3, 9, 150, 151), raftgroup.GoneRecord(3, 7))...),
 			verdict: OK, starts: true, says: []string{"group 3: replica removed"},
 		},
 		"a record of a later version": {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -30,7 +30,7 @@ type raftLife struct {
 
 // raftPoint is the recorded state of a replica.
 type raftPoint struct {
-	hard    replica.HardState // zero while it has no peers
+	hard    raftgroup.HardState // zero while it has no peers
 	applied uint64
 	last    uint64
 }
@@ -45,7 +45,7 @@ func (l *raftLife) sync() {
 	l.promise()
 }
 
-func (l *raftLife) state() wal.Record { return replica.StateRecord(l.group, l.now.hard) }
+func (l *raftLife) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
 
 // soloStep makes one change of a group without peers.
 func (l *raftLife) soloStep() {
@@ -81,7 +81,7 @@ func (l *raftLife) givePeers() {
 	n := &l.now
 	n.last++
 	n.applied = n.last
-	n.hard = replica.HardState{Replica: 1, Term: 1, Commit: n.last}
+	n.hard = raftgroup.HardState{Replica: 1, Term: 1, Commit: n.last}
 	l.raft = true
 	l.w.queue(append(entries(l.group, 1, n.last, n.last), l.state())...)
 	l.done()
@@ -180,7 +180,7 @@ func (l *raftLife) install() {
 	l.w.snapshotAt(l.group, at, n.hard.Term)
 	l.promise()
 	n.hard.Commit = at
-	l.w.queue(replica.ResetRecord(l.group, at, n.hard.Term), l.state())
+	l.w.queue(raftgroup.ResetRecord(l.group, at, n.hard.Term), l.state())
 	l.done()
 	l.sync()
 }
@@ -207,7 +207,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 			}
 			l.givePeers()
 		} else {
-			l.raft, l.now.hard = true, replica.HardState{Replica: 3, Term: 1}
+			l.raft, l.now.hard = true, raftgroup.HardState{Replica: 3, Term: 1}
 			l.install()
 		}
 		for range 25 {
@@ -249,7 +249,7 @@ func (l *raftLife) verify(t *testing.T, at string, c powerCut) {
 	hard, raft := g.Raft()
 	found := raftPoint{hard, g.Applied(), g.Last()}
 	if !raft {
-		found.hard = replica.HardState{}
+		found.hard = raftgroup.HardState{}
 	}
 	for _, p := range l.past[c.promised[l.group]:] {
 		if p.hard == found.hard && p.last == found.last && p.applied == found.applied {

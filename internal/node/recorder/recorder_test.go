@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -26,7 +26,7 @@ type rig struct {
 	fs    *vfs.Mem
 	now   int64
 	track *Track
-	group *replica.Group
+	group *statemachine.Group
 	table *store.Table
 	entry []byte
 }
@@ -34,7 +34,7 @@ type rig struct {
 func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 	g := &rig{T: t, fs: fs, now: 1_700_000_000_000, table: store.New(store.Options{})}
 	t.Cleanup(g.table.Close)
-	g.group = replica.NewGroup(types.Table(), 1, replica.State{})
+	g.group = statemachine.NewGroup(types.Table(), 1, statemachine.State{})
 	o := Options{
 		FS: fs, Dir: "/data/history", Keep: time.Hour, DiskPercent: 10, Logger: slog.New(slog.DiscardHandler),
 		SnapshotDir: snapshotDir, Describe: describe, Reserved: func() int64 { return 0 },

@@ -1,0 +1,216 @@
+package raftgroup
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
+// not apply the writes of a group with RaftConfig.Batches itself. The caller applies them:
+//
+//	for b := host.NextBatch(); b != nil; b = host.NextBatch() {
+//		b.Apply()              // uses nothing of the host: another goroutine may drive it meanwhile
+//		err = host.Applied(b)
+//	}
+//
+// A group has at most one Batch. While the caller has it, the group appends, commits and votes as
+// always, and further committed entries wait. Work applies only entries that change the group
+// itself: a new configuration, or a split. It does so when all earlier entries are applied.
+
+// Batch is a sequence of committed entries of one group.
+type Batch struct {
+	r       *Raft // only for the host
+	machine Machine
+	entries []*raftpb.Entry
+	waiters []Waiter // one for each entry; nil: none
+
+	// The outcome of Apply.
+	applied, refused uint64 // entries with a waiter
+	err              error
+}
+
+// applyQueue holds the committed entries of a group that are not applied yet.
+type applyQueue struct {
+	messages  fifo[*raftpb.Message] // from Raft, for its "apply thread"
+	done      int                   // entries of the first message that are applied
+	batch     Batch
+	handedOut bool // the group is in Host.batches, or the caller has its batch
+}
+
+// remaining returns the entries of the first message that are not applied.
+func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.items()[0].GetEntries()[q.done:] }
+
+// applying reports whether committed entries are being applied, or wait for that.
+func (r *Raft) applying() bool { return r.unapplied.messages.len() > 0 }
+
+// applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
+func (r *Raft) applyCommitted(fx *Effects) error {
+	q := &r.unapplied
+	for r.applying() && !q.handedOut {
+		var err error
+		switch next := q.remaining()[0]; {
+		case recordType(next) == RecordConf:
+			err = r.applyConfiguration(next, fx)
+		case r.c.Batches && !changesGroup(next):
+			q.handedOut = true
+			r.host.batches.push(r)
+		default:
+			b := r.beginBatch(q.remaining()[:max(leadingWrites(q.remaining()), 1)])
+			b.Apply()
+			err = r.endBatch()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changesGroup reports whether an entry is a configuration or a split.
+func changesGroup(e *raftpb.Entry) bool {
+	if recordType(e) != RecordEntry {
+		return recordType(e) == RecordConf
+	}
+	_, splits := command.SplitOf(e.Data)
+	return splits
+}
+
+// leadingWrites returns the number of entries before the first one that changes the group.
+func leadingWrites(entries []*raftpb.Entry) int {
+	if at := slices.IndexFunc(entries, changesGroup); at >= 0 {
+		return at
+	}
+	return len(entries)
+}
+
+// NextBatch returns entries to apply, or nil. Call Apply and then Applied.
+func (h *Host) NextBatch() *Batch {
+	for h.HasBatch() {
+		if r := h.batches.pop(); h.rafts[r.c.Group] == r {
+			rest := r.unapplied.remaining()
+			return r.beginBatch(rest[:leadingWrites(rest)])
+		}
+	}
+	return nil
+}
+
+// HasBatch reports whether NextBatch may have something to return.
+func (h *Host) HasBatch() bool { return h.batches.len() > 0 }
+
+// Applied completes a batch after Apply. Call Work next. After an error, stop.
+func (h *Host) Applied(b *Batch) error {
+	r := b.r
+	r.unapplied.handedOut = false
+	r.markDirty()
+	return r.endBatch()
+}
+
+func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
+	b := &r.unapplied.batch
+	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
+	for _, e := range entries {
+		b.waiters = append(b.waiters, r.takePending(e.GetIndex(), e.GetTerm()))
+	}
+	return b
+}
+
+// Apply applies the entries to the group's Machine, and notifies their waiters.
+func (b *Batch) Apply() {
+	for i, e := range b.entries {
+		if err := b.applyEntry(e, b.waiters[i]); err != nil {
+			b.err = fmt.Errorf("index %d: %w", e.GetIndex(), err)
+			b.abandon(b.waiters[i:])
+			return
+		}
+	}
+}
+
+func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
+	if recordType(e) == RecordEmpty {
+		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
+		return nil
+	}
+	var sink command.Sink // a nil Waiter must become a nil Sink
+	if w != nil {
+		sink = w
+	}
+	err := b.machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, sink)
+	switch {
+	case err != nil && !Refused(err):
+		return err
+	case w == nil:
+	case err != nil:
+		b.refused++
+		w.Failed(b.machine.Refusal(err))
+	default:
+		b.applied++
+		w.Done()
+	}
+	return nil
+}
+
+// abandon fails the waiters of committed entries that this replica cannot apply. The outcome is
+// unknown, because other replicas may apply them.
+func (b *Batch) abandon(waiters []Waiter) {
+	for _, w := range waiters {
+		if w != nil {
+			w.Failed(b.machine.Refusal(ErrUnknown))
+		}
+	}
+}
+
+func (r *Raft) endBatch() error {
+	b := &r.unapplied.batch
+	entries := b.entries
+	b.entries = nil
+	clear(b.waiters)
+	r.host.counters.Applied += b.applied
+	r.host.counters.Refused += b.refused
+	if b.err != nil {
+		return fmt.Errorf("group %d, %w", r.c.Group, b.err)
+	}
+	return r.recordApplied(entries)
+}
+
+// recordApplied records that the next entries are applied.
+func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
+	q, last := &r.unapplied, entries[len(entries)-1]
+	r.applied, r.appliedTerm = last.GetIndex(), last.GetTerm()
+	r.gate.applied(r.applied)
+	q.done += len(entries)
+	if len(q.remaining()) == 0 {
+		q.done = 0
+		for _, response := range q.messages.pop().GetResponses() {
+			if err := r.rn.Step(response); err != nil {
+				return fmt.Errorf("group %d: %w", r.c.Group, err)
+			}
+		}
+	}
+	r.reads.applied(r)
+	return nil
+}
+
+func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
+	r.takePending(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
+	var cc raftpb.ConfChangeV2
+	if err := proto.Unmarshal(e.Data, &cc); err != nil {
+		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
+			r.c.Group, e.GetIndex(), err)
+	}
+	next, err := r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
+	if err != nil {
+		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
+	}
+	r.conf = next
+	r.sealAt = r.log.last()
+	r.seal = true
+	r.log.conf = next.confState()
+	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
+	fx.changed(r.c.Group)
+	return r.recordApplied(r.unapplied.remaining()[:1])
+}

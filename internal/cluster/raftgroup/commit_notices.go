@@ -1,0 +1,58 @@
+package raftgroup
+
+import "go.etcd.io/raft/v3/raftpb"
+
+// commitNotice is the newest commit index that this leader has sent to a follower.
+type commitNotice struct {
+	id      uint64
+	commit  uint64 // includes the index of an append that was skipped
+	skipped bool   // the newest append was skipped
+}
+
+// canSkip reports whether an append can be skipped, because the next one to its follower makes it
+// unnecessary. later holds the messages after m.
+//
+// An append without entries only gives the follower the new commit index. With many writers, half of all
+// messages would be of this kind. It can also be skipped without a next one if some entries are not
+// committed yet: their commit is announced soon. Two messages in a row are never both skipped. A message
+// without a new commit index is not skipped either: the follower answers it with its own state. If the
+// newest entries are never committed, the next heartbeat carries the commit index.
+func (r *Raft) canSkip(m *raftpb.Message, later []*raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgApp {
+		return false
+	}
+	if isSuperseded(m, later) {
+		return true
+	}
+	n := r.commitNoticeOf(m.GetTo())
+	if len(m.GetEntries()) == 0 && m.GetCommit() > n.commit && !n.skipped && m.GetCommit() < r.log.last() {
+		n.commit, n.skipped = m.GetCommit(), true
+		return true
+	}
+	n.commit, n.skipped = m.GetCommit(), false
+	return false
+}
+
+// isSuperseded reports whether the next append to the same follower has all entries of the append m. Raft
+// repeats its probe, of up to maxMessageBytes, for each answer to a heartbeat. And a follower that was paused
+// answers all heartbeats of that time at once.
+func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
+	for _, next := range later {
+		if next.GetType() == raftpb.MsgApp && next.GetTo() == m.GetTo() && next.GetTerm() == m.GetTerm() {
+			entries := len(m.GetEntries())
+			return entries == 0 || next.GetIndex() == m.GetIndex() && len(next.GetEntries()) >= entries
+		}
+	}
+	return false
+}
+
+// commitNoticeOf returns the record for replica id.
+func (r *Raft) commitNoticeOf(id uint64) *commitNotice {
+	for i := range r.commitNotices {
+		if r.commitNotices[i].id == id {
+			return &r.commitNotices[i]
+		}
+	}
+	r.commitNotices = append(r.commitNotices, commitNotice{id: id})
+	return &r.commitNotices[len(r.commitNotices)-1]
+}

@@ -1,0 +1,251 @@
+package raftgroup
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/confchange"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// Configuration is the membership of a group, as the group's own log records it: Raft's ConfState (voters
+// and learners), and the node of each replica. The zero Configuration belongs to a replica that has no
+// entry or snapshot yet.
+type Configuration struct {
+	Index        uint64 // index of the entry that made it; 0: the group was created with it
+	Voters       []uint64
+	Learners     []uint64
+	Outgoing     []uint64 // voters of the old configuration during a joint change; otherwise empty
+	LearnersNext []uint64 // voters that become learners when the joint change ends
+	AutoLeave    bool
+	// Revision is the revision of the newest target that a leader applied to the group. A leader with older
+	// meta state must not undo that target.
+	Revision uint64
+	nodes    []replicaNode // by replica id, ascending
+}
+
+type replicaNode struct {
+	id   uint64
+	node ring.NodeID
+}
+
+// Alone returns the configuration of a group that was created on a single node.
+func Alone(node ring.NodeID) *Configuration {
+	return &Configuration{Voters: []uint64{FirstReplica}, nodes: []replicaNode{{FirstReplica, node}}}
+}
+
+// Among returns the configuration of a group that starts with the given replicas. Tests and simulations use
+// it, so that they need not grow each group from one replica.
+func Among(replicas ...Replica) *Configuration {
+	c := &Configuration{}
+	for _, r := range replicas {
+		if r.Role == Learner {
+			c.Learners = append(c.Learners, r.ID)
+		} else {
+			c.Voters = append(c.Voters, r.ID)
+		}
+		c.nodes = append(c.nodes, replicaNode{r.ID, r.Node})
+	}
+	slices.SortFunc(c.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
+	return c
+}
+
+// FirstReplica is the id of the first replica of a group.
+const FirstReplica = 1
+
+// Joint reports whether the group is in a joint configuration: a change has begun and not ended.
+func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
+
+// Node returns the node that holds a replica.
+func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
+	at, ok := slices.BinarySearchFunc(c.nodes, id, func(p replicaNode, id uint64) int { return cmp.Compare(p.id, id) })
+	if !ok {
+		return ring.NodeID{}, false
+	}
+	return c.nodes[at].node, true
+}
+
+// IsAlone reports whether it is the configuration that Alone returns for the node.
+func (c *Configuration) IsAlone(node ring.NodeID) bool {
+	return slices.Equal(c.Voters, []uint64{FirstReplica}) && !c.Joint() &&
+		len(c.Learners) == 0 && c.ReplicaOn(node) == FirstReplica
+}
+
+// ReplicaOn returns the id of a node's replica; 0: it has none.
+func (c *Configuration) ReplicaOn(node ring.NodeID) uint64 {
+	for _, p := range c.nodes {
+		if p.node == node {
+			return p.id
+		}
+	}
+	return 0
+}
+
+// Has reports whether replica id belongs to the group, as voter or learner.
+func (c *Configuration) Has(id uint64) bool {
+	return slices.Contains(c.Voters, id) || slices.Contains(c.Learners, id) || slices.Contains(c.Outgoing, id)
+}
+
+// Replicas returns the replicas with their roles, sorted by id. In a joint configuration, the voters of the
+// old and of the new configuration are all listed as voters.
+func (c *Configuration) Replicas() []Replica {
+	all := make([]Replica, 0, len(c.nodes))
+	for _, p := range c.nodes {
+		switch {
+		case slices.Contains(c.Voters, p.id), slices.Contains(c.Outgoing, p.id):
+			all = append(all, Replica{p.id, p.node, Voter})
+		case slices.Contains(c.Learners, p.id):
+			all = append(all, Replica{p.id, p.node, Learner})
+		}
+	}
+	return all
+}
+
+// confState returns the configuration in Raft's format.
+func (c *Configuration) confState() *raftpb.ConfState {
+	return &raftpb.ConfState{
+		Voters: c.Voters, Learners: c.Learners, VotersOutgoing: c.Outgoing, LearnersNext: c.LearnersNext,
+		AutoLeave: proto.Bool(c.AutoLeave),
+	}
+}
+
+// changed returns the configuration after the change in the entry at index. cs is Raft's new state. context
+// holds the nodes of the added replicas.
+func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
+	next := &Configuration{
+		Index:        index,
+		Voters:       slices.Clone(cs.GetVoters()),
+		Learners:     slices.Clone(cs.GetLearners()),
+		Outgoing:     slices.Clone(cs.GetVotersOutgoing()),
+		LearnersNext: slices.Clone(cs.GetLearnersNext()),
+		AutoLeave:    cs.GetAutoLeave(),
+		Revision:     c.Revision,
+	}
+	d := decoderOf(context)
+	if len(context) > 0 { // an entry that leaves a joint configuration has no context
+		next.Revision = max(next.Revision, d.Number())
+	}
+	next.nodes = slices.Clone(c.nodes)
+	for _, added := range d.replicaNodes() {
+		next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return p.id == added.id })
+		next.nodes = append(next.nodes, added)
+	}
+	if d.Failed {
+		return nil, fmt.Errorf("index %d: a configuration change with a context that cannot be read", index)
+	}
+	next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return !next.Has(p.id) })
+	slices.SortFunc(next.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
+	return next, nil
+}
+
+// append encodes the configuration.
+func (c *Configuration) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, c.Index)
+	dst = binary.AppendUvarint(dst, c.Revision)
+	for _, ids := range [][]uint64{c.Voters, c.Learners, c.Outgoing, c.LearnersNext} {
+		ids = slices.Sorted(slices.Values(ids))
+		dst = binary.AppendUvarint(dst, uint64(len(ids)))
+		for _, id := range ids {
+			dst = binary.AppendUvarint(dst, id)
+		}
+	}
+	leave := byte(0)
+	if c.AutoLeave {
+		leave = 1
+	}
+	return appendReplicaNodes(append(dst, leave), c.nodes)
+}
+
+func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(places)))
+	for _, p := range places {
+		dst = binary.AppendUvarint(dst, p.id)
+		dst = append(dst, p.node[:]...)
+	}
+	return dst
+}
+
+func (d *decoder) configuration() *Configuration {
+	c := &Configuration{Index: d.Number(), Revision: d.Number()}
+	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.Outgoing, &c.LearnersNext} {
+		for range d.Count(1) {
+			*ids = append(*ids, d.Number())
+		}
+	}
+	c.AutoLeave = d.Byte() == 1
+	c.nodes = d.replicaNodes()
+	return c
+}
+
+// changeContext encodes the context of a configuration change: the target's revision and the nodes of the
+// added replicas.
+func changeContext(revision uint64, added []replicaNode) []byte {
+	return appendReplicaNodes(binary.AppendUvarint(nil, revision), added)
+}
+
+// Replay returns the configuration after a RecordConf entry that was read back from the log.
+func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
+	var cc raftpb.ConfChangeV2
+	if err := proto.Unmarshal(e.Payload, &cc); err != nil {
+		return nil, fmt.Errorf("index %d: a configuration change that cannot be read: %w", e.Index, err)
+	}
+	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: e.Index}
+	cfg, progress, err := confchange.Restore(changer, c.confState())
+	if err != nil {
+		return nil, fmt.Errorf("index %d: the configuration before it makes no sense: %w", e.Index, err)
+	}
+	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 { // see Raft.applyConfChange
+		for _, one := range cc.Changes {
+			if cfg, progress, err = changer.Simple(one); err != nil {
+				break
+			}
+			changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+		}
+	} else if cc.LeaveJoint() {
+		cfg, progress, err = changer.LeaveJoint()
+	} else if autoLeave, joint := cc.EnterJoint(); joint {
+		cfg, progress, err = changer.EnterJoint(autoLeave, cc.Changes...)
+	} else {
+		cfg, progress, err = changer.Simple(cc.Changes...)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("index %d: a configuration change that cannot be made: %w", e.Index, err)
+	}
+	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	return c.changed(e.Index, changer.Tracker.ConfState(), cc.GetContext())
+}
+
+// check returns an error if Raft could not accept the configuration with a snapshot.
+func (c *Configuration) check() error {
+	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: c.Index}
+	cfg, progress, err := confchange.Restore(changer, c.confState())
+	switch {
+	case err != nil:
+		return err
+	case len(c.Voters) == 0:
+		return errors.New("it has no voters")
+	}
+	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	return c.confState().Equivalent(changer.Tracker.ConfState())
+}
+
+func (d *decoder) replicaNodes() (all []replicaNode) {
+	if len(d.Unread) == 0 {
+		return nil
+	}
+	for range d.Count(17) {
+		p := replicaNode{id: d.Number()}
+		copy(p.node[:], d.Fixed(16))
+		all = append(all, p)
+	}
+	return all
+}

@@ -1,0 +1,134 @@
+package raftgroup
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// A follower may execute a linearizable read if it and its leader are a majority, as in a group of three.
+// It asks the leader for the commit index, and waits until it has applied that index. The leader needs no
+// round of its own: the question shows that the follower was in the leader's term after the read arrived.
+//
+//	follower: "I follow you in term 7, and my log ends at 120."
+//	leader:   "I lead in term 7. The commit index is 123, and my clock shows 12:00:00.250."
+//
+// The questions travel in the host's read rounds (rounds.go), so a node asks each leader once for all
+// groups. If a condition does not hold, the read is refused, and the caller forwards it to the leader.
+//
+// docs/decisions/0091 has the full argument.
+
+// SharedReadState is what a replica shares with the goroutines that read its Machine.
+type SharedReadState struct {
+	// Now returns the time by which this node lets keys expire, in unix ms. Without it, a leader refuses
+	// the questions of followers.
+	Now func() int64
+	// Commit is the commit index. It is stored before another replica can learn it.
+	Commit atomic.Uint64
+	// LeaderTime is the leader's Now in the newest answer whose index is applied here.
+	LeaderTime atomic.Int64
+	// FreshAt is when the applied state was last known to be complete, in ms of the host's clock; 0: never.
+	FreshAt atomic.Int64
+}
+
+// SetFresh raises FreshAt.
+func (s *SharedReadState) SetFresh(at int64) { s.FreshAt.Store(max(s.FreshAt.Load(), at)) }
+
+// followerRead is a read that waits for the answer of the leader.
+type followerRead struct {
+	w     ReadWaiter
+	since int64
+	round uint64 // in which the leader was asked; 0: not yet
+}
+
+// maxFollowerLagBytes is how much of the committed log a follower may lack. With more, a forwarded read
+// is faster.
+const maxFollowerLagBytes = 1 << 20
+
+// ReadAtFollower is Read for a follower that would rather forward the read than wait for long.
+func (h *Host) ReadAtFollower(group uint32, w ReadWaiter) bool {
+	r := h.rafts[group]
+	if r == nil {
+		return false
+	}
+	r.reads.following = append(r.reads.following, followerRead{w: w, since: h.now})
+	r.joinNextRound()
+	return true
+}
+
+// isMajorityWith reports whether this replica and another one are a majority of the voters.
+func (r *Raft) isMajorityWith(id uint64) bool {
+	c := r.conf
+	return len(c.Voters) <= 3 && !c.Joint() && r.isPeer(id) && c.votes(id) && c.votes(r.c.Hard.Replica)
+}
+
+// askLeader adds the question of a follower to the round that begins.
+func (r *Raft) askLeader() {
+	reads, q := r.reads.following, &r.host.rounds
+	if len(reads) == 0 {
+		return
+	}
+	if !r.isMajorityWith(r.lead) || r.installing {
+		r.failFollowerReads()
+		return
+	}
+	for i := len(reads) - 1; i >= 0 && reads[i].round == 0; i-- {
+		reads[i].round = q.newest
+	}
+	node, _ := r.conf.Node(r.lead)
+	leader := q.peer(node)
+	e := roundEntry{group: r.c.Group, to: r.lead, from: r.c.Hard.Replica, term: r.term, index: r.log.last()}
+	leader.entries = e.append(leader.entries)
+}
+
+// answerFollower returns the commit index and the time for the question of a follower; 0: it is refused.
+func (r *Raft) answerFollower(e *roundEntry) (commit uint64, now int64) {
+	leads := r.role == raft.StateLeader && r.term == e.term && !r.commitUnknown()
+	if !leads || !r.isMajorityWith(e.from) || r.lags(e.index) || r.c.Reads.Now == nil {
+		return 0, 0
+	}
+	return r.commit, r.c.Reads.Now()
+}
+
+// lags reports whether a follower whose log ends at last is too far behind the commit index.
+func (r *Raft) lags(last uint64) bool {
+	if last >= r.commit {
+		return false
+	}
+	near, _ := r.log.Entries(last+1, r.commit+1, maxFollowerLagBytes) // none if they are compacted
+	return last+uint64(len(near)) < r.commit
+}
+
+// leaderAnswered lets the reads of a round, and of earlier ones, wait for the index in the answer.
+func (r *Raft) leaderAnswered(round uint64, e *roundEntry) {
+	q := &r.reads
+	answered := 0
+	for _, read := range q.following {
+		if read.round == 0 || read.round > round {
+			break
+		}
+		if e.index == 0 {
+			r.failFollowerReads()
+			return
+		}
+		if mutant.On(mutant.FollowerReadsEarly) {
+			e.index = r.applied // bug: does not wait for what the leader has committed
+		}
+		expires := r.host.now + r.host.electionMs()
+		q.waiting = append(q.waiting, waitingRead{index: e.index, expires: expires, w: read.w, leaderTime: e.time})
+		answered++
+	}
+	q.following = slices.Delete(q.following, 0, answered)
+	q.applied(r)
+}
+
+// failFollowerReads refuses the reads that have no answer of the leader.
+func (r *Raft) failFollowerReads() {
+	for _, read := range r.reads.following {
+		r.failReads(ErrNotLeader, read.w)
+	}
+	r.reads.following = nil
+}

@@ -1,0 +1,263 @@
+package raftgroup
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+const leaderClock = 1_700_000_000_000
+
+// followerOf returns a replica that follows replica 2 in term 2, and has applied index 1.
+func followerOf(t *testing.T, conf *Configuration) *byHand {
+	b := newByHand(t, conf, nil)
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+	b.work()
+	return b
+}
+
+func (b *byHand) readAtFollower() *told {
+	w := new(told)
+	b.h.ReadAtFollower(testGroup, w)
+	b.work()
+	return w
+}
+
+// question returns the round of the only question that was sent, to the leader.
+func (b *byHand) question() (round uint64) {
+	b.t.Helper()
+	asked := b.asked()
+	if len(asked) != 1 || asked[0].to != 2 {
+		b.t.Fatalf("asked: %v", nodesOf(asked))
+	}
+	return asked[0].m.Seq
+}
+
+// commitIs is the answer of the leader in followerOf.
+func commitIs(index uint64) roundEntry {
+	return roundEntry{group: testGroup, to: 1, from: 2, term: 2, index: index, time: leaderClock + int64(index)}
+}
+
+// answerTo returns what the replica answers to a follower with this term and end of the log.
+func (b *byHand) answerTo(from, term, last uint64) roundEntry {
+	b.t.Helper()
+	b.r.c.Reads.Now = func() int64 { return leaderClock }
+	b.hearRound(int(from), 77, false, roundEntry{group: testGroup, to: 1, from: from, term: term, index: last})
+	sent := b.asked()
+	if len(sent) != 1 || !sent[0].m.Answer || len(sent[0].entries()) != 1 {
+		b.t.Fatalf("sent: %+v", sent)
+	}
+	return sent[0].entries()[0]
+}
+
+func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
+	b := followerOf(t, voters(3))
+	w := b.readAtFollower()
+	b.hearRound(2, b.question(), true, commitIs(3))
+	b.appends(2, 2, 1, 1, 2, 2, 2)
+	b.work()
+	if now := b.r.c.Reads.LeaderTime.Load(); w.done || now != 0 {
+		t.Fatalf("with index 2 applied: %+v, and the leader's time is %d", w, now)
+	}
+	b.appends(2, 2, 3, 2, 3)
+	b.work()
+	if now := b.r.c.Reads.LeaderTime.Load(); !w.done || now != commitIs(3).time {
+		t.Errorf("with index 3 applied: %+v, and the leader's time is %d", w, now)
+	}
+}
+
+func TestFollowerRead_NeedsAQuestionThatWasSentAfterItsArrival(t *testing.T) {
+	b := followerOf(t, voters(3))
+	first := b.readAtFollower()
+	round := b.question()
+	second := b.readAtFollower()
+	b.hearRound(2, round, true, commitIs(1))
+	next := b.question()
+	b.hearRound(2, round, true, commitIs(1))
+	if !first.done || second.done {
+		t.Fatalf("after the first answer: %+v, %+v", first, second)
+	}
+	if b.hearRound(2, next, true, commitIs(1)); !second.done {
+		t.Errorf("after the second answer: %+v", second)
+	}
+}
+
+func TestFollowerRead_NodeAsksALeaderOnceForAllGroups(t *testing.T) {
+	b := followerOf(t, voters(3))
+	c := b.r.c
+	c.Group++
+	if err := b.h.Add(c); err != nil {
+		t.Fatal(err)
+	}
+	heartbeat := newMessage(raftpb.MsgHeartbeat, 2, 2)
+	heartbeat.To = new(uint64(1))
+	b.h.Receive(nodeID(2), &Message{Group: c.Group, Raft: heartbeat})
+	b.work()
+	var here, there told
+	b.h.ReadAtFollower(testGroup, &here)
+	b.h.ReadAtFollower(c.Group, &there)
+	b.work()
+	other := commitIs(1)
+	other.group = c.Group
+	if b.hearRound(2, b.question(), true, commitIs(1), other); !here.done || !there.done {
+		t.Errorf("%+v, %+v", here, there)
+	}
+}
+
+func TestFollowerRead_LeaderAnswersWithoutARound(t *testing.T) {
+	b := leaderOf(t, voters(3))
+	s := b.status()
+	want := roundEntry{group: testGroup, to: 3, from: 1, term: s.Term, index: s.Commit, time: leaderClock}
+	if got := b.answerTo(3, s.Term, 1); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	if shared := b.r.c.Reads.Commit.Load(); shared != s.Commit {
+		t.Errorf("readers with a lease see the commit index %d, want %d", shared, s.Commit)
+	}
+}
+
+func TestFollowerRead_SpareGetsItsEntriesWithTheAnswer(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	b.write("v")
+	b.acksOf(2)
+	b.expectEntries("before it asks", 1, 0)
+	b.answerTo(3, b.status().Term, b.status().Last-1)
+	b.expectEntries("with the answer", 0, 1)
+}
+
+// The five tests below belong to the traps of the Raft library in docs/decisions/0091.
+
+// Trap 1: Raft's follower takes a MsgReadIndexResp without a term, which may come from a deposed leader.
+func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
+	for name, change := range map[string]func(*roundEntry){
+		"no term":         func(e *roundEntry) { e.term = 0 },
+		"an earlier term": func(e *roundEntry) { e.term-- },
+		"a later term":    func(e *roundEntry) { e.term++ },
+		"another replica": func(e *roundEntry) { e.from = 3 },
+	} {
+		b := followerOf(t, voters(3))
+		w, e := b.readAtFollower(), commitIs(1)
+		change(&e)
+		if b.hearRound(2, b.question(), true, e); w.done {
+			t.Errorf("the follower takes an answer with %s", name)
+		}
+	}
+
+	b := leaderOf(t, voters(3))
+	term := b.status().Term
+	if e := b.answerTo(3, term+1, 1); e.index != 0 {
+		t.Errorf("the leader answers a follower of a later term: %+v", e)
+	}
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	b.work()
+	if e := b.answerTo(3, term, 1); e.index != 0 {
+		t.Errorf("a deposed leader answers: %+v", e)
+	}
+
+	withoutTerm := newMessage(raftpb.MsgReadIndexResp, 2, 0)
+	withoutTerm.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
+	if err := DecodeMessages(AppendMessage(nil, testGroup, withoutTerm), func(*Message) {}); err == nil {
+		t.Error("Raft's own answer is taken without a term")
+	}
+}
+
+// Trap 2: Raft's follower drops the answer of a leader that its configuration lacks, and the read hangs.
+func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.hear(newMessage(raftpb.MsgHeartbeat, 9, 2))
+	b.work()
+	if w := b.readAtFollower(); !errors.Is(w.err, ErrNotLeader) || len(b.asked()) > 0 {
+		t.Errorf("with a leader outside of the configuration: %+v", w)
+	}
+
+	b = followerOf(t, voters(3))
+	w := b.readAtFollower()
+	for range 14 {
+		b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+		b.pass(50)
+	}
+	if !errors.Is(w.err, ErrNotLeader) || b.h.Stats().ReadsPending != 0 {
+		t.Errorf("after its question was lost: %+v", w)
+	}
+}
+
+// Trap 3: Raft gives a follower an index that it cannot apply soon.
+func TestFollowerRead_FollowerThatLagsIsRefused(t *testing.T) {
+	b := leaderOf(t, voters(3))
+	for range 3 {
+		b.write(strings.Repeat("v", maxFollowerLagBytes*2/5))
+		b.ack()
+	}
+	s := b.status()
+	if e := b.answerTo(3, s.Term, s.Commit-2); e.index != s.Commit {
+		t.Errorf("a follower that lacks little: %+v", e)
+	}
+	if e := b.answerTo(3, s.Term, s.Commit-3); e.index != 0 {
+		t.Errorf("a follower that lacks much: %+v", e)
+	}
+	b.r.log.compact(s.Commit)
+	if e := b.answerTo(3, s.Term, s.Commit-1); e.index != 0 {
+		t.Errorf("a follower that needs a snapshot: %+v", e)
+	}
+
+	b = followerOf(t, voters(3))
+	w := b.readAtFollower()
+	if b.hearRound(2, b.question(), true, commitIs(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
+		t.Errorf("after the refusal: %+v", w)
+	}
+}
+
+// Trap 4: with ReadOnlyLeaseBased, Raft's leader answers without a majority.
+func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
+	nodes := voters(5).nodes
+	for name, conf := range map[string]*Configuration{
+		"four voters":           voters(4),
+		"five voters":           voters(5),
+		"a joint configuration": {Voters: []uint64{1, 2, 3}, Outgoing: []uint64{1, 4, 5}, nodes: nodes},
+		"a learner":             {Voters: []uint64{1, 3, 4}, Learners: []uint64{2}, nodes: nodes},
+	} {
+		b := leaderOf(t, voters(3))
+		b.r.conf = conf
+		if e := b.answerTo(2, b.status().Term, 1); e.index != 0 {
+			t.Errorf("%s: %+v", name, e)
+		}
+	}
+
+	b := leaderOf(t, voters(3))
+	ask := newMessage(raftpb.MsgReadIndex, 3, 0)
+	ask.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
+	b.hear(ask)
+	if b.work(); len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
+		t.Error("Raft answers before a majority has confirmed its leader")
+	}
+	if b.beat(); len(b.sent(raftpb.MsgReadIndexResp)) != 1 {
+		t.Error("Raft does not answer after the confirmation")
+	}
+}
+
+// Trap 5: Raft's only voter answers with the commit index from before a power cut. And an answer to an earlier
+// process must not count. See also TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm.
+func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	if e := b.answerTo(3, b.lead(), 1); e.index != 0 {
+		t.Errorf("the leader answers before it has committed in its term: %+v", e)
+	}
+	if !b.h.raftConfig(b.r).StepDownOnRemoval {
+		t.Error("a leader that was removed would go on answering")
+	}
+
+	b = followerOf(t, voters(3))
+	w := b.readAtFollower()
+	round := b.question()
+	for _, other := range []uint64{round - 1, round + 1000} {
+		if b.hearRound(2, other, true, commitIs(1)); w.done {
+			t.Errorf("round %d takes the answer to round %d", round, other)
+		}
+	}
+	if h := NewHost(Options{Seed: 5000}, 0); h.rounds.newest != 5000 {
+		t.Errorf("the rounds of a new process begin at %d, not at its seed", h.rounds.newest)
+	}
+}

@@ -1,0 +1,272 @@
+package raftgroup
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+)
+
+// Options configure a Host. All fields except Seed, SpareDelayMs and SharedBytes are required.
+type Options struct {
+	TickMs         int64 // time between two calls of Tick
+	ElectionTicks  int   // ticks without a message from the leader until a replica starts an election
+	HeartbeatTicks int
+	// KeepBytes is how much of its log each group keeps in memory for slow followers. TotalKeepBytes is the
+	// limit for all groups together when slow followers need more.
+	KeepBytes, TotalKeepBytes int64
+	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
+	SpareDelayMs int64
+	// SharedBytes is the largest size of an entry that several writes share: see shared.go.
+	SharedBytes int
+	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
+	// process. It must be far below the highest uint64.
+	Seed   uint64
+	Logger raft.Logger
+}
+
+// Host runs all Raft groups of a worker as one state machine: events go in, effects come out. It is not
+// safe for concurrent use, and has no clock: Now sets the time.
+//
+//	h.Now(ms); h.Tick() / h.Receive(…) / h.Propose(…) / h.Read(…) / h.Persisted(…) …
+//	err := h.Work(&fx)    // after an error, stop
+//	append fx.Records to the log, in order; once durable: h.Persisted(fx.Batch)
+//	send fx.Out, by node; carry out fx.Snapshots and fx.Installs
+//	apply each h.NextBatch()
+//	call Work again at h.WakeAt()
+type Host struct {
+	o            Options
+	now          int64 // ms, from a clock that never goes back
+	noVotesUntil int64 // after a start, the node gives no vote until this time
+	rafts        map[uint32]*Raft
+	order        []*Raft // sorted by group
+	dirty        []*Raft
+
+	rounds        rounds
+	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
+	impediment    impediment
+	heartbeats    heartbeatBatch
+	spare         spareAppends
+	wakeAt        int64
+
+	batch    uint64 // number of the newest batch of records
+	durable  uint64 // number of the newest durable batch
+	unsynced []batchResponses
+	early    []earlyWait // oldest first
+	batches  fifo[*Raft] // groups with entries for NextBatch
+
+	counters stats.Raft
+	failed   error // error that every later Work returns
+}
+
+// NewHost returns a host without groups. nowMs is the present time.
+func NewHost(o Options, nowMs int64) *Host {
+	h := &Host{o: o, now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
+	h.noVotesUntil = nowMs + h.electionMs()
+	h.rounds.newest, h.rounds.answered = o.Seed, true
+	return h
+}
+
+func (h *Host) electionMs() int64 { return int64(h.o.ElectionTicks) * h.o.TickMs }
+
+// MaxTicks is the maximum number of consecutive calls of Tick after a pause.
+const MaxTicks = 3
+
+// leaseMs returns the length of a leader lease. A voter that has heard from the leader gives no vote for
+// one election timeout. So after a confirmed round, no other leader can be elected for that time.
+//
+// The lease counts from before the round was sent. It is shorter than the election timeout for three
+// reasons: a voter may catch up on several ticks after a pause, its next tick may come at once, and clocks
+// may run at different speeds (10 %).
+func (h *Host) leaseMs() int64 {
+	ms := int64(h.o.ElectionTicks-MaxTicks-1) * h.o.TickMs * 9 / 10
+	if mutant.On(mutant.LongLease) {
+		ms *= 10
+	}
+	return ms
+}
+
+func (h *Host) hardKeepBytes() int64 {
+	return max(h.o.KeepBytes*2, h.o.TotalKeepBytes/int64(max(len(h.order), 1)))
+}
+
+// SetTotalKeepBytes changes Options.TotalKeepBytes.
+func (h *Host) SetTotalKeepBytes(bytes int64) { h.o.TotalKeepBytes = bytes }
+
+// Limits for the traffic of a group.
+const (
+	maxMessageBytes     = 1 << 20
+	maxInflightMessages = 256
+	maxInflightBytes    = 16 << 20
+	maxUncommittedBytes = 64 << 20
+	maxApplyingBytes    = 16 << 20
+)
+
+func (h *Host) raftConfig(r *Raft) *raft.Config {
+	return &raft.Config{
+		ID:                        r.c.Hard.Replica,
+		ElectionTick:              h.o.ElectionTicks,
+		HeartbeatTick:             h.o.HeartbeatTicks,
+		Storage:                   r.log,
+		Applied:                   r.c.Applied,
+		AsyncStorageWrites:        true,
+		MaxSizePerMsg:             maxMessageBytes,
+		MaxCommittedSizePerReady:  maxApplyingBytes,
+		MaxUncommittedEntriesSize: maxUncommittedBytes,
+		MaxInflightMsgs:           maxInflightMessages,
+		MaxInflightBytes:          maxInflightBytes,
+		CheckQuorum:               true,
+		PreVote:                   !mutant.On(mutant.NoPreVote),
+		ReadOnlyOption:            raft.ReadOnlySafe,
+		StepDownOnRemoval:         true,
+		DisableProposalForwarding: !r.c.Forward,
+		Logger:                    h.o.Logger,
+	}
+}
+
+// Add adds a replica, either a new one or one that was restored after a restart.
+func (h *Host) Add(c RaftConfig) error {
+	if h.rafts[c.Group] != nil {
+		return fmt.Errorf("group %d has a replica here already", c.Group)
+	}
+	r, err := newRaft(h, c)
+	if err != nil {
+		return err
+	}
+	r.reads.next = h.o.Seed
+	h.rafts[c.Group] = r
+	h.order = append(h.order, r)
+	slices.SortFunc(h.order, func(a, b *Raft) int { return int(a.c.Group) - int(b.c.Group) })
+	return nil
+}
+
+// Remove removes a group's replica and fails its waiting requests.
+func (h *Host) Remove(group uint32) {
+	r := h.rafts[group]
+	if r == nil {
+		return
+	}
+	r.close(ErrNotLeader)
+	delete(h.rafts, group)
+	h.order = slices.DeleteFunc(h.order, func(o *Raft) bool { return o == r })
+	h.dirty = slices.DeleteFunc(h.dirty, func(o *Raft) bool { return o == r })
+	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
+	h.early = slices.DeleteFunc(h.early, func(e earlyWait) bool {
+		if e.r == r {
+			r.fail(e.w, ErrUnknown)
+		}
+		return e.r == r
+	})
+}
+
+// Now sets the time in ms. The clock must never go back.
+func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
+
+// Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
+func (h *Host) Tick() {
+	h.heartbeats.tick(h.batchTicks())
+	h.overKeepLimit = h.LogBytes() > h.o.TotalKeepBytes
+	for _, r := range h.order {
+		r.tick()
+	}
+}
+
+// LogBytes returns the memory of all log entries, including waiting ones.
+func (h *Host) LogBytes() (bytes int64) {
+	for _, r := range h.order {
+		bytes += r.queueBytes + r.log.bytes
+	}
+	return bytes
+}
+
+// PendingBytes returns the size of the entries that were proposed here and have no outcome yet.
+func (h *Host) PendingBytes() (bytes int64) {
+	for _, r := range h.order {
+		bytes += r.waitingBytes
+	}
+	return bytes
+}
+
+// Has reports whether this node has a replica of the group, and returns its id.
+func (h *Host) Has(group uint32) (replica uint64, ok bool) {
+	if r := h.rafts[group]; r != nil {
+		return r.c.Hard.Replica, true
+	}
+	return 0, false
+}
+
+// Receive processes a message from another node. It drops messages that do not fit the present state; that
+// is safe, because Raft repeats important messages.
+//
+// Raft panics if a message contradicts its state, for example after another node has lost data. acceptable
+// refuses most of these messages, and step handles the rest.
+func (h *Host) Receive(from ring.NodeID, m *Message) {
+	if m.Round != nil {
+		h.receiveRound(from, m.Round)
+		return
+	}
+	r := h.rafts[m.Group]
+	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
+		return
+	}
+	r.recordSender(m.Raft.GetFrom(), from)
+	r.ackLarge(m.Raft)
+	r.recordAck(m.Raft)
+	r.markDirty()
+	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
+		r.cut = min(r.cut, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
+	}
+	r.step(m.Raft)
+}
+
+// Work processes the events since the last call and returns their effects.
+func (h *Host) Work(fx *Effects) error {
+	if h.failed != nil {
+		return h.failed
+	}
+	for len(h.dirty) > 0 {
+		groups := h.dirty
+		h.dirty = nil
+		for _, r := range groups {
+			if h.rafts[r.c.Group] != r {
+				continue
+			}
+			for _, m := range r.outgoing {
+				r.send(m, fx)
+			}
+			r.outgoing = nil
+			if err := r.work(fx); err != nil {
+				return err
+			}
+		}
+	}
+	h.releaseSpareAppends(fx)
+	h.heartbeats.send(fx)
+	h.sendAnswers(fx)
+	h.beginRound(fx)
+	if len(fx.Records) > 0 {
+		h.batch++
+		fx.Batch = h.batch
+	}
+	return nil
+}
+
+// Unreachable reports that a node cannot be reached at the moment.
+func (h *Host) Unreachable(node ring.NodeID) {
+	for _, r := range h.order {
+		if r.role != raft.StateLeader {
+			continue
+		}
+		r.dropLarge(node)
+		for _, p := range r.conf.nodes {
+			if p.node == node && p.id != r.c.Hard.Replica {
+				r.rn.ReportUnreachable(p.id)
+			}
+		}
+	}
+}

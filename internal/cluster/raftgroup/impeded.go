@@ -1,0 +1,91 @@
+package raftgroup
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// A leader may be unable to commit although its heartbeats reach the followers, for example when a
+// network drops large packets. Raft sees only the heartbeats. So a leader whose oldest entry makes
+// no progress steps down, and no replica of its node starts an election until a pause is over. Each
+// further failure doubles the pause (exponential backoff).
+//
+// The fault may have been with a follower, such as a stalled disk. Then all nodes of a majority can be in a
+// pause at once. So a replica does stand for election if its group has found no other leader for a while.
+
+const (
+	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
+	leaderlessMs = 3000 // how long the other replicas have for an election during a pause
+	firstPauseMs = 10_000
+	lastPauseMs  = 300_000
+)
+
+// impediment is the state of the pause after such a failure.
+type impediment struct {
+	until int64 // end of the pause, on the host's clock
+	pause backoff.Pause
+}
+
+// Impeded reports whether a leader here has recently failed to commit. This node should lead no
+// group meanwhile.
+func (h *Host) Impeded() bool { return h.now < h.impediment.until }
+
+// checkCommitProgress makes a leader step down if it cannot commit. It is called with each tick.
+func (r *Raft) checkCommitProgress() {
+	h := r.host
+	if r.lead != 0 {
+		r.leaderlessSince = 0
+	} else if r.leaderlessSince == 0 {
+		r.leaderlessSince = h.now
+	}
+	if r.role != raft.StateLeader || r.commit != r.committed || r.log.last() <= r.commit {
+		r.committed, r.progressed = r.commit, h.now
+		return
+	}
+	if h.now-r.progressed < impededMs+r.waitingBytes/slowestBytesPerMs || !r.leads() {
+		return
+	}
+	for _, other := range r.conf.nodes {
+		if other.id != r.c.Hard.Replica && r.conf.votes(other.id) {
+			h.beginPause()
+			h.o.Logger.Warningf(
+				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
+				r.c.Group, h.now-r.progressed)
+			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.
+			r.step(&raftpb.Message{
+				Type: raftpb.MsgHeartbeatResp.Enum(),
+				To:   proto.Uint64(r.c.Hard.Replica),
+				From: proto.Uint64(other.id),
+				Term: proto.Uint64(r.term + 1),
+			})
+			return
+		}
+	}
+}
+
+// beginPause begins a pause, unless one is running.
+func (h *Host) beginPause() {
+	i := &h.impediment
+	if h.now < i.until || mutant.On(mutant.LeaderAgain) {
+		return
+	}
+	if h.now > i.until+lastPauseMs { // the last one was long ago
+		i.pause.Reset()
+	}
+	pauses := backoff.Bounds{First: firstPauseMs * time.Millisecond, Last: lastPauseMs * time.Millisecond}
+	i.until = h.now + i.pause.Next(pauses).Milliseconds()
+}
+
+// abstains reports whether a message would make this replica the leader during the pause.
+func (r *Raft) abstains(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgPreVote || !r.host.Impeded() {
+		return false
+	}
+	return r.leaderlessSince == 0 || r.host.now-r.leaderlessSince < leaderlessMs
+}

@@ -1,0 +1,61 @@
+package raftgroup
+
+import (
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// deafen lets time pass in which replica 2 answers heartbeats and nothing else, as when a network drops large packets.
+func (b *byHand) deafen(ms int64) {
+	for end := b.now + ms; b.now < end; {
+		b.pass(50)
+		b.beat()
+	}
+}
+
+func isPreVote(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgPreVote }
+
+func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.pass(1000)
+	for _, pause := range []int64{firstPauseMs, 2 * firstPauseMs} {
+		b.lead()
+		b.ack()
+		b.deafen(2 * impededMs)
+		if !b.status().Leads || b.h.Impeded() {
+			t.Fatal("it gives up although there is nothing to commit")
+		}
+		if !b.h.Propose(testGroup, make([]byte, 16), nil, false) {
+			t.Fatal("it does not lead")
+		}
+		b.deafen(impededMs / 2)
+		if !b.status().Leads {
+			t.Fatal("it gives up too early")
+		}
+		for end := b.now + impededMs; b.status().Leads && b.now < end; {
+			b.deafen(50)
+		}
+		if b.status().Leads || !b.h.Impeded() {
+			t.Fatal("it leads on, and nothing can be committed")
+		}
+		b.out = nil
+		b.deafen(leaderlessMs - 100)
+		if slices.ContainsFunc(b.out, isPreVote) {
+			t.Fatal("it stands for election before the others had their chance")
+		}
+		b.deafen(leaderlessMs)
+		if !slices.ContainsFunc(b.out, isPreVote) {
+			t.Fatal("nobody else leads, but it does not stand for election")
+		}
+		b.deafen(pause - 2*leaderlessMs - 500)
+		if !b.h.Impeded() {
+			t.Fatalf("a pause of %d ms ends early", pause)
+		}
+		b.deafen(4 * impededMs)
+		if b.h.Impeded() {
+			t.Fatalf("a pause of %d ms does not end", pause)
+		}
+	}
+}

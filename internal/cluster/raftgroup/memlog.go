@@ -1,0 +1,146 @@
+package raftgroup
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// memLog is the part of a group's log that is kept in memory: all entries that are not applied yet, and
+// some older ones for slow followers. Raft reads only this log. The log on disk is written by the node and
+// read only at a start.
+//
+// An entry is added when Raft requests its append to the disk. Raft reads it from here only after
+// the node has reported it as durable.
+type memLog struct {
+	hard raftpb.HardState
+	conf *raftpb.ConfState
+	// offset and offsetTerm are the index and term of the entry before the first one that is kept.
+	offset, offsetTerm uint64
+	entries            []*raftpb.Entry
+	bytes              int64 // size of the payloads
+	// newest is the term of the newest entry. newestFrom is the first index of that term. Raft asks for
+	// terms very often, mostly of the last entries; this saves a memory access to the entry.
+	newest, newestFrom uint64
+	// applied returns the index, term and configuration that a snapshot taken now would have.
+	applied func() (index, term uint64, conf *raftpb.ConfState)
+}
+
+var _ raft.Storage = (*memLog)(nil)
+
+// entryOverhead is the approximate memory of an entry without its payload.
+const entryOverhead = 150
+
+func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.Data)) + entryOverhead }
+
+func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+	return &l.hard, l.conf, nil
+}
+
+func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
+
+// LastIndex returns the index of the newest entry.
+func (l *memLog) LastIndex() (uint64, error) { return l.last(), nil }
+
+// FirstIndex returns the index of the oldest entry in memory.
+func (l *memLog) FirstIndex() (uint64, error) { return l.offset + 1, nil }
+
+// Term returns the term of an entry, or of the entry before the first.
+func (l *memLog) Term(index uint64) (uint64, error) {
+	switch {
+	case index < l.offset:
+		return 0, raft.ErrCompacted
+	case index == l.offset:
+		return l.offsetTerm, nil
+	case index > l.last():
+		return 0, raft.ErrUnavailable
+	case index >= l.newestFrom:
+		return l.newest, nil
+	}
+	return l.entries[index-l.offset-1].GetTerm(), nil
+}
+
+// Entries returns the entries from lo to hi-1, limited to maxBytes, but at least one.
+func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	switch {
+	case lo <= l.offset:
+		return nil, raft.ErrCompacted
+	case hi > l.last()+1:
+		return nil, raft.ErrUnavailable
+	}
+	from, to := int(lo-l.offset-1), int(hi-l.offset-1)
+	size := uint64(0)
+	for i := from; i < to; i++ {
+		size += uint64(entryBytes(l.entries[i]))
+		if size > maxBytes && i > from {
+			to = i
+			break
+		}
+	}
+	return l.entries[from:to:to], nil
+}
+
+// Snapshot returns the metadata of a snapshot that the node can make now. The contents are sent separately,
+// not in Raft's messages.
+func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
+	index, term, conf := l.applied()
+	if index == 0 {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
+	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, nil
+}
+
+// append adds entries. They replace existing entries with the same or a higher index.
+func (l *memLog) append(entries []*raftpb.Entry) {
+	if len(entries) == 0 {
+		return
+	}
+	first := entries[0].GetIndex()
+	if first <= l.offset { // entries removed by compact are committed, so they are the same
+		skip := min(int(l.offset-first)+1, len(entries))
+		entries = entries[skip:]
+		if len(entries) == 0 {
+			return
+		}
+		first = entries[0].GetIndex()
+	}
+	keep := int(first - l.offset - 1)
+	for _, e := range l.entries[keep:] {
+		l.bytes -= entryBytes(e)
+	}
+	// Use a new slice when entries are replaced: Raft may still hold the old one.
+	if keep < len(l.entries) {
+		l.entries = append(l.entries[:keep:keep], entries...)
+	} else {
+		l.entries = append(l.entries, entries...)
+	}
+	for _, e := range entries {
+		l.bytes += entryBytes(e)
+		if term := e.GetTerm(); term != l.newest {
+			l.newest, l.newestFrom = term, e.GetIndex()
+		}
+	}
+}
+
+// compact removes the entries up to index.
+func (l *memLog) compact(index uint64) {
+	if index <= l.offset {
+		return
+	}
+	n := int(index - l.offset)
+	l.offsetTerm = l.entries[n-1].GetTerm()
+	for _, e := range l.entries[:n] {
+		l.bytes -= entryBytes(e)
+	}
+	rest := l.entries[n:]
+	if n >= len(rest) { // more is removed than kept: free the old memory
+		rest = append(make([]*raftpb.Entry, 0, len(rest)+16), rest...)
+	}
+	l.entries, l.offset = rest, index
+}
+
+// reset empties the log after a snapshot at index and term was installed.
+func (l *memLog) reset(index, term uint64) {
+	l.entries, l.bytes = nil, 0
+	l.offset, l.offsetTerm = index, term
+	l.newest, l.newestFrom = term, index
+}

@@ -1,0 +1,308 @@
+package raftgroup
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// Message is a Raft message between two replicas of a group, or a Round between two nodes.
+type Message struct {
+	Group uint32
+	Raft  *raftpb.Message
+	Round *Round // if not nil, there is no Raft message
+}
+
+// Clone returns a copy of a message of Raft that shares no memory with it.
+func (m *Message) Clone() *Message { return &Message{Group: m.Group, Raft: proto.CloneOf(m.Raft)} }
+
+// A frame between nodes holds several messages, each encoded as
+//
+//	length u32, little-endian | group uvarint | type u8 | flags u8 | to | from | term
+//	| log term | index | commit | reject hint | [context: length uvarint, bytes]
+//	| [entries: count uvarint, then each: type u8 | term | index | length uvarint, bytes]
+//
+// Numbers are uvarints. Flags: 1 reject, 2 context, 4 entries. The message that announces a snapshot is
+// sent with the snapshot, not here. A frame may also hold rounds, see rounds.go.
+const (
+	msgReject  = 1
+	msgContext = 2
+	msgEntries = 4
+)
+
+// AppendMessage appends the encoding of m, which must not carry a snapshot.
+func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
+	start := len(dst)
+	dst = append(dst, 0, 0, 0, 0)
+	dst = binary.AppendUvarint(dst, uint64(group))
+	var flags byte
+	if m.GetReject() {
+		flags |= msgReject
+	}
+	if m.Context != nil {
+		flags |= msgContext
+	}
+	if len(m.GetEntries()) > 0 {
+		flags |= msgEntries
+	}
+	dst = append(dst, byte(m.GetType()), flags)
+	for _, v := range [...]uint64{
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint(),
+	} {
+		dst = binary.AppendUvarint(dst, v)
+	}
+	if flags&msgContext != 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(m.Context)))
+		dst = append(dst, m.Context...)
+	}
+	if flags&msgEntries != 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(m.GetEntries())))
+		for _, e := range m.GetEntries() {
+			dst = append(dst, byte(e.GetType()))
+			dst = binary.AppendUvarint(dst, e.GetTerm())
+			dst = binary.AppendUvarint(dst, e.GetIndex())
+			dst = binary.AppendUvarint(dst, uint64(len(e.Data)))
+			dst = append(dst, e.Data...)
+		}
+	}
+	le.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	return dst
+}
+
+// ErrMessage is matched by the errors of frames that cannot be decoded.
+var ErrMessage = errors.New("not a frame of messages between replicas")
+
+// DecodeMessages calls f with each message of a frame. Contexts point into frame. So do the entries of a
+// message that fills most of the frame. The caller must not change frame while these messages are in use.
+// Other entries are copied, so that one entry does not keep a frame full of other groups' entries in
+// memory.
+func DecodeMessages(frame []byte, f func(*Message)) error {
+	whole := len(frame)
+	for len(frame) > 0 {
+		if len(frame) < 4 {
+			return fmt.Errorf("%w: cut off", ErrMessage)
+		}
+		n := le.Uint32(frame)
+		if uint64(n) > uint64(len(frame)-4) {
+			return fmt.Errorf("%w: a message of %d bytes, %d are left", ErrMessage, n, len(frame)-4)
+		}
+		m, err := decodeMessage(frame[4 : 4+n])
+		if err != nil {
+			return err
+		}
+		if int(n) < whole/2 {
+			copyEntries(m.Raft.GetEntries())
+		}
+		f(m)
+		frame = frame[4+n:]
+	}
+	return nil
+}
+
+// copyEntries copies the data of entries into new memory.
+func copyEntries(entries []*raftpb.Entry) {
+	size := 0
+	for _, e := range entries {
+		size += len(e.Data)
+	}
+	if size == 0 {
+		return
+	}
+	b := make([]byte, 0, size)
+	for _, e := range entries {
+		start := len(b)
+		b = append(b, e.Data...)
+		e.Data = b[start:len(b):len(b)]
+	}
+}
+
+// message is a Message with the memory for its numeric fields, to save allocations.
+type message struct {
+	m      Message
+	raft   raftpb.Message
+	kind   raftpb.MessageType
+	nums   [7]uint64
+	reject bool
+}
+
+func decodeMessage(b []byte) (*Message, error) {
+	if isRound(b) {
+		q, err := decodeRound(b)
+		return &Message{Round: q}, err
+	}
+	d := decoderOf(b)
+	v := &message{}
+	v.m.Raft = &v.raft
+	group := d.Number()
+	v.kind = raftpb.MessageType(d.Byte())
+	flags := d.Byte()
+	for i := range v.nums {
+		v.nums[i] = d.Number()
+	}
+	if group > 1<<32-1 || flags&^(msgReject|msgContext|msgEntries) != 0 || !isPeerMessage(v.kind) {
+		return nil, fmt.Errorf("%w: group %d, type %d, flags %#x", ErrMessage, group, v.kind, flags)
+	}
+	v.m.Group = uint32(group)
+	r := &v.raft
+	r.Type = &v.kind
+	r.To = &v.nums[0]
+	r.From = &v.nums[1]
+	r.Term = &v.nums[2]
+	r.LogTerm = &v.nums[3]
+	r.Index = &v.nums[4]
+	r.Commit, r.RejectHint = &v.nums[5], &v.nums[6]
+	v.reject = flags&msgReject != 0
+	r.Reject = &v.reject
+	if flags&msgContext != 0 {
+		r.Context = d.Bytes()
+		if r.Context == nil {
+			r.Context = []byte{}
+		}
+	}
+	if flags&msgEntries != 0 {
+		r.Entries = d.entries()
+	}
+	if d.Failed || len(d.Unread) != 0 {
+		return nil, fmt.Errorf("%w: a message is cut off or has bytes behind it", ErrMessage)
+	}
+	if !isValid(r) {
+		return nil, fmt.Errorf("%w: a %v that makes no sense", ErrMessage, v.kind)
+	}
+	return &v.m, nil
+}
+
+// isPeerMessage reports whether other nodes send messages of this kind. They do not send MsgTransferLeader: a
+// leader begins a transfer itself, after it has given up its lease.
+func isPeerMessage(kind raftpb.MessageType) bool {
+	switch kind {
+	case raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote,
+		raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
+		raftpb.MsgTimeoutNow, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
+		return true
+	}
+	return false
+}
+
+// isValid reports whether Raft can process the message. Raft panics on messages that it considers impossible.
+func isValid(m *raftpb.Message) bool {
+	if m.GetTerm() > maxTerm {
+		return false
+	}
+	entries := m.GetEntries()
+	switch m.GetType() {
+	case raftpb.MsgProp: // only leaders propose configuration changes
+		for _, e := range entries {
+			if e.GetType() != raftpb.EntryNormal {
+				return false
+			}
+		}
+		return m.GetTerm() == 0 && len(entries) > 0
+	case raftpb.MsgReadIndex:
+		return m.GetTerm() == 0 && len(entries) == 1
+	case raftpb.MsgReadIndexResp:
+		return m.GetTerm() > 0 && len(entries) == 1
+	case raftpb.MsgApp:
+		term := m.GetLogTerm()
+		for i, e := range entries {
+			if e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() < max(term, 1) || e.GetTerm() > m.GetTerm() {
+				return false
+			}
+			term = e.GetTerm()
+		}
+	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
+		if n := len(m.GetContext()); n != 0 && n != 8 { // Raft's own contexts have 8 bytes
+			return false
+		}
+	}
+	return m.GetTerm() > 0
+}
+
+// wireEntry is an entry with the memory for its numeric fields, to save allocations.
+type wireEntry struct {
+	e           raftpb.Entry
+	kind        raftpb.EntryType
+	term, index uint64
+}
+
+func (d *decoder) entries() []*raftpb.Entry {
+	n := d.Count(4)
+	if n == 0 {
+		d.Fail()
+		return nil
+	}
+	all := make([]wireEntry, n)
+	entries := make([]*raftpb.Entry, n)
+	for i := range all {
+		w := &all[i]
+		w.kind = raftpb.EntryType(d.Byte())
+		w.term = d.Number()
+		w.index = d.Number()
+		if w.kind != raftpb.EntryNormal && w.kind != raftpb.EntryConfChangeV2 {
+			d.Fail()
+			return nil
+		}
+		w.e.Type = &w.kind
+		w.e.Term = &w.term
+		w.e.Index = &w.index
+		w.e.Data = d.Bytes()
+		entries[i] = &w.e
+	}
+	return entries
+}
+
+// CutMessages returns the length of the whole messages at the front of b that fit into limit bytes
+// and are all urgent or all not, but at least one message. b was made by AppendMessage.
+func CutMessages(b []byte, limit int) (n int, urgent bool) {
+	for n < len(b) {
+		size := 4 + int(le.Uint32(b[n:]))
+		next := isUrgent(b[n+4 : n+size])
+		if n > 0 && (n+size > limit || next != urgent) {
+			break
+		}
+		n, urgent = n+size, next
+	}
+	return n, urgent
+}
+
+// isUrgent reports whether an encoded message is a heartbeat, belongs to an election, or confirms
+// reads. Such messages are small, and do not wait behind entries. Answers to appends are not
+// urgent, because each turn under load would then send two frames to a node.
+func isUrgent(b []byte) bool {
+	if isRound(b) {
+		return true
+	}
+	_, n := binary.Uvarint(b) // the group
+	switch raftpb.MessageType(b[n]) {
+	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgProp:
+		return false
+	}
+	return true
+}
+
+// OnlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none
+// that confirms reads.
+func OnlyHeartbeats(frame []byte) bool {
+	for len(frame) > 4 {
+		size := uint64(le.Uint32(frame))
+		if size > uint64(len(frame)-4) || !isHeartbeat(frame[4:4+size]) {
+			return false
+		}
+		frame = frame[4+size:]
+	}
+	return len(frame) == 0
+}
+
+func isHeartbeat(b []byte) bool {
+	if isRound(b) {
+		return false
+	}
+	_, n := binary.Uvarint(b)                  // the group
+	if n <= 0 || len(b) < n+2 || b[n+1] != 0 { // flags
+		return false
+	}
+	kind := raftpb.MessageType(b[n])
+	return kind == raftpb.MsgHeartbeat || kind == raftpb.MsgHeartbeatResp
+}

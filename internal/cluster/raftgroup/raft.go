@@ -1,0 +1,583 @@
+package raftgroup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Waiter gets the outcome of a proposal.
+type Waiter interface {
+	command.Sink
+	// Done is called once after the entry has been applied.
+	Done()
+	// Failed is called instead if the proposal has failed. The error is the result of Machine.Refusal for
+	// ErrNotLeader, ErrUnknown or ErrTimeout.
+	Failed(error)
+}
+
+// EarlyWaiter is a Waiter that can be notified before its entry is committed: when this replica has stored
+// the entry as durably as the fsync policy requires.
+type EarlyWaiter interface {
+	Waiter
+	// AckedByLeader is called before Result and Done if only the leader has the entry. The entry can still
+	// be lost.
+	AckedByLeader()
+}
+
+// OrderedWaiter is a Waiter whose entry depends on the index of an earlier entry, or the other way round.
+type OrderedWaiter interface {
+	Waiter
+	// Appended is called when the entry has its place in this leader's log. It can still be lost.
+	Appended(index, term uint64)
+	// OnlyInTerm returns the term in which this replica must still lead; 0: any. Otherwise the proposal
+	// is refused. So if the entry is committed, so are all that were appended before it in that term.
+	OnlyInTerm() uint64
+}
+
+// ReadWaiter is called when a read may be executed, or has failed.
+type ReadWaiter interface {
+	Done()
+	Failed(error)
+}
+
+// Machine is the state that the group's committed entries change: a partition's table, or the meta
+// state. Apply and Advance are called in the order of the log. Batch.Apply calls them and
+// Refusal, maybe while the host calls the other methods.
+type Machine interface {
+	// Apply applies an entry of type RecordEntry. sink may be nil. Refused errors mean that the entry
+	// counts as applied, but was not executed. Any other error means that this version does not
+	// understand the entry; then the node must stop.
+	Apply(index, term uint64, entry []byte, sink command.Sink) error
+	// Advance is called for an entry that changes no data. conf is the new configuration if the entry has
+	// changed it, otherwise nil.
+	Advance(index, term uint64, conf *Configuration)
+	// Lease sets the end of the leader lease, in ms of the host's clock; 0: no lease.
+	Lease(until int64)
+	// Refusal converts ErrNotLeader, ErrUnknown, ErrTimeout, ErrMoved or ErrLocked into the error for the client.
+	Refusal(err error) error
+}
+
+// Reasons why a proposal or a read has failed.
+var (
+	// ErrNotLeader: the proposal was not executed and will not be.
+	ErrNotLeader = errors.New("this replica does not lead its group")
+	// ErrUnknown: leadership was lost before the proposal was committed, so the outcome is unknown.
+	ErrUnknown = errors.New("leadership was lost before the proposal was known to be committed")
+	// ErrTimeout: there was no leader for an election timeout. The proposal was not executed.
+	ErrTimeout = errors.New("the group has no leader")
+)
+
+// Raft is one replica of a Raft group.
+type Raft struct {
+	host    *Host
+	c       RaftConfig
+	rn      *raft.RawNode
+	log     *memLog
+	conf    *Configuration // after the last applied entry
+	written HardState      // hard state in the newest record
+	// commit is the newest commit index of Raft: written.Commit or higher.
+	commit uint64
+
+	// Role and leader, as Raft last reported them.
+	role raft.StateType
+	lead uint64 // 0: unknown
+	term uint64
+
+	applied, appliedTerm uint64
+	unapplied            applyQueue
+	// stamp is the log time of the newest entry appended here.
+	stamp int64
+
+	// queue stores proposals that Raft has not accepted yet. blockedSince is the time since which
+	// Raft accepts none of them; 0 if the queue is empty or moving.
+	queue        []proposal
+	gate         gate  // has the proposals that wait for a lock
+	queueBytes   int64 // of both
+	blockedSince int64
+	stepped      fifo[proposal] // accepted by Raft in this term, without an index yet
+	// splitAt is the index of the newest split in the log. The writes after it may be refused when
+	// it is applied.
+	splitAt uint64
+	pending fifo[pending] // appended here as leader, by ascending index
+	// waitingBytes is the size of all entries in queue, stepped and pending.
+	waitingBytes int64
+	failLostAt   int64 // time at which proposals of a lost leadership fail; 0: none
+
+	reads readQueue
+
+	// cut is the possible end of Raft's log, because messages since the last Work overwrite later entries.
+	cut uint64
+	// askedTerm and askedUpTo describe the newest read that this leader has asked others to confirm.
+	askedTerm, askedUpTo uint64
+	// sealAt was the end of the log when conf was applied here, see sealed. Seal requests an empty entry
+	// after it.
+	sealAt uint64
+	seal   bool
+
+	// transferring is when a leadership transfer started; 0: none. transferTerm is the term of the last
+	// transfer. The message that lets the other replica start an election may still be on its way, and
+	// voters follow it without regard to the lease. So the leader has no lease for the rest of that term.
+	transferring int64
+	transferTerm uint64
+	// lastActive has the time at which each other replica was last active. Only the leader uses it.
+	lastActive []activeAt
+	// commitNotices has the newest commit index that was sent to each other replica.
+	commitNotices []commitNotice
+	// firstAck and noSpareUntil (on the host's clock) decide which follower is the spare.
+	firstAck     firstAck
+	noSpareUntil int64
+	// pins are log positions from which a slow follower must continue after a snapshot, by replica id.
+	pins       map[uint64]uint64
+	installing bool // a received snapshot is being loaded
+	// incoming is the configuration of a received snapshot. afterInstall has the messages that Raft
+	// gets when the snapshot is loaded.
+	incoming     *Configuration
+	afterInstall []*raftpb.Message
+	outgoing     []*raftpb.Message // to others, for the next Work
+	large        []largeAppend     // in flight
+	// The commit index at the last check, and the time of its last change: see impeded.go.
+	committed  uint64
+	progressed int64
+	// leaderlessSince is the time of the first tick without a known leader; 0: there is one.
+	leaderlessSince int64
+	// unknownReplicas has the nodes of senders that are not in this replica's configuration, so
+	// that they can get an answer.
+	unknownReplicas map[uint64]ring.NodeID
+	dirty           bool
+	// recorded is set when a hard state was returned as a record. It must be the first record of the
+	// replica, because it distinguishes a Raft group from a single node's group.
+	recorded bool
+}
+
+type activeAt struct {
+	id uint64
+	at int64
+}
+
+// RaftConfig is the initial state of a Raft, for a new replica or after a restart.
+type RaftConfig struct {
+	Group   uint32
+	Hard    HardState
+	Conf    *Configuration // configuration at index Applied
+	Machine Machine
+	// Applied is the index up to which the Machine has applied all entries.
+	Applied, AppliedTerm uint64
+	Entries              []Entry // entries after Applied
+	Stamp                int64   // newest log time
+	// StampAt is the position of the log time in an entry: 8 bytes, little-endian.
+	StampAt int
+	// Locks has the pending batch of a partition, and Commands finds the keys of its entries: see gate.go.
+	// Both are nil in other groups.
+	Locks    *PublishedLocks
+	Commands *command.Table
+	// Reads is shared with the readers of the Machine; it may be nil.
+	Reads *SharedReadState
+	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
+	// Machine.
+	Forward bool
+	// Batches lets the caller apply the group's writes: see Host.NextBatch. Otherwise Work does.
+	Batches bool
+	// Diverged is set if the log after Applied belongs to a different history. Entries does not contain it.
+	// Before any other record, the replica records that the snapshot replaces the log.
+	Diverged bool
+	// Parent is the group whose split at index Applied has just made this replica, if the replica has no
+	// snapshot; otherwise 0. The host must have that group.
+	Parent uint32
+	// Campaign lets the replica start an election at once, and again with each tick until there is
+	// a leader: the other voters may not have begun yet.
+	Campaign bool
+	// Timeline is the timeline that the replica begins whenever it becomes the leader; 0: none.
+	Timeline changelog.Timeline
+}
+
+func newRaft(h *Host, c RaftConfig) (*Raft, error) {
+	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
+	r := &Raft{
+		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm, stamp: c.Stamp,
+		cut:  math.MaxUint64,
+		pins: make(map[uint64]uint64), unknownReplicas: make(map[uint64]ring.NodeID),
+	}
+	r.gate.applier = command.NewApplier(c.Commands)
+	hard := c.Hard
+	newest := c.AppliedTerm
+	if n := len(c.Entries); n > 0 {
+		newest = max(newest, c.Entries[n-1].Term)
+	}
+	// The snapshot or the last entry has a newer term than the hard state. This replica has not voted in
+	// that term, because a vote is always recorded first.
+	if newest > hard.Term {
+		hard.Term, hard.Vote = newest, 0
+	}
+	hard.Commit = max(hard.Commit, c.Applied)
+	r.written, r.commit = hard, hard.Commit // its first record must not be older than the result of StateRecords
+	r.log = &memLog{conf: r.conf.confState(), offset: c.Applied, offsetTerm: c.AppliedTerm}
+	r.log.applied = func() (uint64, uint64, *raftpb.ConfState) { return r.applied, r.appliedTerm, r.conf.confState() }
+	r.log.hard = raftpb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}
+	entries := make([]*raftpb.Entry, len(c.Entries))
+	for i := range c.Entries {
+		entries[i] = c.Entries[i].pb()
+		r.recordStamp(entries[i])
+	}
+	r.log.append(entries)
+	if hard.Commit > r.log.last() {
+		return nil, fmt.Errorf("group %d: committed up to index %d, but the log ends at %d",
+			c.Group, hard.Commit, r.log.last())
+	}
+	rn, err := raft.NewRawNode(h.raftConfig(r))
+	if err != nil {
+		return nil, fmt.Errorf("group %d: %w", c.Group, err)
+	}
+	r.rn, r.term = rn, hard.Term
+	if c.Campaign {
+		if err := rn.Campaign(); err != nil {
+			return nil, fmt.Errorf("group %d: %w", c.Group, err)
+		}
+	}
+	r.markDirty()
+	return r, nil
+}
+
+// pb returns the entry in Raft's format.
+func (e *Entry) pb() *raftpb.Entry {
+	kind := raftpb.EntryNormal
+	if e.Type == RecordConf {
+		kind = raftpb.EntryConfChangeV2
+	}
+	return &raftpb.Entry{Type: kind.Enum(), Term: &e.Term, Index: &e.Index, Data: e.Payload}
+}
+
+// recordType returns the log's record type for an entry.
+func recordType(e *raftpb.Entry) uint8 {
+	switch {
+	case e.GetType() == raftpb.EntryConfChangeV2:
+		return RecordConf
+	case len(e.Data) == 0:
+		return RecordEmpty
+	}
+	return RecordEntry
+}
+
+// markDirty lets the host's next Work process the group.
+func (r *Raft) markDirty() {
+	if !r.dirty {
+		r.dirty = true
+		r.host.dirty = append(r.host.dirty, r)
+	}
+}
+
+// work processes all events of the group.
+func (r *Raft) work(fx *Effects) error {
+	r.dirty, r.cut = false, math.MaxUint64
+	if !r.recorded {
+		fx.Records = r.firstRecords(fx.Records)
+		fx.Sync, r.recorded = true, true
+	}
+	if err := r.applyCommitted(fx); err != nil { // entries that have waited for a Batch
+		return err
+	}
+	for {
+		r.proposeSeal()
+		r.proposeQueued()
+		r.startReads()
+		if !r.rn.HasReady() {
+			if !r.installing {
+				r.incoming = nil // the received snapshot was not needed
+			}
+			return nil
+		}
+		rd := r.rn.Ready()
+		var voteRequests []*raftpb.Message
+		for i, m := range rd.Messages {
+			var err error
+			switch to := m.GetTo(); {
+			case to == raft.LocalAppendThread:
+				r.append(m, fx)
+			case to == raft.LocalApplyThread:
+				r.unapplied.messages.push(m)
+				err = r.applyCommitted(fx)
+			case m.GetType() == raftpb.MsgVote:
+				voteRequests = append(voteRequests, m)
+			case !r.canSkip(m, rd.Messages[i+1:]):
+				r.send(m, fx)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		// Raft would ask for votes at once, and could become leader before its own vote is on disk. After a
+		// crash it would not know that it had led in this term. It could be elected again in the same term,
+		// and two different entries could get the same index and term. So delay the requests.
+		r.host.respond(r, voteRequests, fx)
+		if rd.SoftState != nil {
+			r.setSoftState(rd.SoftState, fx)
+		}
+		if rd.HardState != nil && rd.HardState.GetTerm() != r.term {
+			r.endTerm(rd.HardState.GetTerm())
+		}
+		for i := range rd.ReadStates {
+			r.raftConfirmed(&rd.ReadStates[i])
+		}
+	}
+}
+
+// setSoftState records a new role or leader.
+func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
+	was := r.role
+	countRole(&r.host.counters, was, s.RaftState)
+	if s.Lead != 0 && s.Lead != r.lead {
+		r.host.counters.LeaderChanges++
+	}
+	r.role, r.lead = s.RaftState, s.Lead
+	fx.changed(r.c.Group)
+	if was == raft.StateLeader && r.role != raft.StateLeader {
+		r.endTerm(r.term)
+		r.failLostAt = cmpZero(r.failLostAt, r.host.now+2*r.host.electionMs())
+	}
+	if r.role == raft.StateLeader {
+		r.term = r.rn.BasicStatus().GetTerm()
+	}
+	if r.role == raft.StateLeader && was != raft.StateLeader && r.c.Timeline != 0 {
+		r.proposeTimeline()
+	}
+	r.transferring = 0
+}
+
+// append converts what Raft must store into log records.
+func (r *Raft) append(m *raftpb.Message, fx *Effects) {
+	group := r.c.Group
+	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
+		// The snapshot's file is already in place. From now on, the entries that it replaces are invalid.
+		meta := snap.GetMetadata()
+		fx.Records = append(fx.Records, ResetRecord(group, meta.GetIndex(), meta.GetTerm()))
+		fx.Sync = true
+		r.log.reset(meta.GetIndex(), meta.GetTerm())
+		r.installing = true
+		fx.Installs = append(fx.Installs, Install{Group: group, Index: meta.GetIndex(), Term: meta.GetTerm()})
+	}
+	for _, e := range m.GetEntries() {
+		fx.Records = append(fx.Records, wal.Record{
+			Group:   group,
+			Type:    recordType(e),
+			Term:    e.GetTerm(),
+			Index:   e.GetIndex(),
+			Payload: e.Data,
+		})
+		// A weak fsync policy may lose data in a power cut, but not members: without them, no
+		// leader can be elected.
+		fx.Sync = fx.Sync || group == 0 || e.GetType() == raftpb.EntryConfChangeV2
+		r.recordStamp(e)
+		r.assignIndex(e)
+	}
+	r.log.append(m.GetEntries())
+	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
+	// until the node hears from a leader.
+	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == 0
+	switch {
+	case m.Term != nil:
+		r.commit = m.GetCommit()
+		r.c.Reads.Commit.Store(r.commit)
+		r.hardState(HardState{
+			Replica: r.c.Hard.Replica,
+			Term:    m.GetTerm(),
+			Vote:    m.GetVote(),
+			Commit:  m.GetCommit(),
+		}, mustRecord, fx)
+	case mustRecord && r.commit > r.written.Commit:
+		h := r.written
+		h.Commit = r.commit
+		r.hardState(h, true, fx)
+	}
+	r.host.respond(r, m.GetResponses(), fx)
+}
+
+// hardState stores a hard state. It returns it as a record if the term or vote has changed, or if
+// mustRecord is set. A new commit index alone needs no record, because after a restart the leader
+// sends it again.
+//
+// But the commit index is recorded together with the next entries. A replica with such an entry must
+// restart with the configuration that was committed before it. With the previous configuration, a different
+// set of replicas could be a majority, even this replica alone.
+func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
+	if h.Term != r.written.Term || h.Vote != r.written.Vote {
+		r.written = h
+		r.recordTermAndVote(fx)
+		return
+	}
+	if mustRecord {
+		r.written = h
+		fx.Records = append(fx.Records, StateRecord(r.c.Group, h))
+	}
+}
+
+// firstRecords appends the records that must come before all others of this replica or this start.
+func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
+	if parent := r.host.rafts[r.c.Parent]; r.c.Parent != 0 && !mutant.On(mutant.UnrecordedFork) {
+		// Recovery must apply the split before it reads the records of this replica.
+		hard := parent.written
+		hard.Commit = max(hard.Commit, r.c.Applied)
+		origin := Origin{Parent: r.c.Parent, Term: r.c.AppliedTerm, Index: r.c.Applied, Replica: r.c.Hard.Replica}
+		recs = append(recs, StateRecord(r.c.Parent, hard), ForkRecord(r.c.Group, origin))
+	}
+	recs = append(recs, StateRecord(r.c.Group, r.written))
+	if r.c.Diverged {
+		recs = append(recs, ResetRecord(r.c.Group, r.applied, r.appliedTerm))
+	}
+	return recs
+}
+
+// recordTermAndVote returns a new term or vote as a record that always needs an fsync.
+func (r *Raft) recordTermAndVote(fx *Effects) {
+	fx.Records = append(fx.Records, StateRecord(r.c.Group, r.written))
+	fx.Sync = true
+}
+
+// recordStamp makes sure that the log time does not go back if this replica leads later.
+func (r *Raft) recordStamp(e *raftpb.Entry) {
+	if r.c.Locks != nil {
+		r.gate.appended(e)
+	}
+	if recordType(e) == RecordEntry && len(e.Data) >= r.c.StampAt+8 {
+		r.advanceStamp(e.Data)
+		if _, ok := command.SplitOf(e.Data); ok && r.c.Group > 0 {
+			r.splitAt = e.GetIndex()
+		}
+	}
+}
+
+// advanceStamp updates the log time for an entry that is appended. Stamps that differ by less than the
+// tolerance may arrive in any order, from the clocks of two leaders or from concurrent requests:
+// log time does not go back for them. A stamp that is far behind means that a wrong clock was corrected.
+func (r *Raft) advanceStamp(entry []byte) {
+	if s := stampAt(entry, r.c.StampAt); s > r.stamp || r.stamp-s > monoclock.Tolerance {
+		r.stamp = s
+	}
+}
+
+// assignIndex assigns the index to the oldest proposal that Raft has accepted.
+func (r *Raft) assignIndex(e *raftpb.Entry) {
+	if r.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
+		return
+	}
+	p := r.stepped.pop()
+	if invariants.Enabled {
+		invariants.Check(string(p.entry) == string(e.Data),
+			"proposals are appended in the order in which they were made")
+	}
+	for n := r.pending.len(); n > 0 && r.pending.items()[n-1].index >= e.GetIndex(); n-- {
+		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
+		// and commit it.
+		r.failUnknown(r.pending.popNewest())
+	}
+	if ordered, ok := p.w.(OrderedWaiter); ok {
+		ordered.Appended(e.GetIndex(), e.GetTerm())
+	}
+	if early, _ := p.w.(EarlyWaiter); p.early && early != nil && r.applied >= r.splitAt && !r.mayBeLocked() {
+		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), early})
+		p.w = nil
+	}
+	r.pending.push(pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
+}
+
+// applyConfChange applies a configuration change to Raft.
+func (r *Raft) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
+	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
+		// wrong on purpose: single changes without a joint configuration
+		for _, one := range cc.Changes {
+			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
+		}
+		return next
+	}
+	return r.rn.ApplyConfChange(cc)
+}
+
+// sealed reports whether the leader's configuration would survive a crash of all replicas. This is true
+// when an entry that was appended after the configuration was applied here is committed. A majority then
+// has both on disk. Before that, all replicas could restart with the previous configuration, and would need
+// a majority of it, including replicas that have already left the group.
+func (r *Raft) sealed() bool { return r.applied > r.sealAt && r.appliedTerm == r.term }
+
+// tick advances the group's time by one tick.
+func (r *Raft) tick() {
+	r.expireDelayed()
+	r.rn.Tick()
+	r.markDirty()
+	r.c.Campaign = r.c.Campaign && r.lead == 0
+	if r.c.Campaign && r.rn.BasicStatus().RaftState != raft.StateCandidate {
+		_ = r.rn.Campaign() // an error means that it cannot be elected now
+	}
+	r.checkCommitProgress()
+	election := r.host.electionMs()
+	if r.transferring != 0 && r.host.now-r.transferring > election {
+		r.transferring = 0 // Raft has also ended the transfer
+	}
+	if r.failLostAt != 0 && r.host.now > r.failLostAt {
+		r.failLostProposals()
+	}
+	if len(r.queue) > 0 && r.role != raft.StateLeader {
+		switch {
+		case r.ledElsewhere():
+			r.failQueue(ErrNotLeader)
+		case r.blockedSince != 0 && r.host.now-r.blockedSince > election:
+			r.failQueue(ErrTimeout)
+		}
+	}
+	r.recordActive()
+	r.reads.expire(r)
+	r.reads.repeat(r)
+	r.compact()
+}
+
+// compact removes applied entries from memory that no follower is likely to need.
+func (r *Raft) compact() {
+	if r.log.bytes <= r.host.o.KeepBytes || r.installing {
+		return
+	}
+	if r.unapplied.done > 0 {
+		return // Raft learns of applied entries only when a whole message is applied, and may read them until then
+	}
+	upTo := r.applied
+	if !r.host.overKeepLimit || r.log.bytes <= r.host.hardKeepBytes() {
+		for _, pin := range r.pins {
+			upTo = min(upTo, pin)
+		}
+		if r.role == raft.StateLeader {
+			upTo = min(upTo, r.slowest())
+		}
+	}
+	// Always keep the newest entries. Only a large entry is removed as soon as no follower needs
+	// it: one in each group would use the memory of all groups.
+	keep := int64(0)
+	for at := r.log.last(); at > upTo && keep < r.host.o.KeepBytes; at-- {
+		keep += entryBytes(r.log.entries[at-r.log.offset-1])
+	}
+	for ; upTo > r.log.offset && keep < r.host.o.KeepBytes/2; upTo-- {
+		keep += entryBytes(r.log.entries[upTo-r.log.offset-1])
+		if keep > r.host.o.KeepBytes {
+			break
+		}
+	}
+	r.log.compact(upTo)
+}
+
+// close fails all waiting requests.
+func (r *Raft) close(err error) {
+	r.failQueue(err)
+	r.failStepped()
+	r.skipPending(math.MaxUint64)
+	r.waitingBytes = 0
+	r.reads.fail(r, err)
+	r.c.Machine.Lease(0)
+}

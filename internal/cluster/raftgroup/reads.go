@@ -1,0 +1,252 @@
+package raftgroup
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// readQueue holds the waiting reads of a group.
+//
+// A read round asks a majority whether the leader still leads. All reads that have arrived before it share
+// the round. After the confirmation, they may be executed when everything up to the round's commit index is
+// applied. There are two kinds of rounds. The host's rounds are for all groups that are led here
+// (rounds.go), and for followers that could also forward their reads (follower_reads.go). Raft's own
+// ReadIndex rounds are for other followers, and for reads that begin a lease; each has its own context.
+type readQueue struct {
+	unassigned []ReadWaiter // in no round yet
+	since      int64        // arrival of the first of them
+	lease      bool         // one of them needs a lease
+	rounds     []raftRound  // in progress, oldest first
+	next       uint64       // context of the next round
+	waiting    []waitingRead
+
+	asking  bool      // takes part in the host's next round
+	asked   []inRound // in the host's rounds, oldest first
+	answers []roundAnswer
+	spare   []ReadWaiter // empty slice for reuse
+
+	following []followerRead // oldest first
+}
+
+type raftRound struct {
+	context uint64
+	began   int64 // start time on the host's clock, before the first message
+	readers []ReadWaiter
+}
+
+// waitingRead may be executed when index is applied.
+type waitingRead struct {
+	index   uint64
+	expires int64
+	w       ReadWaiter
+	began   int64 // start time of its round; 0: no round
+	// leaderTime is that in the answer to a follower; otherwise 0.
+	leaderTime int64
+}
+
+// maxRounds is the maximum number of rounds of each kind that a group may have in progress.
+const maxRounds = 4
+
+// Read starts a linearizable read (ReadIndex). It calls w.Done when two conditions are met: a majority has
+// confirmed after this call that the leader still leads, and everything committed by then is applied here.
+// With lease, the leader also gets a new lease, which costs more.
+func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
+	r := h.rafts[group]
+	if r == nil {
+		return false
+	}
+	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader {
+		// wrong on purpose: the leader answers without asking
+		w.Done()
+		return true
+	}
+	if len(r.reads.unassigned) == 0 {
+		r.reads.since = h.now
+	}
+	r.reads.unassigned = append(r.reads.unassigned, w)
+	r.reads.lease = r.reads.lease || lease
+	r.markDirty()
+	return true
+}
+
+// ReadAt calls w.Done when index is applied here.
+func (h *Host) ReadAt(group uint32, index uint64, w ReadWaiter) bool {
+	r := h.rafts[group]
+	if r == nil {
+		return false
+	}
+	if r.applied >= index {
+		w.Done()
+		return true
+	}
+	r.reads.waiting = append(r.reads.waiting, waitingRead{index: index, expires: h.now + h.electionMs(), w: w})
+	return true
+}
+
+// startReads starts a round for the waiting reads.
+func (r *Raft) startReads() {
+	q := &r.reads
+	if len(q.unassigned) == 0 || r.lead == 0 || r.commitUnknown() {
+		return
+	}
+	if r.role == raft.StateLeader && !q.lease {
+		r.joinNextRound()
+		return
+	}
+	if len(q.rounds) >= maxRounds {
+		return
+	}
+	q.next++
+	r.host.counters.ReadRounds++
+	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.unassigned})
+	q.unassigned, q.lease = nil, false
+	r.rn.ReadIndex(le.AppendUint64(nil, q.next))
+}
+
+// commitUnknown reports whether this replica leads but does not know the commit index yet. It knows it when an
+// entry of its own term is committed. Raft checks this too, but not if the leader is the only voter.
+func (r *Raft) commitUnknown() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
+
+// raftConfirmed completes a ReadIndex round of Raft, and all earlier ones whose confirmation was lost.
+func (r *Raft) raftConfirmed(s *raft.ReadState) {
+	q := &r.reads
+	if len(s.RequestCtx) != 8 {
+		return
+	}
+	context := le.Uint64(s.RequestCtx)
+	for len(q.rounds) > 0 && q.rounds[0].context < context {
+		q.unassigned = append(q.rounds[0].readers, q.unassigned...)
+		q.rounds = q.rounds[1:]
+	}
+	if len(q.rounds) == 0 || q.rounds[0].context != context {
+		return
+	}
+	done := q.rounds[0]
+	q.rounds = q.rounds[1:]
+	r.host.counters.ReadRoundsOK++
+	// Wait until everything that earlier leaders have acknowledged is applied here.
+	if r.applied >= s.Index && r.role == raft.StateLeader && r.transferTerm != r.term {
+		r.c.Machine.Lease(done.began + r.host.leaseMs())
+	}
+	r.confirmed(s.Index, done.began, done.readers)
+}
+
+// confirmed completes the reads of a round as soon as its index is applied.
+func (r *Raft) confirmed(index uint64, began int64, readers []ReadWaiter) {
+	if r.applied >= index {
+		r.c.Reads.SetFresh(began)
+		for _, w := range readers {
+			w.Done()
+		}
+		return
+	}
+	expires := r.host.now + r.host.electionMs()
+	for _, w := range readers {
+		r.reads.waiting = append(r.reads.waiting, waitingRead{index: index, expires: expires, w: w, began: began})
+	}
+}
+
+// applied completes the reads whose index has been reached.
+func (q *readQueue) applied(r *Raft) {
+	if len(q.waiting) == 0 {
+		return
+	}
+	kept := q.waiting[:0]
+	for _, w := range q.waiting {
+		if w.index > r.applied {
+			kept = append(kept, w)
+			continue
+		}
+		if w.began != 0 {
+			r.c.Reads.SetFresh(w.began)
+		}
+		if w.leaderTime != 0 { // not earlier: an entry before the index may extend the life of a key
+			r.c.Reads.LeaderTime.Store(w.leaderTime)
+		}
+		w.w.Done()
+	}
+	clear(q.waiting[len(kept):])
+	q.waiting = kept
+}
+
+// expire fails reads that have waited for an election timeout.
+func (q *readQueue) expire(r *Raft) {
+	old := r.host.now - r.host.electionMs()
+	reason := ErrNotLeader
+	if r.lead == 0 {
+		reason = ErrTimeout
+	}
+	if len(q.unassigned) > 0 && q.since < old {
+		r.failReads(reason, q.unassigned...)
+		q.unassigned, q.lease = nil, false
+	}
+	if len(q.following) > 0 && q.following[0].since < old {
+		r.failFollowerReads()
+	}
+	for len(q.asked) > 0 && q.asked[0].since < old {
+		r.failReads(reason, q.asked[0].readers...)
+		q.asked = slices.Delete(q.asked, 0, 1)
+	}
+	for len(q.rounds) > 0 && q.rounds[0].began < old {
+		r.failReads(reason, q.rounds[0].readers...)
+		q.rounds = q.rounds[1:]
+	}
+	kept := q.waiting[:0]
+	for _, w := range q.waiting {
+		if r.applying() && w.index <= r.commit { // a long entry is no failure of the group
+			w.expires = r.host.now + r.host.electionMs()
+		}
+		if w.expires < r.host.now {
+			r.failReads(reason, w.w)
+			continue
+		}
+		kept = append(kept, w)
+	}
+	clear(q.waiting[len(kept):])
+	q.waiting = kept
+}
+
+func (r *Raft) failReads(reason error, readers ...ReadWaiter) {
+	for _, w := range readers {
+		r.host.counters.ReadsFailed++
+		w.Failed(r.c.Machine.Refusal(reason))
+	}
+}
+
+// restartRounds moves the reads of rounds that cannot succeed to a new round.
+func (q *readQueue) restartRounds() {
+	for i := range q.rounds {
+		q.requeue(q.rounds[i].readers, q.rounds[i].began)
+	}
+	for i := range q.asked {
+		q.requeue(q.asked[i].readers, q.asked[i].since)
+	}
+	q.rounds = nil
+	q.asked = nil
+	q.answers = nil
+}
+
+// requeue moves the reads of a round to the next one. since is when the oldest of them arrived.
+func (q *readQueue) requeue(readers []ReadWaiter, since int64) {
+	if len(readers) == 0 {
+		return
+	}
+	if len(q.unassigned) == 0 || since < q.since {
+		q.since = since
+	}
+	q.unassigned = append(q.unassigned, readers...)
+}
+
+// fail fails all reads.
+func (q *readQueue) fail(r *Raft, err error) {
+	r.failFollowerReads()
+	q.restartRounds()
+	r.failReads(err, q.unassigned...)
+	for _, w := range q.waiting {
+		r.failReads(err, w.w)
+	}
+	*q = readQueue{next: q.next, asking: q.asking}
+}

@@ -1,0 +1,140 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// maxTerm is higher than the term of any real group. Raft adds to terms without an overflow check.
+const maxTerm = 1 << 62
+
+// isPeer reports whether id can be the id of another replica. A message with this replica's own id would
+// make Raft answer itself. Raft also reserves some ids for its internal threads.
+func (r *Raft) isPeer(id uint64) bool {
+	return id != 0 && id != r.c.Hard.Replica && !raft.IsLocalMsgTarget(id)
+}
+
+// acceptable reports whether a message of another replica may be passed to Raft.
+func (r *Raft) acceptable(m *raftpb.Message) bool {
+	h := r.host
+	switch m.GetType() {
+	case raftpb.MsgVote, raftpb.MsgPreVote:
+		// After a restart, this replica does not know which leader it has supported. That leader's lease
+		// may still be valid, so the replica gives no vote until the lease has expired.
+		return h.now >= h.noVotesUntil || mutant.On(mutant.VoteAfterRestart)
+	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
+		// A follower does not need these answers. With a higher term, they would make it forget its leader,
+		// and that the leader's lease may still be valid.
+		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.isOwnReadContext(m))
+	case raftpb.MsgAppResp:
+		if r.role == raft.StateFollower {
+			return false
+		}
+		// The follower has committed more than this leader has in its log. So this leader has lost entries
+		// that it had acknowledged before its election. Raft would count the follower as having entries
+		// that it does not have.
+		if !m.GetReject() && m.GetTerm() == r.term && r.leads() &&
+			m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
+			h.failLostLog(r, m.GetIndex())
+			return false
+		}
+	case raftpb.MsgHeartbeat:
+		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {
+			h.failLostLog(r, m.GetCommit())
+			return false
+		}
+		// This log was truncated after the leader last checked it. The leader will send the commit index
+		// again.
+		return m.GetCommit() <= r.cut
+	case raftpb.MsgReadIndex:
+		return len(r.conf.Voters) != 1 || !r.commitUnknown()
+	case raftpb.MsgProp:
+		if !r.c.Forward {
+			return false
+		}
+		for _, e := range m.GetEntries() { // reject entries that no replica could apply
+			if len(e.GetData()) < r.c.StampAt+8 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// recordReadContext records the newest read that the leader has asked other replicas to confirm.
+func (r *Raft) recordReadContext(m *raftpb.Message) {
+	if len(m.GetContext()) != 8 {
+		return
+	}
+	if m.GetTerm() != r.askedTerm {
+		r.askedTerm, r.askedUpTo = m.GetTerm(), 0
+	}
+	r.askedUpTo = max(r.askedUpTo, le.Uint64(m.GetContext()))
+}
+
+// isOwnReadContext reports whether an answer confirms only reads that this leader has asked about.
+// Before a restart, the same replica may have asked about more reads, or in another order.
+func (r *Raft) isOwnReadContext(m *raftpb.Message) bool {
+	return len(m.GetContext()) != 8 ||
+		m.GetTerm() == r.askedTerm && le.Uint64(m.GetContext()) <= r.askedUpTo
+}
+
+// overwrites reports whether the message would replace entries of this log with other ones.
+func (r *Raft) overwrites(m *raftpb.Message) bool {
+	for _, e := range m.GetEntries() {
+		if term, err := r.log.Term(e.GetIndex()); err == nil && term != e.GetTerm() {
+			return true
+		}
+	}
+	return false
+}
+
+// step passes a message of another replica to Raft. Raft returns an error for a message from a replica
+// outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host
+// stops, because this replica's state can no longer be trusted.
+func (r *Raft) step(m *raftpb.Message) {
+	defer func() {
+		if p := recover(); p != nil && r.host.failed == nil {
+			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
+				r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
+		}
+	}()
+	_ = r.rn.Step(m)
+}
+
+// ErrImpossible is matched by the error of a replica that received a message which contradicts its own
+// state.
+var ErrImpossible = errors.New("another replica's message contradicts this replica's state")
+
+// ErrAmnesia is matched by the error of a replica that has lost log entries which it had acknowledged.
+var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledged")
+
+// failLostLog stops the host. The leader has proof that this log once reached index, and now it is
+// shorter. Raft relies on acknowledged entries.
+func (h *Host) failLostLog(r *Raft, index uint64) {
+	if h.failed == nil {
+		h.failed = fmt.Errorf(
+			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
+				"Start the node with a new data directory, as a new member", r.c.Group, ErrAmnesia, index, r.log.last())
+	}
+}
+
+// recordSender stores the node of a replica that this configuration does not contain (yet), so that
+// the replica can get an answer.
+func (r *Raft) recordSender(id uint64, node ring.NodeID) {
+	if _, known := r.conf.Node(id); known {
+		return
+	}
+	if len(r.unknownReplicas) < maxUnknownReplicas {
+		r.unknownReplicas[id] = node
+	}
+}
+
+// maxUnknownReplicas limits how many replicas outside its configuration a replica answers.
+const maxUnknownReplicas = 64

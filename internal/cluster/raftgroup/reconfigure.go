@@ -1,0 +1,80 @@
+package raftgroup
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// Change is one step of a configuration change: replicas to add as learners, to promote to voters, to
+// demote to learners, and to remove.
+type Change struct {
+	Add     []Replica // as learners
+	Promote []uint64
+	Demote  []uint64
+	Remove  []uint64
+	// Revision is the revision of the target to which the step leads.
+	Revision uint64
+}
+
+// Reconfigure proposes a change. If it changes several voters, Raft uses a joint configuration and leaves
+// it automatically.
+func (h *Host) Reconfigure(group uint32, c Change) error {
+	r := h.rafts[group]
+	if r == nil || !r.leads() {
+		return ErrNotLeader
+	}
+	cc := &raftpb.ConfChangeV2{}
+	add := func(t raftpb.ConfChangeType, id uint64) {
+		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: proto.Uint64(id)})
+	}
+	var places []replicaNode
+	for _, a := range c.Add {
+		add(raftpb.ConfChangeAddLearnerNode, a.ID)
+		places = append(places, replicaNode{a.ID, a.Node})
+	}
+	for _, id := range c.Promote {
+		add(raftpb.ConfChangeAddNode, id)
+	}
+	for _, id := range c.Demote {
+		add(raftpb.ConfChangeAddLearnerNode, id)
+	}
+	for _, id := range c.Remove {
+		add(raftpb.ConfChangeRemoveNode, id)
+	}
+	cc.Context = changeContext(c.Revision, places)
+	// An invalid change would stop every replica that applies it, so check it here.
+	b, err := proto.Marshal(cc)
+	if err != nil {
+		return err
+	}
+	if _, err := r.conf.Replay(&Entry{Type: RecordConf, Index: r.conf.Index, Payload: b}); err != nil {
+		return err
+	}
+	r.markDirty()
+	return r.rn.ProposeConfChange(cc)
+}
+
+// Transfer transfers the leadership to another voter. The lease ends first.
+func (h *Host) Transfer(group uint32, to uint64) {
+	r := h.rafts[group]
+	if r == nil || !r.leads() || r.transferring != 0 || to == r.c.Hard.Replica {
+		return
+	}
+	r.transferring = h.now
+	if !mutant.On(mutant.LeaseInHandover) { // the other replica starts an election without regard to the lease
+		r.c.Machine.Lease(0)
+		r.transferTerm = r.term
+	}
+	h.counters.Transfers++
+	r.rn.TransferLeader(to)
+	r.markDirty()
+}
+
+// leads reports whether the replica leads and has not heard of a newer leader since its last Work. Raft
+// would forward some requests to the new leader.
+func (r *Raft) leads() bool {
+	return r.role == raft.StateLeader && r.rn.BasicStatus().RaftState == raft.StateLeader
+}

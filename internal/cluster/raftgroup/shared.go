@@ -1,0 +1,168 @@
+package raftgroup
+
+import (
+	"hash/maphash"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Most of the cost of a short write is that of its Raft entry, on every replica. So the leader packs the
+// writes that are queued together into one shared entry (docs/decisions/0092). Each write stays a whole
+// entry inside it, a member. It has its own idempotency key, checks and limits, and is refused alone.
+//
+// All members give their keys the same version, which is the entry's index. Two rules keep that harmless:
+//
+//   - Members use the same key only if they belong to one pipeline. So no client gets a version that
+//     another client's write has, too.
+//   - The keys of all members are locked until the last one is applied. So no reader sees a version
+//     whose value still changes.
+
+const (
+	// maxMembers limits a shared entry, because readers of its keys wait until all of it is applied.
+	maxMembers = 256
+	// maxSlowMembers limits those with command.HasLimits. Each may work up to its limit, and no member is
+	// answered before the last one is applied.
+	maxSlowMembers = 32
+	// memberOverhead is the most that a shared entry needs for a member, beside its bytes.
+	memberOverhead = command.HeaderBytes/2 + 3
+)
+
+// keySeed is for the hashes of keys. A collision only ends a shared entry early.
+var keySeed = maphash.MakeSeed()
+
+// share returns the proposals for the log, in the order of the queue. The queue does not change.
+func (r *Raft) share(queue []proposal) (shared []proposal) {
+	if len(queue) == 1 {
+		return queue
+	}
+	for len(queue) > 0 {
+		n := max(r.countMembers(queue), 1)
+		shared = append(shared, r.pack(queue[:n]))
+		queue = queue[n:]
+	}
+	return shared
+}
+
+// countMembers returns how many proposals at the start of the queue may share an entry.
+func (r *Raft) countMembers(queue []proposal) int {
+	queue = queue[:min(len(queue), maxMembers)]
+	// A pipeline is a stream, or a chain of writes that name their predecessors.
+	pipelineOfKey := map[uint64]any{}
+	pipelineOfWrite := map[sessionWrite]any{}
+	size, slow := 0, 0
+	for n, p := range queue {
+		w, ok := p.w.(StreamWaiter)
+		if !ok || p.early || command.StepsBack(p.entry) || command.Stamp(p.entry) != command.Stamp(queue[0].entry) {
+			return n
+		}
+		sharesEntry, sharesVersion := w.MayShare()
+		size += memberOverhead + len(p.entry)
+		if command.HasLimits(p.entry) {
+			slow++
+		}
+		if !sharesEntry || slow > maxSlowMembers || size > r.host.o.SharedBytes {
+			return n
+		}
+		pipeline := w.Stream()
+		id, numbered := command.EntrySession(p.entry)
+		if id.After != 0 {
+			pipeline = pipelineOfWrite[sessionWrite{id.ID, id.After}]
+		}
+		if pipeline == nil || !sharesVersion {
+			pipeline = w
+		}
+		if numbered {
+			pipelineOfWrite[sessionWrite{id.ID, id.Seq}] = pipeline
+		}
+		usedByOther := func(key []byte) bool {
+			hash := maphash.Bytes(keySeed, key)
+			user := pipelineOfKey[hash]
+			pipelineOfKey[hash] = pipeline
+			return user != nil && user != pipeline && !mutant.On(mutant.SharedVersion)
+		}
+		if r.gate.applier.Uses(p.entry, usedByOther) {
+			return n
+		}
+	}
+	return len(queue)
+}
+
+// pack returns one proposal for all members.
+func (r *Raft) pack(members []proposal) proposal {
+	if len(members) == 1 {
+		return members[0]
+	}
+	w := &sharedWaiter{machine: r.c.Machine, members: make([]sharingWaiter, len(members))}
+	size := 0
+	for _, p := range members {
+		size += memberOverhead + len(p.entry)
+	}
+	entry := command.BeginShared(make([]byte, 0, size), members[0].entry)
+	for i, p := range members {
+		entry = command.AppendBytes(entry, p.entry)
+		w.members[i].Waiter = p.w
+	}
+	return proposal{entry: entry, w: w}
+}
+
+// sharedWaiter passes the outcome of a shared entry to the waiters of its members.
+type sharedWaiter struct {
+	machine Machine
+	members []sharingWaiter
+	present int // the member that is being applied
+}
+
+type sharingWaiter struct {
+	Waiter
+	refusal error // see Refused
+}
+
+// Result implements Waiter.
+func (w *sharedWaiter) Result(i int, r *command.Result) { w.members[w.present].Result(i, r) }
+
+// Done implements Waiter.
+func (w *sharedWaiter) Done() {
+	for _, member := range w.members {
+		if member.refusal != nil {
+			member.Failed(w.machine.Refusal(member.refusal))
+		} else {
+			member.Done()
+		}
+	}
+}
+
+// Failed implements Waiter.
+func (w *sharedWaiter) Failed(err error) {
+	for _, member := range w.members {
+		member.Failed(err)
+	}
+}
+
+// applyMembers is execute for a shared entry. w is the waiter behind sink, or nil.
+func (g *Group) applyMembers(
+	t *store.Table, index, term uint64, entry []byte, sink command.Sink, w *sharedWaiter,
+) (err error) {
+	g.locked, err = g.applier.LockMembers(t, entry)
+	if err != nil {
+		return err
+	}
+	defer g.Unlock(t)
+	g.inShared = true
+	defer func() { g.inShared = false }()
+
+	g.saveWatched(t, entry) // a watch gets one change for each version of a key
+	for member := range command.Members(entry) {
+		err := g.execute(t, index, term, member, sink)
+		if err != nil && !Refused(err) {
+			return err
+		}
+		if w != nil {
+			w.members[w.present].refusal = err
+			w.present++
+		}
+	}
+	g.recordChanges(t, index, entry)
+	return nil
+}

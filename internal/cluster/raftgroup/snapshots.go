@@ -1,0 +1,71 @@
+package raftgroup
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// SnapshotSent reports whether a snapshot was sent successfully.
+func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
+	r := h.rafts[group]
+	if r == nil {
+		return
+	}
+	delete(r.pins, to)
+	status := raft.SnapshotFinish
+	if !ok {
+		status = raft.SnapshotFailure
+	}
+	r.rn.ReportSnapshot(to, status)
+	r.markDirty()
+}
+
+// SnapshotArrived processes the message of a received snapshot, after the file is in place. If the snapshot
+// must be installed, the next Work returns an Install. It returns false if that is not possible now, or if
+// the sender no longer leads.
+func (h *Host) SnapshotArrived(
+	from ring.NodeID,
+	group uint32,
+	to, sender, term uint64,
+	index, snapTerm uint64,
+	conf *Configuration,
+) bool {
+	r := h.rafts[group]
+	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
+		return false
+	}
+	if !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {
+		return false
+	}
+	r.recordSender(sender, from)
+	r.incoming = conf
+	r.step(&raftpb.Message{
+		Type: raftpb.MsgSnap.Enum(), To: &to, From: &sender, Term: &term,
+		Snapshot: &raftpb.Snapshot{
+			Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &snapTerm, ConfState: conf.confState()},
+		},
+	})
+	r.markDirty()
+	return r.rn.BasicStatus().GetCommit() >= index
+}
+
+// Installed reports that the snapshot of an Install is loaded, including its log time.
+func (h *Host) Installed(group uint32, index, term uint64, stamp int64) {
+	r := h.rafts[group]
+	if r == nil || !r.installing {
+		return
+	}
+	r.installing = false
+	r.skipPending(index)
+	r.applied, r.appliedTerm = index, term
+	r.gate.applied(index)
+	r.stamp = stamp
+	r.conf, r.incoming = r.incoming, nil
+	r.log.conf = r.conf.confState()
+	msgs := r.afterInstall
+	r.afterInstall = nil
+	h.deliver(r, msgs)
+	r.reads.applied(r)
+}

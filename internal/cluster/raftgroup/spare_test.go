@@ -1,0 +1,132 @@
+package raftgroup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+const testSpareDelayMs = 5
+
+// leadWithSpare makes replica 3 the spare, which has just got a frame.
+func (b *byHand) leadWithSpare() {
+	b.h.o.SpareDelayMs = testSpareDelayMs
+	b.lead()
+	b.acksOf(2, 3)
+	b.passMs(testSpareDelayMs)
+	b.write("first")
+	b.acksOf(2, 3)
+	b.sent(raftpb.MsgApp)
+}
+
+func (b *byHand) passMs(ms int64) {
+	b.now += ms
+	b.h.Now(b.now)
+	b.work()
+}
+
+func (b *byHand) write(value string) {
+	b.h.Propose(testGroup, putEntry("k", value), nil, false)
+	b.work()
+}
+
+// expectEntries checks how many entries replicas 2 and 3 were sent since the last call.
+func (b *byHand) expectEntries(when string, want ...int) {
+	b.t.Helper()
+	got := make([]int, 2)
+	for _, m := range b.sent(raftpb.MsgApp) {
+		got[m.GetTo()-2] += len(m.GetEntries())
+	}
+	if !slices.Equal(got, want) {
+		b.t.Errorf("%s: replicas 2 and 3 were sent %v entries, want %v", when, got, want)
+	}
+}
+
+func TestSpare_GetsSeveralCommitsInOneFrame(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	for range 3 {
+		b.write("v")
+		b.acksOf(2)
+	}
+	b.expectEntries("at once", 3, 0)
+	if got, want := b.h.WakeAt(), b.now+testSpareDelayMs; got != want {
+		t.Errorf("WakeAt is %d, want %d", got, want)
+	}
+	b.passMs(testSpareDelayMs - 1)
+	b.expectEntries("before the delay has passed", 0, 0)
+	b.passMs(1)
+	b.expectEntries("after the delay", 0, 3)
+	if at := b.h.WakeAt(); at != 0 {
+		t.Errorf("WakeAt is %d, although nothing waits", at)
+	}
+}
+
+func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	b.write("v")
+	b.passMs(testSpareDelayMs)
+	b.expectEntries("after the delay", 1, 1)
+	b.acksOf(3)
+	b.write("w")
+	if !slices.ContainsFunc(b.sent(raftpb.MsgApp), func(m *raftpb.Message) bool {
+		return m.GetTo() == 3 && len(m.GetEntries()) == 1
+	}) {
+		t.Error("the only follower that answers has to wait")
+	}
+}
+
+func TestSpare_FrameHasALimitInBytes(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	for range 4 {
+		b.write(strings.Repeat("v", maxSpareBytes/4))
+	}
+	b.expectEntries("at once", 4, 4)
+}
+
+func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
+	g := newGated(t)
+	g.leadWithSpare()
+	g.propose("fence 1")
+	g.work()
+	g.expectEntries("a message of the coordinator", 1, 1)
+
+	g.passMs(noSpareMs)
+	g.write("v")
+	g.write("w")
+	g.expectEntries("a second later", 2, 1)
+}
+
+func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	for range 2 * maxKeptSpareBytes / (maxSpareBytes / 2) {
+		b.h.Propose(testGroup, putEntry("k", strings.Repeat("v", maxSpareBytes/2)), nil, false)
+	}
+	b.work()
+	if kept := cap(b.h.spare[nodeID(3)].messages); kept > maxKeptSpareBytes {
+		t.Errorf("a buffer of %d bytes is kept", kept)
+	}
+}
+
+// A follower that was paused answers all heartbeats of that time at once.
+func TestLeader_ProbesOnceForManyAnswersToHeartbeats(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	term := b.lead()
+	b.acksOf(2, 3)
+	b.h.Unreachable(nodeID(3))
+	for range 5 {
+		b.write("v")
+		b.acksOf(2)
+	}
+	b.sent(raftpb.MsgApp)
+	for range 50 {
+		b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, term))
+	}
+	b.work()
+	b.expectEntries("after the pause", 0, 5)
+}

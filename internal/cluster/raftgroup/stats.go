@@ -1,0 +1,79 @@
+package raftgroup
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+)
+
+// countRole counts a change of a replica's role. If the role changed several times between two calls, only the
+// result is counted.
+func countRole(c *stats.Raft, was, is raft.StateType) {
+	if was == raft.StateFollower && is != raft.StateFollower {
+		c.Elections++
+	}
+	switch {
+	case was == is:
+	case is == raft.StateLeader:
+		c.ElectionsWon++
+	case was == raft.StateLeader:
+		c.LeadsLost++
+	}
+}
+
+// Stats returns the present values. It visits every group, so do not call it on the hot path.
+func (h *Host) Stats() stats.Raft {
+	s := h.counters
+	for _, r := range h.order {
+		r.addStats(&s)
+	}
+	return s
+}
+
+func (r *Raft) addStats(s *stats.Raft) {
+	b := r.rn.BasicStatus()
+	switch {
+	case r.role == raft.StateLeader:
+		s.Leaders++
+		r.addProgress(s, b.GetCommit())
+	case r.lead == 0:
+		s.Leaderless++
+	case slices.Contains(r.conf.Learners, r.c.Hard.Replica):
+		s.Learners++
+	default:
+		s.Followers++
+	}
+	if r.installing {
+		s.Installing++
+	}
+	s.LogMemoryBytes += r.log.bytes
+	s.QueueBytes += r.queueBytes
+	s.ProposalsPending += len(r.queue) + r.stepped.len() + r.pending.len()
+	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
+	for i := range r.reads.rounds {
+		s.ReadsPending += len(r.reads.rounds[i].readers)
+	}
+	for i := range r.reads.asked {
+		s.ReadsPending += len(r.reads.asked[i].readers)
+	}
+	s.ApplyLag += b.GetCommit() - min(r.applied, b.GetCommit())
+}
+
+// addProgress adds the other replicas of a group that is led here.
+func (r *Raft) addProgress(s *stats.Raft, commit uint64) {
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == r.c.Hard.Replica {
+			return
+		}
+		// RecentActive cannot be used: Raft clears it after each check.
+		if pr.State != tracker.StateReplicate || pr.Match+caughtUpWithin < commit {
+			s.Laggards++
+		}
+		if pr.RecentActive {
+			s.MostLag = max(s.MostLag, commit-min(pr.Match, commit))
+		}
+	})
+}

@@ -1,0 +1,148 @@
+package raftgroup
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// Status describes a group as its replica on this node sees it.
+type Status struct {
+	Group        uint32
+	Replica      uint64
+	Leader       uint64 // 0: unknown
+	LeaderNode   ring.NodeID
+	Leads        bool
+	Term         uint64
+	Commit       uint64
+	Applied      uint64
+	Last         uint64
+	Transferring bool
+	Installing   bool
+	Applying     bool // committed entries are being applied: see Batch
+	Queued       bool // proposals have no index yet, except those that wait for a lock
+	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
+	Conf         *Configuration
+}
+
+// Progress describes another replica as the leader sees it.
+type Progress struct {
+	ID       uint64
+	Match    uint64
+	Active   bool // the leader has heard from it within an election timeout
+	Learner  bool
+	Snapshot bool // it needs a snapshot and waits for it
+	Probing  bool // the leader is finding out which entries it has
+	// CaughtUp is set if the replica receives entries normally and lacks only a few.
+	CaughtUp bool
+}
+
+// Groups calls f with the number of each group that has a replica on this node, in ascending order.
+func (h *Host) Groups(f func(group uint32)) {
+	for _, r := range h.order {
+		f(r.c.Group)
+	}
+}
+
+// Status returns the status of a group, and false if this node has no replica of it.
+func (h *Host) Status(group uint32) (Status, bool) {
+	r := h.rafts[group]
+	if r == nil {
+		return Status{}, false
+	}
+	b := r.rn.BasicStatus()
+	s := Status{
+		Group:        group,
+		Replica:      r.c.Hard.Replica,
+		Leader:       r.lead,
+		Leads:        r.role == raft.StateLeader,
+		Term:         b.GetTerm(),
+		Commit:       b.GetCommit(),
+		Applied:      r.applied,
+		Last:         r.log.last(),
+		Sealed:       r.role == raft.StateLeader && r.sealed(),
+		Transferring: r.transferring != 0,
+		Installing:   r.installing,
+		Conf:         r.conf,
+	}
+	s.Applying = r.applying()
+	s.Queued = len(r.queue)+r.stepped.len() > 0 || len(r.gate.delayed) > 0 && len(r.openBatches()) == 0
+	if s.Leads {
+		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
+	}
+	if r.lead != 0 {
+		s.LeaderNode, _ = r.nodeOf(r.lead)
+	}
+	return s, true
+}
+
+// caughtUpWithin is the number of entries that a replica may lack and still count as caught up.
+const caughtUpWithin = 1024
+
+// Progress calls f for every other replica of the group, if this replica is the leader.
+func (h *Host) Progress(group uint32, f func(Progress)) {
+	r := h.rafts[group]
+	if r == nil || r.role != raft.StateLeader {
+		return
+	}
+	commit := r.rn.BasicStatus().GetCommit()
+	r.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
+		if id == r.c.Hard.Replica {
+			return
+		}
+		active := r.active(id, &pr)
+		f(Progress{
+			ID: id, Match: pr.Match, Active: active, Learner: typ == raft.ProgressTypeLearner,
+			Snapshot: pr.State == tracker.StateSnapshot, Probing: pr.State == tracker.StateProbe,
+			CaughtUp: active && pr.State == tracker.StateReplicate && pr.Match+caughtUpWithin >= commit,
+		})
+	})
+}
+
+// recordActive records which replicas are active. Raft clears this information once per election timeout.
+func (r *Raft) recordActive() {
+	if r.role != raft.StateLeader {
+		r.lastActive = r.lastActive[:0]
+		return
+	}
+	r.lastActive = slices.DeleteFunc(r.lastActive, func(h activeAt) bool { return h.at < r.host.now-r.activeMs(h.id) })
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if !pr.RecentActive || id == r.c.Hard.Replica {
+			return
+		}
+		for i := range r.lastActive {
+			if r.lastActive[i].id == id {
+				r.lastActive[i].at = r.host.now
+				return
+			}
+		}
+		r.lastActive = append(r.lastActive, activeAt{id, r.host.now})
+	})
+}
+
+// active reports whether the leader has heard from a replica within an election timeout.
+func (r *Raft) active(id uint64, pr *tracker.Progress) bool {
+	return pr.RecentActive || slices.ContainsFunc(r.lastActive, func(h activeAt) bool { return h.id == id })
+}
+
+// slowest returns the lowest index that any active replica has reached.
+func (r *Raft) slowest() uint64 {
+	lowest := r.applied
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id != r.c.Hard.Replica && pr.Match > 0 && r.active(id, &pr) {
+			lowest = min(lowest, pr.Match)
+		}
+	})
+	return lowest
+}
+
+func (r *Raft) nodeOf(id uint64) (ring.NodeID, bool) {
+	if node, ok := r.conf.Node(id); ok {
+		return node, true
+	}
+	node, ok := r.unknownReplicas[id]
+	return node, ok
+}

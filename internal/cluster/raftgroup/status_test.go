@@ -1,0 +1,19 @@
+package raftgroup
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Node.broadcastLeaders asks for the status between Receive and Work, when Raft may know of a later term already.
+func TestStatus_NeverSaysThatAReplicaLeadsInATermOfAnother(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.pass(1000)
+	term := b.lead()
+	b.ack()
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 leads by now
+	if s := b.status(); s.Leads && s.Term != term {
+		t.Errorf("led in term %d, and says that it leads in term %d", term, s.Term)
+	}
+}

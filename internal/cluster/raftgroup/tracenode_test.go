@@ -1,0 +1,293 @@
+package raftgroup
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/datadriven"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// traced is a node of a trace.
+type traced struct {
+	*trace
+	id      int
+	cut     bool // it reaches no other node, and no other node reaches it
+	stalled bool // its disk makes nothing durable
+	h       *Host
+	parts   map[uint32]*tracedPart
+	fx      Effects
+	said    []string // lines about this turn
+}
+
+// A tracedPart is a node's replica of a partition: what the committed entries change.
+type tracedPart struct {
+	machine // for its image
+	n       *traced
+	fork    *Group
+	arrived *image // a snapshot that is to be installed
+	seen    seen
+}
+
+// A letter is a message between two nodes. Exactly one of m, round and snapshot is set.
+type letter struct {
+	from, to int
+	group    uint32
+	m        *raftpb.Message
+	round    *Round
+	snapshot *image
+	order    SendSnapshot // for a snapshot
+}
+
+// routine reports whether it is a heartbeat, or the answer to one, that only keeps a leader in office.
+func (l *letter) routine() bool { return l.m != nil && isPlainHeartbeat(l.m) }
+
+func (l *letter) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
+
+func (l *letter) asksForVote() bool {
+	return l.m != nil && (l.m.GetType() == raftpb.MsgVote || l.m.GetType() == raftpb.MsgPreVote)
+}
+
+// host returns the node's host, which is going to work.
+func (n *traced) host() *Host {
+	n.turn = n
+	return n.h
+}
+
+func (n *traced) add(g *Group, t *store.Table, hard HardState, campaign bool) {
+	p := &tracedPart{machine: machine{group: g, table: t}, n: n}
+	n.parts[g.ID()] = p
+	s := g.State()
+	err := n.host().Add(RaftConfig{
+		Group: g.ID(), Hard: hard, Conf: g.Configuration(), Machine: p, Applied: s.Index, AppliedTerm: s.Term, Stamp: s.Stamp, StampAt: 8, Campaign: campaign,
+	})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// work does what package node does, turn by turn, until there is nothing left to do.
+func (n *traced) work() {
+	for again := true; again; {
+		if err := n.host().Work(&n.fx); err != nil {
+			n.t.Fatalf("node %d: %v", n.id, err)
+		}
+		results := n.said // of entries that are committed, which is told first
+		n.said = nil
+		n.tellRecords()
+		n.tellChanges()
+		n.said = append(n.said, results...)
+		n.tell()
+		n.post()
+		again = n.h.durable < n.h.batch && !n.stalled
+		installs := slices.Clone(n.fx.Installs)
+		for _, group := range n.fx.Changed {
+			n.host().Redirect(group)
+		}
+		n.fx.Reset()
+		if !n.stalled {
+			n.host().Persisted(n.h.batch)
+		}
+		for _, in := range installs {
+			n.install(in)
+		}
+		n.begin()
+	}
+	n.tell()
+}
+
+// post puts the messages of a turn on their way.
+func (n *traced) post() {
+	var sent []letter
+	for _, node := range slices.SortedFunc(maps.Keys(n.fx.Out), func(a, b ring.NodeID) int { return nodeIndex(a) - nodeIndex(b) }) {
+		err := DecodeMessages(slices.Clone(n.fx.Out[node]), func(m *Message) {
+			sent = append(sent, letter{from: n.id, to: nodeIndex(node), group: m.Group, m: m.Raft, round: m.Round})
+		})
+		if err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	for _, s := range n.fx.Snapshots {
+		img := n.parts[s.Group].image()
+		sent = append(sent, letter{from: n.id, to: nodeIndex(s.Node), group: s.Group, snapshot: &img, order: s})
+	}
+	for i := range sent {
+		if n.unreachable(&sent[i]) {
+			n.lost(&sent[i])
+			continue
+		}
+		n.mail = append(n.mail, sent[i])
+	}
+}
+
+func (n *traced) receive(l *letter) {
+	if l.snapshot != nil {
+		img, s := l.snapshot, l.order
+		if n.host().SnapshotArrived(nodeID(l.from), l.group, s.To, s.From, s.Term, img.state.Index, img.state.Term, img.conf) {
+			n.parts[l.group].arrived = img
+		}
+		sender := n.nodes[l.from-1]
+		sender.host().SnapshotSent(l.group, s.To, true)
+		sender.work()
+		return
+	}
+	if l.m != nil && n.parts[l.group] == nil && !l.asksForVote() && l.group == testGroup {
+		n.add(NewGroup(types.Table(), l.group, State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
+		n.say("begins a replica without data")
+		n.tell()
+	}
+	n.host().Receive(nodeID(l.from), &Message{Group: l.group, Raft: l.m, Round: l.round})
+}
+
+func (n *traced) install(in Install) {
+	p := n.parts[in.Group]
+	img := p.arrived
+	g, err := RestoreGroup(types.Table(), in.Group, img.state, img.replicated)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	p.group, p.arrived = g, nil
+	p.table.Clear()
+	for i := range img.entries {
+		if err := p.table.Load(&img.entries[i]); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	n.host().Installed(in.Group, in.Index, in.Term, img.state.Stamp)
+	n.say("has the state at index %d: %s", in.Index, p.contents())
+}
+
+// begin starts the replicas of partitions that a split has made.
+func (n *traced) begin() {
+	for _, p := range n.parts {
+		if p.fork == nil {
+			continue
+		}
+		f, t, moved := p.fork, table(n.t), p.group.Moved()
+		p.fork = nil
+		img := p.image()
+		for i := range img.entries {
+			if !moved(img.entries[i].Key) {
+				continue
+			}
+			if err := t.Load(&img.entries[i]); err != nil {
+				n.t.Fatal(err)
+			}
+			h := p.table.Hash(img.entries[i].Key)
+			s := p.table.Stripe(h)
+			s.Lock()
+			s.Delete(h, img.entries[i].Key)
+			s.Unlock()
+		}
+		leads := n.h.rafts[p.group.ID()].role == raft.StateLeader
+		s := f.State()
+		n.add(f, t, HardState{Replica: uint64(n.id), Term: s.Term, Commit: s.Index}, leads)
+		n.say("splits: partition %d keeps %s, partition %d has %s", p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
+		return
+	}
+}
+
+func (n *traced) campaign() {
+	r := n.h.rafts[testGroup]
+	if err := r.rn.Campaign(); err != nil {
+		n.t.Fatal(err)
+	}
+	r.markDirty()
+	n.work()
+}
+
+func (n *traced) read(lease bool) {
+	if c := (client{n, "the read"}); !n.host().Read(testGroup, c, lease) {
+		c.Failed(ErrNotLeader)
+	}
+	n.work()
+}
+
+func (n *traced) compact() {
+	r := n.h.rafts[testGroup]
+	r.log.compact(r.applied)
+}
+
+// reconfigure changes the members: add=4 promote=4 remove=1.
+func (n *traced) reconfigure(args []datadriven.CmdArg) {
+	var c Change
+	for _, a := range args {
+		for _, v := range a.Vals {
+			id := uint64(n.number(v))
+			switch a.Key {
+			case "add":
+				c.Add = append(c.Add, Replica{id, nodeID(int(id)), Learner})
+			case "promote":
+				c.Promote = append(c.Promote, id)
+			case "remove":
+				c.Remove = append(c.Remove, id)
+			default:
+				n.t.Fatalf("reconfigure cannot %s", a.Key)
+			}
+		}
+	}
+	if err := n.host().Reconfigure(testGroup, c); err != nil {
+		n.say("refuses the change: %v", err)
+	}
+	n.work()
+}
+
+func (p *tracedPart) Apply(index, term uint64, e []byte, sink command.Sink) error {
+	err := p.group.Apply(p.table, index, term, e, sink)
+	if f := p.group.Fork(); f != nil {
+		p.fork = f
+	}
+	return err
+}
+
+func (p *tracedPart) Advance(index, term uint64, conf *Configuration) {
+	p.group.Advance(index, term, conf)
+	if conf != nil {
+		p.n.say("applies the configuration: %s", members(conf))
+	}
+}
+
+func (p *tracedPart) Lease(until int64) {
+	switch {
+	case until > p.lease:
+		p.n.say("has a lease for %d ms", until-p.n.now)
+	case until == 0 && p.lease > p.n.now:
+		p.n.say("gives up its lease")
+	}
+	p.machine.Lease(until)
+}
+
+func (p *tracedPart) contents() string {
+	all := []string{}
+	for k, v := range contents(p.table) {
+		all = append(all, k+"="+v)
+	}
+	if len(all) == 0 {
+		return "nothing"
+	}
+	slices.Sort(all)
+	return strings.Join(all, " ")
+}
+
+// client waits for the answer to a request.
+type client struct {
+	n    *traced
+	what string
+}
+
+func (c client) Result(int, *command.Result) {}
+func (c client) Done()                       { c.n.say("answers the client: OK, %s", c.what) }
+func (c client) Failed(err error) {
+	what := map[error]string{
+		ErrNotLeader: "was not and will not be executed", ErrUnknown: "may or may not be executed", ErrTimeout: "was not executed: there is no leader",
+		ErrMoved: "was not executed: the key belongs to the new partition",
+	}[err]
+	c.n.say("answers the client: ERROR, %s %s", c.what, what)
+}

@@ -1,0 +1,286 @@
+package raftgroup
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// seen is what the output has told of a replica.
+type seen struct {
+	role       raft.StateType
+	term, lead uint64
+	last       uint64
+	committed  uint64
+}
+
+// say adds a line about the node to the next ones that tell writes.
+func (n *traced) say(format string, args ...any) {
+	n.said = append(n.said, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
+}
+
+func (n *traced) tell() {
+	for _, line := range n.said {
+		n.out.WriteString(line)
+	}
+	n.said = n.said[:0]
+}
+
+// tellRecords tells of entries that replace others.
+func (n *traced) tellRecords() {
+	first := map[uint32]uint64{}
+	for i := range n.fx.Records {
+		rec := &n.fx.Records[i]
+		p := n.parts[rec.Group]
+		if !IsEntry(rec.Type) {
+			continue
+		}
+		if rec.Index <= p.seen.last && first[rec.Group] == 0 {
+			first[rec.Group] = rec.Index
+			n.say("removes %s from its log", span(rec.Index, p.seen.last))
+		}
+		p.seen.last = rec.Index
+	}
+}
+
+func span(first, last uint64) string {
+	if first == last {
+		return fmt.Sprint(first)
+	}
+	return fmt.Sprintf("%d-%d", first, last)
+}
+
+// tellChanges tells of new roles and of entries that a leader has committed.
+func (n *traced) tellChanges() {
+	for _, r := range n.h.order {
+		p := n.parts[r.c.Group]
+		b := r.rn.BasicStatus()
+		now := seen{r.role, b.GetTerm(), r.lead, r.log.last(), b.GetCommit()}
+		was := p.seen
+		p.seen = now
+		in := partition(r.c.Group)
+		switch {
+		case now.role != was.role && now.role == raft.StatePreCandidate:
+			n.say("is a pre-candidate%s: it asks whether it could win", in)
+		case now.role == raft.StateCandidate && (now.role != was.role || now.term != was.term):
+			n.say("is a candidate in term %d%s, and votes for itself", now.term, in)
+		case now.role == raft.StateLeader && now.role != was.role:
+			n.say("is the LEADER in term %d%s", now.term, in)
+		case now.role == raft.StateFollower && was.role == raft.StateLeader && now.lead == 0 && now.term == was.term:
+			n.say("steps down%s: it does not hear from a majority", in)
+		case now.role == raft.StateFollower && was.role == raft.StateLeader && now.lead == 0:
+			n.say("steps down%s: term %d has begun", in, now.term)
+		case now.role == raft.StateFollower && now.lead != was.lead && now.lead != 0:
+			n.say("follows %d in term %d%s", now.lead, now.term, in)
+		}
+		if now.role == raft.StateLeader && now.committed > was.committed {
+			n.say("commits %s%s", span(was.committed+1, now.committed), in)
+		}
+	}
+}
+
+func partition(group uint32) string {
+	if group == testGroup {
+		return ""
+	}
+	return fmt.Sprintf(" of partition %d", group)
+}
+
+// text describes a message.
+func (tr *trace) text(l *letter) string {
+	switch {
+	case l.round != nil && l.round.Answer:
+		return "read round: yes"
+	case l.round != nil:
+		return fmt.Sprintf("read round: does %d still lead?", l.from)
+	case l.snapshot != nil:
+		return fmt.Sprintf("snapshot of the state at index %d", l.snapshot.state.Index)
+	}
+	text := tr.raftText(l.m)
+	if l.group != testGroup {
+		text = fmt.Sprintf("partition %d: %s", l.group, text)
+	}
+	return text
+}
+
+func (tr *trace) raftText(m *raftpb.Message) string {
+	yes := "yes"
+	if m.GetReject() {
+		yes = "no"
+	}
+	switch m.GetType() {
+	case raftpb.MsgPreVote:
+		return fmt.Sprintf("pre-vote request for term %d, last entry %s", m.GetTerm(), position(m.GetIndex(), m.GetLogTerm()))
+	case raftpb.MsgPreVoteResp:
+		return "pre-vote: " + yes
+	case raftpb.MsgVote:
+		return fmt.Sprintf("vote request for term %d, last entry %s", m.GetTerm(), position(m.GetIndex(), m.GetLogTerm()))
+	case raftpb.MsgVoteResp:
+		return "vote: " + yes
+	case raftpb.MsgTimeoutNow:
+		return "start an election now"
+	case raftpb.MsgApp:
+		if len(m.GetEntries()) == 0 {
+			return fmt.Sprintf("no new entries after %s, committed up to %d", position(m.GetIndex(), m.GetLogTerm()), m.GetCommit())
+		}
+		return fmt.Sprintf("append %s after %s, committed up to %d", tr.entries(m.GetEntries()), position(m.GetIndex(), m.GetLogTerm()), m.GetCommit())
+	case raftpb.MsgAppResp:
+		switch {
+		case m.GetReject():
+			return fmt.Sprintf("refused: its log differs at %d; it may be equal up to %s", m.GetIndex(), position(m.GetRejectHint(), m.GetLogTerm()))
+		case m.GetIndex() == 0: // the answer to a leader of the past
+			return fmt.Sprintf("term %d has begun", m.GetTerm())
+		}
+		return fmt.Sprintf("has the log up to %d", m.GetIndex())
+	case raftpb.MsgHeartbeat:
+		if m.Context != nil {
+			return "heartbeat for a lease"
+		}
+		return fmt.Sprintf("heartbeat of term %d", m.GetTerm())
+	case raftpb.MsgHeartbeatResp:
+		return "heartbeat answered"
+	}
+	return m.GetType().String()
+}
+
+func position(index, term uint64) string {
+	if index == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%d (t%d)", index, term)
+}
+
+func (tr *trace) entries(all []*raftpb.Entry) string {
+	texts := make([]string, len(all))
+	for i, e := range all {
+		texts[i] = fmt.Sprintf("%d (%s)", e.GetIndex(), tr.entry(e))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// entry describes an entry: its term and its content.
+func (tr *trace) entry(e *raftpb.Entry) string {
+	text := "-"
+	switch recordType(e) {
+	case RecordConf:
+		var cc raftpb.ConfChangeV2
+		if err := proto.Unmarshal(e.Data, &cc); err != nil {
+			tr.t.Fatal(err)
+		}
+		text = changeText(&cc)
+	case RecordEntry:
+		text = tr.names[string(e.Data[16:])]
+	}
+	return fmt.Sprintf("t%d %s", e.GetTerm(), text)
+}
+
+func changeText(cc *raftpb.ConfChangeV2) string {
+	if len(cc.Changes) == 0 {
+		return "leave joint"
+	}
+	var all []string
+	for _, one := range cc.Changes {
+		kind := map[raftpb.ConfChangeType]string{
+			raftpb.ConfChangeAddNode: "voter", raftpb.ConfChangeAddLearnerNode: "learner", raftpb.ConfChangeRemoveNode: "remove",
+		}[one.GetType()]
+		all = append(all, fmt.Sprintf("%s %d", kind, one.GetNodeId()))
+	}
+	return strings.Join(all, ", ")
+}
+
+func members(c *Configuration) string {
+	text := fmt.Sprintf("voters %v", c.Voters)
+	if c.Joint() {
+		text = fmt.Sprintf("JOINT, voters %v and %v", c.Outgoing, c.Voters)
+	}
+	if len(c.Learners) > 0 {
+		text += fmt.Sprintf(", learners %v", c.Learners)
+	}
+	return text
+}
+
+// status draws the logs of all replicas, one column for each index.
+func (tr *trace) status() {
+	var groups []uint32
+	for _, n := range tr.nodes {
+		n.h.Groups(func(g uint32) { groups = append(groups, g) })
+	}
+	slices.Sort(groups)
+	for _, g := range slices.Compact(groups) {
+		tr.drawLogs(g)
+	}
+}
+
+func (tr *trace) drawLogs(group uint32) {
+	rows := [][]string{{"", "", "index"}}
+	first, last := uint64(math.MaxUint64), uint64(0)
+	for _, n := range tr.nodes {
+		if r := n.h.rafts[group]; r != nil {
+			first, last = min(first, r.log.offset+1), max(last, r.log.last())
+		}
+	}
+	for i := first; i <= last; i++ {
+		rows[0] = append(rows[0], fmt.Sprint(i))
+	}
+	for _, n := range tr.nodes {
+		r := n.h.rafts[group]
+		if r == nil {
+			continue
+		}
+		row := []string{fmt.Sprint(n.id), role(r), fmt.Sprintf("term %d", r.rn.BasicStatus().GetTerm())}
+		commit := r.rn.BasicStatus().GetCommit()
+		for i := first; i <= r.log.last(); i++ {
+			cell := ".."
+			if i > r.log.offset {
+				cell = tr.entry(r.log.entries[i-r.log.offset-1])
+			}
+			if i > commit {
+				cell = "(" + cell + ")"
+			}
+			row = append(row, cell)
+		}
+		rows = append(rows, row)
+	}
+	if group != testGroup {
+		fmt.Fprintf(&tr.out, "partition %d\n", group)
+	}
+	tr.table(rows)
+}
+
+func role(r *Raft) string {
+	switch {
+	case r.role == raft.StateLeader:
+		return "leader"
+	case r.role == raft.StateCandidate:
+		return "candidate"
+	case r.role == raft.StatePreCandidate:
+		return "pre-candidate"
+	case slices.Contains(r.conf.Learners, r.c.Hard.Replica):
+		return "learner"
+	case !r.conf.Has(r.c.Hard.Replica):
+		return "no member"
+	}
+	return "follower"
+}
+
+// table writes rows with aligned columns.
+func (tr *trace) table(rows [][]string) {
+	width := make([]int, len(rows[0]))
+	for _, row := range rows {
+		for i, cell := range row {
+			width[i] = max(width[i], len(cell))
+		}
+	}
+	for _, row := range rows {
+		var b strings.Builder
+		for i, cell := range row {
+			fmt.Fprintf(&b, "%-*s  ", width[i], cell)
+		}
+		tr.out.WriteString(strings.TrimRight(b.String(), " ") + "\n")
+	}
+}
