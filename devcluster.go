@@ -196,7 +196,7 @@ func (c *DevCluster) settled(ctx context.Context) error {
 		if health := status.Judge(st); health.Verdict == status.Unavailable {
 			return errors.New(health.Line())
 		}
-		if err := status.Settled(st); err != nil && !slices.Contains(nodes, nil) {
+		if err := status.Converged(st); err != nil && !slices.Contains(nodes, nil) {
 			return err
 		}
 	}

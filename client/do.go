@@ -135,7 +135,7 @@ func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Status != wire.OK {
 		return false
 	}
-	if cl.req.Op == wire.OpWriteBatch || cl.try.Doubt {
+	if cl.req.Op == wire.OpWriteBatch || cl.try.MayHaveExecuted {
 		cl.try.Status = cl.innerStatus()
 		if cl.try.Status != wire.OK {
 			cl.text = "" // of an earlier attempt

@@ -40,7 +40,7 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 // ForwardAgain is Forward for a write with a session that an earlier attempt may have executed.
 func (c *Client) ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	cl := c.rawCall(partition, req)
-	cl.try.Doubt = true
+	cl.try.MayHaveExecuted = true
 	cl.markRetry()
 	return c.forward(ctx, cl, req, reply)
 }

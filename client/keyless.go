@@ -23,7 +23,7 @@ func (cl *call) keyless() bool {
 // script that makes its first key from TIME could otherwise run again, in another partition.
 func (cl *call) markRetry() {
 	hasKey := cl.tag != nil || cl.raw && cl.partition != AnyPartition
-	if cl.try.Doubt && cl.req.Op == wire.OpCommand && cl.req.Writes() && !hasKey {
+	if cl.try.MayHaveExecuted && cl.req.Op == wire.OpCommand && cl.req.Writes() && !hasKey {
 		cl.req.OpFlags |= wire.CommandRetry
 	}
 }

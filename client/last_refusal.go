@@ -51,7 +51,7 @@ func (r *lastRefusal) note(cl *call) {
 // beginAttempt reports whether there is time for another attempt.
 func (r *lastRefusal) beginAttempt(cl *call) bool {
 	r.sentAt = time.Now()
-	if r.status == wire.OK || cl.try.Doubt || !cl.request().Writes {
+	if r.status == wire.OK || cl.try.MayHaveExecuted || !cl.request().Writes {
 		return true
 	}
 	return r.deadline.Sub(r.sentAt) >= retry.TimeForAnswer(r.timeout, r.took)

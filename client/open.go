@@ -29,7 +29,7 @@ type Client struct {
 	preferred atomic.Int32           // index of the seed that gets all calls while there are no routes
 	routes    atomic.Pointer[routes] // nil: a single server, or not known yet
 	tokens    atomic.Pointer[tokens] // nil without routes
-	crossing  retry.CrossingScripts
+	crossing  retry.CrossPartitionScripts
 	all       atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
 
 	mu          sync.Mutex

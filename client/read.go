@@ -183,7 +183,7 @@ func (r *reader) claim(frame []byte) (*call, error) {
 	cl.state = callCompleting
 	s := cl.session
 	if s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
-		s.Settle(cl.req.Sequence)
+		s.Release(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
 			cn.signalRoom()

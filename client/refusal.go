@@ -12,7 +12,7 @@ func (cl *call) innerStatus() wire.Status {
 	switch {
 	case cl.req.Op == wire.OpWriteBatch:
 		return cl.batchStatus()
-	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.Doubt:
+	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.MayHaveExecuted:
 		return wire.OK
 	case isTransientError(cl.dst):
 		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
@@ -34,7 +34,7 @@ func isTransientError(reply []byte) bool {
 // transient error, but an earlier attempt may have executed it.
 func (cl *call) batchStatus() wire.Status {
 	var items wire.ItemResults
-	if cl.session == nil && !cl.try.Doubt || items.Decode(cl.dst) != nil {
+	if cl.session == nil && !cl.try.MayHaveExecuted || items.Decode(cl.dst) != nil {
 		return wire.OK
 	}
 	var item wire.ItemResult
@@ -51,7 +51,7 @@ func (cl *call) batchStatus() wire.Status {
 		case wire.Busy:
 			busy++
 		}
-		if cl.try.Doubt && (item.Status.Retry() == wire.RetrySafe || item.Status == wire.PermissionDenied) {
+		if cl.try.MayHaveExecuted && (item.Status.Retry() == wire.RetrySafe || item.Status == wire.PermissionDenied) {
 			return wire.UnknownOutcome
 		}
 	}

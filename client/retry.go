@@ -89,7 +89,7 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
 	}
-	if cl.lacksRoom() && !cl.try.Doubt && cl.session != nil {
+	if cl.lacksRoom() && !cl.try.MayHaveExecuted && cl.session != nil {
 		cl.clearSession() // its sequence number would block the acknowledgement of later replies, which frees room
 	}
 	if decision.Renew != retry.Keep {
@@ -106,7 +106,7 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 	cl.noSession = noSession
 	cn := old.conn
 	cn.dropSession(old)
-	if cn.clock.Doubted(&old.Session, retry.DefaultAges(), time.Now()) {
+	if cn.clock.NeedsResync(&old.Session, retry.DefaultAges(), time.Now()) {
 		cn.fail(errClock)
 	}
 }

@@ -83,7 +83,7 @@ type abandonedWrite struct {
 func (d *abandonedWrite) release() {
 	if d.references.Add(-1) == 0 {
 		d.session.conn.mu.Lock()
-		d.session.Settle(d.sequence)
+		d.session.Release(d.sequence)
 		d.session.conn.mu.Unlock()
 	}
 }

@@ -223,7 +223,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing
 		answers = -100
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
-		if answers != -100+1+retry.MaxDoubts {
+		if answers != -100+1+retry.MaxUnknownOutcomes {
 			t.Errorf("%d answers", answers+100)
 		}
 	})

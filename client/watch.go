@@ -71,7 +71,7 @@ type Watcher struct {
 
 type watchedPartition struct {
 	number   int
-	at       wire.Place         // after the last change that Changes has returned
+	at       wire.WatchPosition // after the last change that Changes has returned
 	timeline changelog.Timeline // of the last reply; 0: not known
 }
 
@@ -154,7 +154,7 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
 		return err
 	}
-	p.at = wire.Place{Index: reply.Version + 1}
+	p.at = wire.WatchPosition{Index: reply.Version + 1}
 	if w.request(ctx, *p, 0, 0, &reply) == nil { // Changes meets an error that lasts
 		p.timeline = changelog.Timeline(reply.Version)
 	}
@@ -198,7 +198,7 @@ func (w *Watcher) request(
 // watchPage is a reply with changes.
 type watchPage struct {
 	part     int // index in Watcher.parts
-	next     wire.Place
+	next     wire.WatchPosition
 	timeline changelog.Timeline
 	changes  []byte
 	err      error
@@ -274,14 +274,14 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 		if page.err != nil {
 			break
 		}
-		at := wire.Place{Index: c.At.Index, Seen: c.At.Seen + 1}
+		at := wire.WatchPosition{Index: c.At.Index, Seen: c.At.Seen + 1}
 		if c.Type == wire.ChangeSplit {
 			w.addPartition(int(c.Previous), c.At.Index)
 			w.advance(page, at)
 			continue
 		}
 		if !w.prefix && c.Type != wire.ChangeExpire {
-			at = wire.Place{Index: c.At.Index + 1} // an entry of the log changes a key once
+			at = wire.WatchPosition{Index: c.At.Index + 1} // an entry of the log changes a key once
 		}
 		w.advance(page, at)
 		if !yield(w.changeOf(&c), nil) {
@@ -331,7 +331,7 @@ func (w *Watcher) addPartition(number int, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.follows(number) {
-		w.parts = append(w.parts, watchedPartition{number: number, at: wire.Place{Index: index + 1}})
+		w.parts = append(w.parts, watchedPartition{number: number, at: wire.WatchPosition{Index: index + 1}})
 	}
 }
 
@@ -339,7 +339,7 @@ func (w *Watcher) follows(partition int) bool {
 	return slices.ContainsFunc(w.parts, func(p watchedPartition) bool { return p.number == partition })
 }
 
-func (w *Watcher) advance(page *watchPage, at wire.Place) {
+func (w *Watcher) advance(page *watchPage, at wire.WatchPosition) {
 	w.mu.Lock()
 	w.parts[page.part].at = at
 	w.parts[page.part].timeline = page.timeline
@@ -410,7 +410,7 @@ func (p *watchedPartition) parse(text string) error {
 	}
 	index, badIndex := strconv.ParseUint(version, 10, 63)
 	seen, badSeen := strconv.ParseUint(changes, 10, 32)
-	p.at = wire.Place{Index: index + 1, Seen: uint32(seen)}
+	p.at = wire.WatchPosition{Index: index + 1, Seen: uint32(seen)}
 	return errors.Join(badTimeline, badIndex, badSeen)
 }
 

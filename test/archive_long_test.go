@@ -27,7 +27,7 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	err := clustertest.Poll(within(t), func() error {
 		waited := time.Since(since) - traffic.ClockError
 		s, err := c.Status(t.Context())
-		if a := s.Archive; err == nil && (a == nil || !a.Whole || a.LagMs > waited.Milliseconds()) {
+		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
 			err = fmt.Errorf("the archive: %+v", a)
 		}
 		return err

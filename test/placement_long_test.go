@@ -107,9 +107,9 @@ func TestLeaders_AutoGatherWhileWritesCross(t *testing.T) {
 	awaitStatus(t, c, ledBy(1))
 	awaitStatus(t, c, func(s *wire.ClusterStatus) error {
 		got := s.Transactions
-		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.Crossings) != 1 ||
-			!strings.HasPrefix(got.Crossings[0].Request, "script ") ||
-			!slices.Equal(got.Crossings[0].Tagged, []string{"{*}:*"}) {
+		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.CrossPartition) != 1 ||
+			!strings.HasPrefix(got.CrossPartition[0].Request, "script ") ||
+			!slices.Equal(got.CrossPartition[0].Tagged, []string{"{*}:*"}) {
 			return fmt.Errorf("the status has %+v", got)
 		}
 		return nil

@@ -33,7 +33,7 @@ func (n *archivedNode) OpenBase(
 	ctx context.Context, partition int, atLeast uint64,
 ) (archive.Base, snapshot.File, error) {
 	b, err := n.Node.OpenBase(ctx, partition, atLeast)
-	base := archive.Base{Base: b.Base, Needs: b.Needs, Raft: b.Info.Raft, Bytes: b.Info.Bytes, Entries: b.Info.Entries}
+	base := archive.Base{BaseSnapshot: b.BaseSnapshot, Needs: b.Needs, Raft: b.Info.Raft, Bytes: b.Info.Bytes, Entries: b.Info.Entries}
 	return base, b.File, err
 }
 

@@ -61,9 +61,9 @@ func (d *Denial) Explain() string {
 // AnyDatabase lets Permit skip the database of a command without keys.
 const AnyDatabase = -1
 
-// Permit returns a *Denial if the user may not run a command. args have passed Resolve, and have stored
+// Authorize returns a *Denial if the user may not run a command. args have passed Resolve, and have stored
 // keys. db is the selected database. Permit allocates only for a Denial, or to find the keys.
-func (u *User) Permit(spec *command.Spec, args [][]byte, db int) error {
+func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
 	if u != nil && u.permitsOneKey(spec, args) {
 		return nil
 	}

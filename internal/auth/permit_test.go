@@ -29,7 +29,7 @@ func resolve(t testing.TB, line string) (spec *command.Spec, args [][]byte) {
 func verdict(t testing.TB, u *User, line string) string {
 	t.Helper()
 	spec, args := resolve(t, line)
-	if d, ok := errors.AsType[*Denial](u.Permit(spec, args, 0)); ok {
+	if d, ok := errors.AsType[*Denial](u.Authorize(spec, args, 0)); ok {
 		return d.Reason.String() + " " + d.Object
 	}
 	return "ok"
@@ -88,7 +88,7 @@ func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 					key[changed] = 'X'
 				}
 				args, want := [][]byte{nil, key}, strings.HasPrefix(string(key), prefix)
-				if u.permitsOneKey(spec, args) != want || u.PermitsAtOnce(spec, args) != (want && length > 0) {
+				if u.permitsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
 					t.Fatalf("%q and %q", prefix, key)
 				}
 			}
@@ -123,7 +123,7 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 		}
 		for _, key := range [][]byte{[]byte("a1"), []byte("b1"), []byte("1"), database.AppendKey(nil, 3, []byte("c"))} {
 			eachCommand(key, func(spec *command.Spec, args [][]byte) {
-				quick := user.PermitsAtOnce(spec, args) || user.permitsOneKey(spec, args)
+				quick := user.AllowsOnFastPath(spec, args) || user.permitsOneKey(spec, args)
 				if quick && user.permitBySelectors(spec, args, 0) != nil {
 					t.Fatalf("%q: %q", rules, args)
 				}
@@ -146,7 +146,7 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 			t.Errorf("level %d: writes %v, administers %v", level, u.MayWrite(), u.MayAdmin())
 		}
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
-			err := u.Permit(spec, args, 0)
+			err := u.Authorize(spec, args, 0)
 			needs := cmp.Or(least[spec.Access], 3)
 			// They count as writes, because they would flood the audit log.
 			if spec.Name == "replay" || spec.Name == "stage" || spec.Name == "install" {
@@ -225,7 +225,7 @@ func TestPermit_DoesNotAllocate(t *testing.T) {
 	for _, line := range []string{"GET a1", "MSET b1 1 b2 2", "PUBLISH c m"} {
 		spec, args := resolve(t, line)
 		if n := testing.AllocsPerRun(10, func() {
-			if u.Permit(spec, args, 0) != nil || !u.MayOnKey(Get, args[1], 0) && line[0] != 'P' {
+			if u.Authorize(spec, args, 0) != nil || !u.MayOnKey(Get, args[1], 0) && line[0] != 'P' {
 				t.Fail()
 			}
 		}); n != 0 {
@@ -243,7 +243,7 @@ func BenchmarkPermit(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if u.Permit(spec, args, 0) != nil {
+				if u.Authorize(spec, args, 0) != nil {
 					b.Fail()
 				}
 			}

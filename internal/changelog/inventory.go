@@ -7,9 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Base is a snapshot of a partition, from which its records lead to any later state. The cursor's index
+// BaseSnapshot is a snapshot of a partition, from which its records lead to any later state. The cursor's index
 // is 0 for the empty partition at the beginning, which has no file.
-type Base struct {
+type BaseSnapshot struct {
 	Cursor
 	Time     int64  // the log time of its last entry, unix ms
 	Created  int64  // when it was written, unix ms
@@ -17,8 +17,8 @@ type Base struct {
 	Holder   uint32 // names the node that has the file
 }
 
-// NoBase is Span.Since of a span without a base.
-const NoBase = -1
+// NoBaseSnapshot is Span.Since of a span without a base.
+const NoBaseSnapshot = -1
 
 // Span is a part of a partition's history without a gap: the indexes above After, up to Last.
 type Span struct {
@@ -36,8 +36,8 @@ type Request struct {
 	Client  string // its address
 }
 
-// Hold keeps the history for an undo: the state at its time can be restored until it ends.
-type Hold struct {
+// RetentionHold keeps the history for an undo: the state at its time can be restored until it ends.
+type RetentionHold struct {
 	Time     int64 // unix ms
 	ReadOnly bool  // it belongs to a run that does not change the cluster
 	Until    int64 // when it ends by itself, unix ms
@@ -47,10 +47,10 @@ type Hold struct {
 type Inventory struct {
 	ClusterID string
 	Roots     int // the number of partitions with which the cluster began
-	Bases     []Base
+	Bases     []BaseSnapshot
 	Spans     []Span
 	Requests  []Request
-	Holds     []Hold `json:",omitempty"`
+	Holds     []RetentionHold `json:",omitempty"`
 	// Oldest is the earliest target that the setting history allows, in unix ms; 0: any.
 	Oldest int64 `json:",omitempty"`
 	// VersionOffset is that of the cluster.
@@ -72,13 +72,13 @@ func Reach(partitions int, spans []Span) (since int64, lacking []int) {
 			chains[s.Partition] = &s
 		} else if s.Last >= c.After {
 			c.After = min(c.After, s.After)
-			if c.Since == NoBase || s.Since != NoBase && s.Since < c.Since {
+			if c.Since == NoBaseSnapshot || s.Since != NoBaseSnapshot && s.Since < c.Since {
 				c.Since = s.Since
 			}
 		}
 	}
 	for partition, c := range chains {
-		if c == nil || c.Since == NoBase {
+		if c == nil || c.Since == NoBaseSnapshot {
 			lacking = append(lacking, partition)
 		} else {
 			since = max(since, c.Since)

@@ -27,7 +27,7 @@ func mustApply(t testing.TB, table *store.Table, index uint64, stamp int64, ops 
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
 	SetCount(entry, len(ops))
-	SetStamp(entry, stamp)
+	SetTimestamp(entry, stamp)
 	if err := theTable.Apply(table, index, entry, keepOutcomes(&results)); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ type Effects struct {
 
 // Taken is a large collection that an op has stored.
 type Taken struct {
-	Value    *store.Held
+	Value    *store.DetachedValue
 	At       int // the place of its op in Effects.Ops
 	Key      []byte
 	Kind     uint8
@@ -105,7 +105,7 @@ func (a *Applier) recordKeyed(existed bool) {
 
 // take adds the large collection that was just stored at key.
 func (e *Effects) take(key []byte, stored *store.Entry) {
-	e.Taken = append(e.Taken, Taken{store.Hold(stored), len(e.Ops), slices.Clone(key), stored.Kind, stored.ExpireAt})
+	e.Taken = append(e.Taken, Taken{store.DetachValue(stored), len(e.Ops), slices.Clone(key), stored.Kind, stored.ExpireAt})
 }
 
 // recordAllKeys records the flush or swap in a.op.

@@ -245,7 +245,7 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 	if rapid.IntRange(0, 9).Draw(t, "session") == 0 {
 		entry = BeginSession(nil, Session{Seq: index})
 	}
-	SetStamp(entry, now)
+	SetTimestamp(entry, now)
 	if rapid.IntRange(0, 4).Draw(t, "limited") == 0 {
 		SetValueLimit(entry, 10)
 	}
@@ -338,7 +338,7 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 			t.Fatalf("%q: %+v, want %+v", key, got, want)
 		}
 	}
-	img := table.Image()
+	img := table.NewView()
 	defer img.Close()
 	inTable := 0
 	for room := img.Next(nil); len(room) > 0; room = img.Next(room) {

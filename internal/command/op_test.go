@@ -64,7 +64,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 			entry = BeginSession(nil, session)
 		}
 		stamp := rapid.Int64().Draw(t, "stamp")
-		SetStamp(entry, stamp)
+		SetTimestamp(entry, stamp)
 		count := rapid.IntRange(0, 3).Draw(t, "count")
 		SetCount(entry, count)
 		for range count {
@@ -73,8 +73,8 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		if err := theTable.Validate(entry); err != nil {
 			t.Fatal(err)
 		}
-		if Stamp(entry) != stamp || Count(entry) != count {
-			t.Fatalf("stamp %d, count %d", Stamp(entry), Count(entry))
+		if Timestamp(entry) != stamp || Count(entry) != count {
+			t.Fatalf("stamp %d, count %d", Timestamp(entry), Count(entry))
 		}
 		if got, ok := EntrySession(entry); ok != with || ok && got != session {
 			t.Fatalf("session %v, %v", got, ok)
@@ -94,7 +94,7 @@ func TestEntry_CanBeGivenASession(t *testing.T) {
 		plain, with := Begin(nil), BeginSession(nil, drawSession(t))
 		want := BeginSession(nil, session)
 		for _, e := range []*[]byte{&plain, &with, &want} {
-			SetStamp(*e, 42)
+			SetTimestamp(*e, 42)
 			SetCount(*e, 2)
 			*e = AppendPut(AppendGet(*e, []byte("k")), []byte("k"), []byte("v"), PutOp{})
 		}

@@ -10,8 +10,8 @@ const (
 	ClassTypeChanged = 'c' // by one of another type
 )
 
-// IsRemark reports whether a class is one of those above.
-func IsRemark(class byte) bool {
+// IsSecondaryEvent reports whether a class is one of those above.
+func IsSecondaryEvent(class byte) bool {
 	return class == ClassNew || class == ClassOverwritten || class == ClassTypeChanged
 }
 

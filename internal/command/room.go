@@ -2,10 +2,10 @@ package command
 
 import "math/bits"
 
-// Room limits what a group keeps for clients, beyond the group's own fixed limits. The leader
+// ReplyBudget limits what a group keeps for clients, beyond the group's own fixed limits. The leader
 // computes it from the memory of its node. It is part of the entry, so all replicas decide alike.
 // The zero Room limits nothing.
-type Room struct {
+type ReplyBudget struct {
 	// Small and Large limit the bytes of all stored replies up to SmallReplyBytes, and of the larger
 	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoRoom.
 	Small, Large int64
@@ -15,8 +15,8 @@ type Room struct {
 	NoMoreChanges bool
 }
 
-// NoRoom in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
-const NoRoom = -1
+// NoReplyBudget in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
+const NoReplyBudget = -1
 
 // An entry with the flag entryRoom has its Room in the upper bits of its stamp. So the leader
 // can add it to any entry, without an allocation.
@@ -28,11 +28,11 @@ const (
 	offLargeRoom     = offStamp + 7
 )
 
-// SetRoom stores r in an entry. Sizes are rounded up by at most
+// SetReplyBudget stores r in an entry. Sizes are rounded up by at most
 // an eighth. SetStamp resets r to the zero Room.
-func SetRoom(entry []byte, r Room) {
+func SetReplyBudget(entry []byte, r ReplyBudget) {
 	entry[offFlags] |= entryRoom
-	field := uint64(Stamp(entry))
+	field := uint64(Timestamp(entry))
 	if r.FewerSessions {
 		field |= fewerSessionsBit
 	}
@@ -43,13 +43,13 @@ func SetRoom(entry []byte, r Room) {
 	entry[offSmallRoom], entry[offLargeRoom] = packRoom(r.Small), packRoom(r.Large)
 }
 
-// RoomOf returns the Room of an entry.
-func RoomOf(entry []byte) Room {
-	if !HasRoom(entry) {
-		return Room{}
+// ReplyBudgetOf returns the Room of an entry.
+func ReplyBudgetOf(entry []byte) ReplyBudget {
+	if !HasReplyBudget(entry) {
+		return ReplyBudget{}
 	}
 	field := le.Uint64(entry[offStamp:])
-	return Room{
+	return ReplyBudget{
 		Small: unpackRoom(entry[offSmallRoom]), Large: unpackRoom(entry[offLargeRoom]),
 		FewerSessions: field&fewerSessionsBit != 0, NoMoreChanges: field&noMoreChangesBit != 0,
 	}
@@ -75,7 +75,7 @@ func unpackRoom(packed byte) int64 {
 	case 0:
 		return 0
 	case 1:
-		return NoRoom
+		return NoReplyBudget
 	}
 	return int64(8+packed&7) << (packed >> 3)
 }

@@ -119,13 +119,13 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 	entry := slices.Concat(c.header, ops)
 	entry[offFlags] &= entryRESP3
 	SetCount(entry, count)
-	SetStamp(entry, c.Time)
+	SetTimestamp(entry, c.Time)
 	return entry
 }
 
-// Holds judges a check at a log time, in unix ms. expires reports whether the key, or one of its
+// CheckPasses judges a check at a log time, in unix ms. expires reports whether the key, or one of its
 // fields, has an expiry.
-func (a *Applier) Holds(t *store.Table, check KeyVersion, stamp int64) (holds, expires bool) {
+func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, stamp int64) (holds, expires bool) {
 	h := t.Hash(check.Key)
 	s := t.Stripe(h)
 	s.Lock()

@@ -328,7 +328,7 @@ func (a *await) check() error {
 			}
 		}
 	}
-	return a.conn.client.PresentUser().Permit(a.cmd.Spec, a.cmd.Args, auth.AnyDatabase)
+	return a.conn.client.PresentUser().Authorize(a.cmd.Spec, a.cmd.Args, auth.AnyDatabase)
 }
 
 func (a *await) end(keepsTicket bool) {
@@ -402,7 +402,7 @@ func (s *awaitSet) leaveAll() {
 // KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.
 func (e *Engine) KeyChanged(c *store.Change) {
 	e.absences.revoke(c)
-	if !command.IsRemark(c.Class) {
+	if !command.IsSecondaryEvent(c.Class) {
 		e.queues.Changed(c.Kind, c.Key, c.Len, c.Gone)
 	}
 }

@@ -179,7 +179,7 @@ func (w *write) appendVersions(reply []byte) bool {
 // replies once more.
 func (w *write) replyRoom() int {
 	e := w.conn.engine
-	return int(min(e.Live.Current().OutputLimit, e.Buffers.Room()/2)) - len(w.replies.Buf)
+	return int(min(e.Live.Current().OutputLimit, e.Buffers.Available()/2)) - len(w.replies.Buf)
 }
 
 func (w *write) takeOpResult(it *item, r *command.Result) {

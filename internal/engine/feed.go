@@ -58,7 +58,7 @@ type feedReader struct {
 	partition *node.Partition
 	key       string
 	prefix    bool
-	from      wire.Place
+	from      wire.WatchPosition
 	timeline  changelog.Timeline // of from, and then that of the reply
 	offset    wire.VersionOffset // the places of clients have it, like versions
 }
@@ -235,6 +235,6 @@ func (f *feedReader) renew(until int64) {
 	}
 	part := node.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
 	if position, err := e.Commit(&dataset.Submission{Now: now, Parts: []node.Part{part}}); err == nil {
-		_ = e.Node.Settle(position) // after an error of the log, the process ends
+		_ = e.Node.FlushLog(position) // after an error of the log, the process ends
 	}
 }

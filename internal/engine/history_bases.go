@@ -23,7 +23,7 @@ var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base"
 // inventory returns this node's changelog.Inventory as JSON.
 func (h *historyReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
-		hold := changelog.Hold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
+		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
 		h.engine.Node.HoldHistory(hold, h.WaitMs&wire.HoldBegin != 0)
 	}
 	all, err := h.engine.Node.HistoryInventory()
@@ -35,7 +35,7 @@ func (h *historyReader) inventory() ([]byte, error) {
 
 // basePiece returns a part of a base.
 func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
-	base := changelog.Base{Cursor: changelog.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
+	base := changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
 	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase

@@ -79,10 +79,10 @@ func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.Nod
 		}
 		all.LagMs = max(all.LagMs, r.Archive.LagMs)
 		for _, p := range r.Partitions {
-			led[p.Number] = led[p.Number] || r.Archive.Whole && r.Archive.Place == all.Place
+			led[p.Number] = led[p.Number] || r.Archive.Complete && r.Archive.Place == all.Place
 		}
 	}
-	all.Whole = !slices.ContainsFunc(s.Partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })
+	all.Complete = !slices.ContainsFunc(s.Partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })
 	return all
 }
 
@@ -145,7 +145,7 @@ func (n *Node) SyncHistory(ctx context.Context, partition int) error {
 
 // OpenedBase is a verified snapshot, which the caller closes.
 type OpenedBase struct {
-	changelog.Base
+	changelog.BaseSnapshot
 	Needs changelog.Position // see archive.Base
 	Info  snapshot.Info
 	File  snapshot.File
@@ -172,7 +172,7 @@ func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b O
 	if err != nil {
 		return b, err
 	}
-	b.Base = n.baseOf(b.Info.Meta, g)
+	b.BaseSnapshot = n.baseOf(b.Info.Meta, g)
 	b.Created = b.Info.Created
 	b.Needs = n.needsOf(b.Info.Meta, g)
 	b.File, err = n.fs.Open(path)

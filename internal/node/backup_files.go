@@ -61,14 +61,14 @@ func (b *backups) capture(p *Partition) *backupPart {
 	omits := func(key []byte) bool { return moved(key) || database.IsStaging(key) }
 	part := &backupPart{
 		partition: p,
-		image:     partialImage{p.Table.Image(), omits},
+		image:     partialImage{p.Table.NewView(), omits},
 		written:   make(chan struct{}),
 		timeline:  p.group.Lineage().Newest(),
 		meta: snapshot.Meta{
 			Group:      groupID(p.Number),
 			Term:       state.Term,
 			Index:      state.Index,
-			Stamp:      state.Stamp,
+			Timestamp:  state.Stamp,
 			Partitions: uint32(b.files.opts.Partitions),
 			Cluster:    b.clusterID,
 		},
@@ -148,7 +148,7 @@ func (b *backups) write(part *backupPart) error {
 		fs = memory
 	} else {
 		dir = f.dir.SnapshotDir()
-		options.Pacer, options.Duty = f.pacer, snapshot.NewDuty(time.Now)
+		options.Pacer, options.DutyCycle = f.pacer, snapshot.NewDutyCycle(time.Now)
 		if newest := part.partition.snapshotIndex.Load(); servesAsBackup(newest, m.Index) {
 			path := filepath.Join(dir, snapshot.FileName(m.Group, newest))
 			if file, size, found, err := snapshot.OpenForSend(fs, path); err == nil { // or it was just pruned

@@ -210,7 +210,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 		}
 	}
 	if !slices.ContainsFunc(s.failed, func(err error) bool {
-		return err == nil || !errors.As(err, new(*transport.StrangerError))
+		return err == nil || !errors.As(err, new(*transport.NotAPeerError))
 	}) {
 		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.failed...)))
 	}

@@ -11,7 +11,7 @@ import (
 
 // Replicas keep memory for clients: replies for retries, sessions, and the changes of watched keys.
 // This file charges it to buffer-limit, on leaders and followers. A follower cannot refuse an entry,
-// so the leader limits this memory with a command.Room in the entry. See docs/decisions/0048.
+// so the leader limits this memory with a command.ReplyBudget in the entry. See docs/decisions/0048.
 
 // The limit of each kind is buffer-limit divided by these numbers.
 var limitDivisors = statemachine.Kept{
@@ -137,15 +137,15 @@ func (p *Partition) aboveShare(kind int, bufferLimit int64) bool {
 // room returns the limits for the next entry of p. Entries that are not applied yet have used an
 // unknown part of the free room. So each partition gets only its share of it at a time.
 // id is the session of the write, or zero.
-func (p *Partition) room(id command.Session) (r command.Room) {
+func (p *Partition) room(id command.Session) (r command.ReplyBudget) {
 	k := p.nodeClientMemory
 	b := k.budget.Load()
 	if b == nil {
 		return r
 	}
 	limit, replicas := b.Limit(), k.replicas.Load()
-	r = command.Room{
-		Small: command.NoRoom, Large: command.NoRoom,
+	r = command.ReplyBudget{
+		Small: command.NoReplyBudget, Large: command.NoReplyBudget,
 		FewerSessions: p.aboveShare(statemachine.KeptSessions, limit),
 		NoMoreChanges: p.aboveShare(statemachine.KeptChanges, limit),
 	}
@@ -174,7 +174,7 @@ func (p *Partition) followerFull() bool {
 
 // needsRoom reports whether a stamped entry of p can add memory that the room limits.
 func (p *Partition) needsRoom(entry []byte) bool {
-	return command.HasSessions(entry) || command.HasRoom(entry) || p.HasWatches()
+	return command.HasSessions(entry) || command.HasReplyBudget(entry) || p.HasWatches()
 }
 
 // HasWatches reports whether p records the changes of some keys for clients.
@@ -186,12 +186,12 @@ func (p *Partition) setRoom(entry []byte) {
 	if ok && id.Acked < id.Seq { // not an entry of forwardAcks
 		p.nodeClientMemory.acks.record(id)
 	}
-	command.SetRoom(entry, p.room(id))
+	command.SetReplyBudget(entry, p.room(id))
 }
 
 // mustReclaim reports whether an entry would let p drop replies or sessions, if they are old enough.
 func (p *Partition) mustReclaim() bool {
 	r := p.room(command.Session{})
-	noLarge := r.Large == command.NoRoom && p.clientBytes[statemachine.KeptLarge].Load() > 0
-	return noLarge || r.Small == command.NoRoom || r.FewerSessions
+	noLarge := r.Large == command.NoReplyBudget && p.clientBytes[statemachine.KeptLarge].Load() > 0
+	return noLarge || r.Small == command.NoReplyBudget || r.FewerSessions
 }

@@ -69,5 +69,5 @@ func (s *sweeper) forwardAcks(all []*Partition) {
 			until = max(until, pos)
 		}
 	}
-	n.Settle(until) // after an error, the process ends
+	n.FlushLog(until) // after an error, the process ends
 }

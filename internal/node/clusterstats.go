@@ -178,13 +178,13 @@ func (c *statusCollector) transactionStats() stats.Transactions {
 		Totals:          c.crossings.totals(),
 		LeadersTogether: status.LeadersTogether,
 		Pending:         len(status.Pending),
-		Crossings:       map[string]uint64{},
+		CrossPartition:  map[string]uint64{},
 	}
 	if len(status.Pending) > 0 {
 		t.OldestSeconds = float64(status.Pending[0].AgeMs) / 1000
 	}
-	for _, crossing := range status.Crossings {
-		t.Crossings[crossing.Request] += crossing.Writes
+	for _, crossing := range status.CrossPartition {
+		t.CrossPartition[crossing.Request] += crossing.Writes
 	}
 	return t
 }

@@ -45,7 +45,7 @@ func (c *Crossings) CountAttempt(requests int) { c.attempts.Add(uint64(requests)
 
 // CountCommit counts the requests of a committed batch. Only one of them is described, because that takes
 // time: describe gets its position in the batch.
-func (c *Crossings) CountCommit(requests int, describe func(sample int) wire.Crossing) {
+func (c *Crossings) CountCommit(requests int, describe func(sample int) wire.CrossPartitionRequest) {
 	// The multiplication scatters the samples, so that they do not follow a rhythm of the clients.
 	total := c.across.Add(uint64(requests))
 	sample := describe(int((total * 0x9e3779b97f4a7c15 >> 32) % uint64(requests)))
@@ -74,7 +74,7 @@ func (c *Crossings) totals() wire.TransactionCounts {
 // local returns this node's part of the status. Followers do not report pending batches, because one that
 // is cut off would do so for ever.
 func (c *Crossings) local() *wire.TransactionStatus {
-	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crossing.Minute), Crossings: c.meter.Top()}
+	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crossing.Minute), CrossPartition: c.meter.Top()}
 	if view := c.t.n.meta.view.Load(); view != nil {
 		s.LeadersTogether = wantsLeadersTogether(view)
 	}
@@ -111,12 +111,12 @@ func mergeTransactions(view *meta.State, reports map[ring.NodeID]nodeReport) *wi
 			continue
 		}
 		s.Recent.Add(r.Transactions.Recent)
-		s.Crossings = append(s.Crossings, r.Transactions.Crossings...)
+		s.CrossPartition = append(s.CrossPartition, r.Transactions.CrossPartition...)
 		for _, b := range r.Transactions.Pending {
 			addPending(s, b)
 		}
 	}
-	s.Crossings = crossing.Merge(s.Crossings)
+	s.CrossPartition = crossing.Merge(s.CrossPartition)
 	return s
 }
 

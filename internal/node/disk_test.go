@@ -47,7 +47,7 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 	m := put(n, key, value, command.PutOp{})
 	p := n.Partition([]byte(key))
 	if pos, err = n.Submit(p, n.Now(), m.ops[p.Number], nil); err == nil {
-		err = n.Settle(pos)
+		err = n.FlushLog(pos)
 	}
 	return pos, err
 }

@@ -46,14 +46,14 @@
 // All of this takes microseconds. Making the log safe takes longer, so only the replies wait for it:
 //
 //	pos, err := n.Submit(p, now, entry, sink)  // applied; sink has the results
-//	n.Settle(pos)                              // once for a batch: start to make the log safe
+//	n.FlushLog(pos)                              // once for a batch: start to make the log safe
 //	n.Safe(pos)                                // true: replies that depend on pos may be sent
 //	n.NotifyDurable(pos, f)                    // otherwise f is called later
-//	n.SyncHere()                               // instead of Settle: sync in this goroutine
+//	n.SyncHere()                               // instead of FlushLog: sync in this goroutine
 //
 // The fsync policy decides what safe means. With always, the log is durable up to pos. With everysec and
 // never, it has been passed to the operating system, so that a killed process loses no acknowledged write;
-// Settle does that itself. In memory, everything is safe.
+// FlushLog does that itself. In memory, everything is safe.
 //
 // A read can find an entry that is not safe yet. Then its reply must wait, too: otherwise a client could see
 // a write that a power cut undoes. Partition.Found, Missing and Latest return the position that a reply

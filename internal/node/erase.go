@@ -126,7 +126,7 @@ func (n *Node) handleForget(body []byte) error {
 	for _, p := range n.withCopies(upTo) {
 		// The caller tries again if this node does not lead p, or is busy.
 		if pos, err := n.Submit(p, n.Now(), command.AppendForget(command.Begin(nil), upTo), nil); err == nil {
-			n.Settle(pos)
+			n.FlushLog(pos)
 		}
 	}
 	return nil

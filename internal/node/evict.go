@@ -296,7 +296,7 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 			outcomes, until = append(outcomes, o), max(until, pos)
 		}
 	}
-	if n.Settle(until) != nil {
+	if n.FlushLog(until) != nil {
 		return false
 	}
 	for _, o := range outcomes {

@@ -140,7 +140,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 1)
 	n := c.all[0]
 	c.churn(n, "hset", "old", 800)
-	image := n.partitions[0].Table.Image()
+	image := n.partitions[0].Table.NewView()
 	defer image.Close()
 	c.churn(n, "hset", "new", 100)
 	if keys := n.Keys(); keys < cacheLimit/7000 {

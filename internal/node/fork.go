@@ -45,7 +45,7 @@ type fork struct {
 	command.Split
 	First statemachine.State  // the position of the split, with which it begins
 	Group *statemachine.Group // its state
-	Image *store.Image        // of the parent's table at the split; the owner of the fork closes it
+	Image *store.TableView    // of the parent's table at the split; the owner of the fork closes it
 	// filled is set if the child's table has its first data, and restored if recovery has started the child too.
 	filled, restored bool
 	copies           duplicates
@@ -63,7 +63,7 @@ func (p *Partition) applyAndFork(index, term uint64, entry []byte, sink command.
 	err = p.applyAndRecord(index, term, entry, sink)
 	if group := p.group.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
-		f = &fork{Split: split, First: group.State(), Group: group, Image: p.Table.Image()}
+		f = &fork{Split: split, First: group.State(), Group: group, Image: p.Table.NewView()}
 		f.generations = p.Table.Generations()
 	}
 	return f, err

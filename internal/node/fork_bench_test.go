@@ -25,7 +25,7 @@ func BenchmarkForkFill(b *testing.B) {
 		s.Unlock()
 	}
 	for b.Loop() {
-		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: parent.Image()}
+		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: parent.NewView()}
 		child := store.New(store.Options{Stripes: 16})
 		if err := f.fill(child, func() error { return nil }); err != nil {
 			b.Fatal(err)

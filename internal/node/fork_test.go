@@ -25,7 +25,7 @@ func TestSplit_DividesTheEntries(t *testing.T) {
 	index := uint64(0)
 	apply := func(entry []byte) (*fork, error) {
 		index++
-		command.SetStamp(entry, 1000+int64(index))
+		command.SetTimestamp(entry, 1000+int64(index))
 		return (&Partition{group: g, Table: parent}).applyAndFork(index, 2, entry, nil)
 	}
 	key := func(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
@@ -79,7 +79,7 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	s.Lock()
 	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
 	s.Unlock()
-	f := &fork{Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: table.Image()}
+	f := &fork{Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), Image: table.NewView()}
 	defer f.Image.Close()
 	into := store.New(store.Options{})
 	defer into.Close()

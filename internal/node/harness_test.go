@@ -122,7 +122,7 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	}
 	pos, err := n.SubmitAll(now, parts)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, wal.ErrBusy) && time.Now().Before(deadline); {
-		if err := n.Settle(n.log.AppendedPos()); err != nil {
+		if err := n.FlushLog(n.log.AppendedPos()); err != nil {
 			return err
 		}
 		runtime.Gosched()

@@ -80,10 +80,10 @@ func (c *peers) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 		pl := n.meta.view.Load().Group(group)
 		for _, r := range pl.Actual {
 			if r.Node == c.ids[i] {
-				return r, pl.Settled()
+				return r, pl.Converged()
 			}
 		}
-		return meta.Replica{}, pl.Settled()
+		return meta.Replica{}, pl.Converged()
 	}
 	panic("no node runs")
 }

@@ -17,7 +17,7 @@ import (
 // What a restore to an earlier moment needs of a node: see package undo.
 
 // describeBase is recorder.Options.Describe.
-func (n *Node) describeBase(m snapshot.Meta) (b changelog.Base, oldestCopy int64, err error) {
+func (n *Node) describeBase(m snapshot.Meta) (b changelog.BaseSnapshot, oldestCopy int64, err error) {
 	g, err := n.groupOf(m)
 	if err != nil {
 		return b, 0, err
@@ -30,13 +30,13 @@ func (n *Node) groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	if m.Cluster != n.dir.Cluster {
 		return nil, snapshot.ErrForeign
 	}
-	state := statemachine.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
+	state := statemachine.State{Term: m.Term, Index: m.Index, Stamp: m.Timestamp}
 	return statemachine.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
 }
 
-func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.Base {
-	// Not m.Stamp: that stands still while a batch is pending, but writes to other keys go on.
-	b := changelog.Base{Time: g.Stamp(), Holder: n.Holder()}
+func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.BaseSnapshot {
+	// Not m.Timestamp: that stands still while a batch is pending, but writes to other keys go on.
+	b := changelog.BaseSnapshot{Time: g.Stamp(), Holder: n.Holder()}
 	b.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
 	b.Timeline = g.Lineage().At(m.Index)
 	for _, split := range g.Splits() {
@@ -45,7 +45,7 @@ func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.Base {
 	return b
 }
 
-// Holder returns changelog.Base.Holder. The files of two nodes differ, even at the same index.
+// Holder returns changelog.BaseSnapshot.Holder. The files of two nodes differ, even at the same index.
 func (n *Node) Holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
 
 // HistoryInventory returns what this node has for a restore, or ErrNoHistory.
@@ -61,7 +61,7 @@ func (n *Node) HistoryInventory() (changelog.Inventory, error) {
 }
 
 // HoldHistory is recorder.Recorder.Hold. It does nothing if the node records no history.
-func (n *Node) HoldHistory(h changelog.Hold, begin bool) {
+func (n *Node) HoldHistory(h changelog.RetentionHold, begin bool) {
 	if r := n.recorder.Load(); r != nil {
 		r.Hold(h, begin)
 	}
@@ -69,7 +69,7 @@ func (n *Node) HoldHistory(h changelog.Hold, begin bool) {
 
 // ReadBase returns up to most bytes of a base from an offset, and its size. The error is os.ErrNotExist if
 // this node does not have it.
-func (n *Node) ReadBase(b changelog.Base, offset int64, most int) (data []byte, size int64, err error) {
+func (n *Node) ReadBase(b changelog.BaseSnapshot, offset int64, most int) (data []byte, size int64, err error) {
 	r := n.recorder.Load()
 	if r == nil || b.Holder != n.Holder() {
 		return nil, 0, os.ErrNotExist
@@ -85,7 +85,7 @@ func (n *Node) NoteFlush(command, user, client string) {
 }
 
 // historyStats returns nil if the node records none.
-func (n *Node) historyStats() *stats.History {
+func (n *Node) historyStats() *stats.ChangeLog {
 	r := n.recorder.Load()
 	if r == nil {
 		return nil
@@ -97,7 +97,7 @@ func (n *Node) historyStats() *stats.History {
 		if !n.Holds(p) {
 			continue
 		}
-		if span := newest[p.Number]; span.Since == changelog.NoBase {
+		if span := newest[p.Number]; span.Since == changelog.NoBaseSnapshot {
 			st.WithoutBase++
 		} else {
 			since = max(since, span.Since)
@@ -121,12 +121,12 @@ func newestSpans(spans []changelog.Span) map[int]changelog.Span {
 }
 
 // historyStatus returns nil if no node records.
-func historyStatus(partitions int, spans []changelog.Span, holds []changelog.Hold) *wire.HistoryStatus {
+func historyStatus(partitions int, spans []changelog.Span, holds []changelog.RetentionHold) *wire.ChangeLogStatus {
 	if len(spans) == 0 {
 		return nil
 	}
 	since, lacking := changelog.Reach(partitions, spans)
-	s := &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+	s := &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 	for _, h := range holds {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
@@ -169,7 +169,7 @@ func (s *snapshotter) wantsBase() bool {
 		}
 		if p := f.partitions[number]; p.mode.Load() != modeAbsent {
 			changed = changed || span.Last > p.snapshotIndex.Load()
-			lacks = lacks || span.Since == changelog.NoBase && span.Last > 0
+			lacks = lacks || span.Since == changelog.NoBaseSnapshot && span.Last > 0
 		}
 	}
 	if !changed || s.unchangedAt.IsZero() {

@@ -31,7 +31,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("undo was away for %v", took)
 		}
-		if since := n.Stats().History.Since; since.Before(began.Truncate(time.Millisecond)) {
+		if since := n.Stats().ChangeLog.Since; since.Before(began.Truncate(time.Millisecond)) {
 			t.Errorf("the history claims to reach back to %v", since)
 		}
 	})

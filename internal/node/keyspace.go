@@ -90,7 +90,7 @@ func (n *Node) submitAndWait(ctx context.Context, parts []Part, done entryWaiter
 
 // awaitSafe waits until the log is safe up to pos.
 func (n *Node) awaitSafe(ctx context.Context, pos uint64) error {
-	if err := n.Settle(pos); err != nil || n.Safe(pos) {
+	if err := n.FlushLog(pos); err != nil || n.Safe(pos) {
 		return err
 	}
 	return n.log.Sync(ctx)

@@ -45,7 +45,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 			pl := node.meta.view.Load().Group(group)
 			for _, r := range pl.Actual {
 				if r.Node == node.cluster.self && r.ID > dropped && r.Role == meta.Voter {
-					return pl.Settled()
+					return pl.Converged()
 				}
 			}
 			return false

@@ -79,7 +79,7 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	c.put("key-0", "the last word")
 	suite.Eventually(t, "all three vote in the meta group", func() bool {
 		pl := c.nodes[node].meta.view.Load().Group(0)
-		return len(pl.Actual) == 3 && pl.Settled() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
+		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
 	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.Floors()[0] > 0 })
 	disk = c.disks[node].CrashClone(nil)

@@ -92,7 +92,7 @@ func (n *Node) MemoryFull() bool {
 func (l *memoryLimit) strained() bool {
 	limit := l.memory.Limit()
 	return limit >= minMemoryLimit &&
-		(l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.canEvict())
+		(l.memory.UnderPressure() || l.memory.Data() > ceiling(limit) && l.evictor.canEvict())
 }
 
 // fits reports whether writes may add so many bytes at once, and counts the refusal. With eviction, they
@@ -187,7 +187,7 @@ func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, 
 		pending += l.computed.Load()
 	}
 	switch {
-	case l.memory.Strained(), l.farOver() && l.evictor.canEvict():
+	case l.memory.UnderPressure(), l.farOver() && l.evictor.canEvict():
 		return r, wal.ErrBusy
 	case pending > 0 && l.memory.Data()+pending > limit+slack(limit):
 		return r, wal.ErrBusy

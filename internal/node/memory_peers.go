@@ -23,7 +23,7 @@ const (
 
 // memoryFlags returns the state of this node's memory, for a frame of leaders.
 func (l *memoryLimit) memoryFlags() (flags byte) {
-	if l.memory.Strained() || l.farOver() && l.evictor.enabled() {
+	if l.memory.UnderPressure() || l.farOver() && l.evictor.enabled() {
 		flags = leadersStrained
 	}
 	if !l.over() {
@@ -213,7 +213,7 @@ func (q *reservations) applied(l *memoryLimit, entry []byte) {
 	if q.first == len(q.queue) || len(entry) < command.HeaderBytes {
 		return
 	}
-	stamp, found := command.Stamp(entry), false
+	stamp, found := command.Timestamp(entry), false
 	q.endWhile(l, func(r *reservation) bool {
 		if found || r.stamp > stamp {
 			return false

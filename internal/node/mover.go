@@ -64,7 +64,7 @@ func (w *worker) maintain() {
 				w.removeDamaged(group, pl)
 			}
 		case st.Leads:
-			moving = moving || !pl.Settled()
+			moving = moving || !pl.Converged()
 			if r := w.advanceMove(&st, pl, others, now); r != nil {
 				reports = append(reports, *r)
 			}
@@ -265,7 +265,7 @@ func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 	p.setMode(modeConverting)
 	pos := p.Latest()
 	p.mu.Unlock()
-	if n.Settle(pos) != nil {
+	if n.FlushLog(pos) != nil {
 		return // the process ends
 	}
 	if !n.Safe(pos) {

@@ -194,7 +194,7 @@ func (n *Node) makeParts() {
 	n.slots.Store(ring.Even(n.opts.Partitions))
 	room := n.opts.Partitions
 	if n.opts.Dir != "" {
-		room = ring.Room(room)
+		room = ring.MaxPartitionsFor(room)
 	}
 	n.makePartitions(room)
 	n.meta = newMetaReplica()

@@ -129,7 +129,7 @@ func (c *peers) settled(replicas int) {
 				continue
 			}
 			st := n.ClusterStatus(c.t.Context())
-			if err := status.Settled(st); err != nil {
+			if err := status.Converged(st); err != nil {
 				return err
 			}
 			if have := len(st.Partitions[0].Replicas); have != replicas {

@@ -38,7 +38,7 @@ func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	term := st.Term + 10
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
-		Group: groupID(p.Number), Term: term, Index: state.Index + ahead, Stamp: state.Stamp,
+		Group: groupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
 		Partitions: uint32(len(n.present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {

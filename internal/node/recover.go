@@ -146,7 +146,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		ReserveBytes:   raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
 		SpareBytes:     n.snapshots.reservedBytes,
 		OnNoSpace:      n.snapshots.requestRound,
-		MakeRoom:       n.recorder.Load().MakeRoom,
+		FreeDiskSpace:  n.recorder.Load().MakeRoom,
 		Policy:         n.opts.Durability,
 		Replicated:     n.Clustered,
 		Clock:          n.opts.Clock,

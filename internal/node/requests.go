@@ -68,7 +68,7 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	if p.needsRoom(entry) {
 		p.setRoom(entry)
 	}
-	reserve.stamp, reserve.at = command.Stamp(entry), now
+	reserve.stamp, reserve.at = command.Timestamp(entry), now
 	p.reserved.add(r.limit, reserve)
 	var waiter raftgroup.Waiter // a nil Waiter must not become a non-nil interface
 	if sink != nil {
@@ -101,7 +101,7 @@ func (p *Partition) stamp(entry []byte, now int64) {
 	now = p.standby.stampTime(logTime, now)
 	logTime.StampEntry(entry, now, logTime.Ahead(now))
 	if logTime.Behind(now) {
-		command.MarkLeap(entry)
+		command.MarkClockJump(entry)
 	}
 }
 

@@ -55,6 +55,6 @@ func (s *snapshotter) requestRound() {
 
 // logHasNoSpace reports whether the log cannot grow because the disk is full.
 func (s *snapshotter) logHasNoSpace() bool {
-	_, _, limited := s.files.log.Room()
+	_, _, limited := s.files.log.FreeBytes()
 	return limited
 }

@@ -94,7 +94,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 			err = write1(i, size)
 		}
 	}
-	if free, _, limited := n.log.Room(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
+	if free, _, limited := n.log.FreeBytes(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
 		t.Fatalf("%v, %d bytes of the log are free", err, free)
 	}
 	disk.SetLimit(disk.Used() + 2*40_000) // two images of twenty keys

@@ -47,7 +47,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		for _, problem := range l.Problems {
 			r.logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
 		}
-		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Stamp}
+		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Timestamp}
 		if l.Group == 0 {
 			if err := r.meta.restore(state, l.Meta.State); err != nil {
 				return nil, fmt.Errorf("%s: %w", l.Path, err)
@@ -85,7 +85,7 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	r.partitions[p].open()
 	r.partitions[p].Table.Close()
 	t := r.partitions[p].newTable(int(m.Entries))
-	t.SetTime(m.Stamp)
+	t.SetTime(m.Timestamp)
 	r.partitions[p].Table = t
 	return t.LoadAll, nil
 }

@@ -66,7 +66,7 @@ func (s *Sharding) local() *usageReport {
 func requestsIn(w crossing.Window, slots *ring.Table, partition int) meta.Requests {
 	first, last := slots.Range(partition)
 	var r meta.Requests
-	r.All, r.Upper, r.Crossing = w.Within(first, slots.Middle(partition), last)
+	r.All, r.Upper, r.CrossPartition = w.Within(first, slots.Middle(partition), last)
 	r.PerSecond = r.All * 1000 / max(1, w.Length.Milliseconds())
 	return r
 }
@@ -131,9 +131,9 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*usageReport) map[int]
 		if !led[p] || slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
 			continue
 		}
-		sums[p].Room = math.MaxInt64
+		sums[p].FreeBytes = math.MaxInt64
 		for _, r := range replicas {
-			sums[p].Room = min(sums[p].Room, reports[r.Node].Room)
+			sums[p].FreeBytes = min(sums[p].FreeBytes, reports[r.Node].Room)
 		}
 		usage[p] = &sums[p]
 	}
@@ -160,8 +160,8 @@ func splitStatus(view *meta.State, reports map[ring.NodeID]nodeReport) wire.Spli
 		switch {
 		case v.Obstacle == meta.RequestsCross:
 			s.Crossed = append(s.Crossed, p)
-		case v.Obstacle == meta.NoRoom:
-			s.NoRoom = append(s.NoRoom, p)
+		case v.Obstacle == meta.NoMemory:
+			s.NoMemory = append(s.NoMemory, p)
 		case v.Due():
 			s.Waiting++
 		}

@@ -26,7 +26,7 @@ type Sideload struct {
 func (n *Node) NewSideload(to *Partition, e *store.Entry) *Sideload {
 	return &Sideload{
 		to:    to,
-		Value: sideload.Value{Number: n.files.sideloaded.Next(), Group: groupID(to.Number), Held: to.Table.HoldFor(e)},
+		Value: sideload.Value{Number: n.files.sideloaded.Next(), Group: groupID(to.Number), Held: to.Table.DetachValueFor(e)},
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *snapshotter) openSideloaded() {
 	f.sideloaded.Options = sideload.Options{
 		FS: f.fs, Dir: f.dir.SideloadDir(), Written: s.truncator.Sideloaded,
 		Write: func() snapshot.WriteOptions {
-			return snapshot.WriteOptions{Pacer: f.pacer, Duty: snapshot.NewDuty(time.Now), Now: f.opts.Clock}
+			return snapshot.WriteOptions{Pacer: f.pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: f.opts.Clock}
 		},
 	}
 }

@@ -60,12 +60,12 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		return 0, err
 	}
 	f.makeRoomFor(p)
-	pacer, duty := f.pacer, snapshot.NewDuty(time.Now)
+	pacer, duty := f.pacer, snapshot.NewDutyCycle(time.Now)
 	if p.mode.Load() == modeForming { // clients wait for it
 		pacer, duty = nil, nil
 	}
 	info, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{
-		Pacer: pacer, Duty: duty, Now: f.opts.Clock,
+		Pacer: pacer, DutyCycle: duty, Now: f.opts.Clock,
 		// A snapshot must not be newer than the durable log. After a power cut, the log would have a gap
 		// after the previous snapshot.
 		BeforePublish: func(ctx context.Context) error {
@@ -100,7 +100,7 @@ const noSnapshot = math.MaxUint64
 // imageOf returns a consistent image of p and its metadata. It returns no image while p is being
 // replaced or split, or if p is still at index known, for which a snapshot exists. Pass noSnapshot
 // for an image that does not stay on this node. p.snapshotting is held until the image is closed.
-func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.Image) {
+func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.group.State()
@@ -117,13 +117,13 @@ func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *sto
 		Group:       groupID(p.Number),
 		Term:        state.Term,
 		Index:       state.Index,
-		Stamp:       state.Stamp,
+		Timestamp:   state.Stamp,
 		Partitions:  uint32(f.opts.Partitions),
 		Cluster:     f.dir.Cluster,
 		State:       p.group.AppendState(nil),
 		Raft:        raft,
 		KeepExpired: p.group.Watched() != nil,
-	}, p.Table.Image()
+	}, p.Table.NewView()
 }
 
 // writeMeta writes a snapshot of the meta group, unless nothing has changed since the newest one.
@@ -139,7 +139,7 @@ func (f *snapshotFiles) writeMeta(ctx context.Context) error {
 		o.BeforePublish = f.log.Sync
 	}
 	_, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), snapshot.Meta{
-		Term: state.Term, Index: state.Index, Stamp: state.Stamp,
+		Term: state.Term, Index: state.Index, Timestamp: state.Stamp,
 		Partitions: uint32(f.opts.Partitions), Cluster: f.dir.Cluster, State: b, Raft: true,
 	}, noEntries{}, o)
 	if err != nil {
@@ -196,7 +196,7 @@ func (f *snapshotFiles) writeForSend(
 	defer img.Close()
 	f.makeRoomFor(p)
 	file, info, err := snapshot.WriteForSend(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{
-		Pacer: f.pacer, Duty: snapshot.NewDuty(time.Now), Now: f.opts.Clock,
+		Pacer: f.pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: f.opts.Clock,
 	})
 	return file, info.Bytes, m.Index, err
 }

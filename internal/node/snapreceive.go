@@ -116,13 +116,13 @@ func (t *snapshotReceiver) store(
 	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
 		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}
-	return snapshot.Receive(ctx, vfs.Patient(t.ctx, t.fs),
+	return snapshot.Receive(ctx, vfs.WaitingForDescriptors(t.ctx, t.fs),
 		t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
 			if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
 				return errors.New("it is another group's or another cluster's")
 			}
 			return nil
-		}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: beforePublish})
+		}, snapshot.ReceiveOptions{DutyCycle: snapshot.NewDutyCycle(time.Now), BeforePublish: beforePublish})
 }
 
 // errUpToDate means that the replica already has everything in the snapshot. The leader's
@@ -177,7 +177,7 @@ func configurationOf(group uint32, m snapshot.Meta) (*raftgroup.Configuration, e
 		}
 		state = state[4 : 4+le.Uint32(state)]
 	}
-	g, err := statemachine.RestoreGroup(nil, group, statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
+	g, err := statemachine.RestoreGroup(nil, group, statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, state)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 		}
 		t.installed.Add(1)
 		t.worker.do(func() {
-			t.worker.host.Installed(in.Group, in.Index, in.Term, a.meta.Stamp)
+			t.worker.host.Installed(in.Group, in.Index, in.Term, a.meta.Timestamp)
 			t.groupChanged(in.Group)
 		})
 	})
@@ -214,22 +214,22 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 func (t *snapshotReceiver) load(a receivedSnapshot) error {
 	m := a.meta
 	if m.Group == 0 {
-		return t.meta.restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+		return t.meta.restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
 	}
 	p := t.partitions[m.Group-1]
 	p.mu.Lock()
 	p.replacing = true
 	p.mu.Unlock()
 	p.Table.Clear()
-	p.Table.SetTime(m.Stamp)
+	p.Table.SetTime(m.Timestamp)
 	// No cancellation: the table must not stay half loaded.
-	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.LoadAll)
-	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path,
+	put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
+	if _, err := snapshot.Load(vfs.WaitingForDescriptors(t.ctx, t.fs), a.path,
 		func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}
 	g, err := statemachine.RestoreGroup(p.commands, m.Group,
-		statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+		statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (t *snapshotReceiver) load(a receivedSnapshot) error {
 	p.reading.EndApply(logTime)
 	p.reading.SetApplied(m.Index)
 	p.snapshotIndex.Store(m.Index)
-	t.now.Reached(m.Stamp)
+	t.now.Reached(m.Timestamp)
 	if o := p.Table.Observer(); o != nil {
 		o.Cleared()
 	}

@@ -194,7 +194,7 @@ func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 			for i, n := range c.nodes {
 				// Those of the two rounds that snapshots are kept of, and prepared ones.
 				if st := n.log.Stats(); st.Segments > 14 {
-					t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.Laggards())
+					t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.GroupsBlockingTruncation())
 				}
 			}
 		}

@@ -232,7 +232,7 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 	return nil
 }
 
-// flush implements Node.Settle.
+// flush implements Node.FlushLog.
 func (w *soloWriter) flush(pos uint64) error {
 	switch {
 	case w.safe(pos):

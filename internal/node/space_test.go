@@ -353,7 +353,7 @@ func TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) 
 		}
 		i := slices.Index(c.nodes, n)
 		c.disks[i].SetLimit(c.disks[i].Used() + 200<<10) // enough for snapshots, not for another segment
-		for limited := false; !limited; _, _, limited = n.log.Room() {
+		for limited := false; !limited; _, _, limited = n.log.FreeBytes() {
 			put()
 		}
 		n.worker.do(func() { <-release })

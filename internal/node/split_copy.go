@@ -163,7 +163,7 @@ func (s *splitter) copy(ctx context.Context, c *earlyCopy) error {
 		return err
 	}
 	defer c.abortMirror(m)
-	duty := snapshot.NewDuty(time.Now)
+	duty := snapshot.NewDutyCycle(time.Now)
 	for more := true; more && err == nil; {
 		err = c.step(ctx, m, duty, func() { more = m.Scan() })
 		if err == nil && m.Pending() > 0 {
@@ -224,7 +224,7 @@ func (c *earlyCopy) abortMirror(m *mirror) {
 }
 
 // step calls work between two entries of the parent, and rests.
-func (c *earlyCopy) step(ctx context.Context, m *mirror, duty *snapshot.Duty, work func()) error {
+func (c *earlyCopy) step(ctx context.Context, m *mirror, duty *snapshot.DutyCycle, work func()) error {
 	p := c.parent
 	p.mu.Lock()
 	err := ctx.Err()
@@ -243,7 +243,7 @@ func (c *earlyCopy) step(ctx context.Context, m *mirror, duty *snapshot.Duty, wo
 }
 
 // copyChanged copies as many keys as are pending now. So it ends, however fast clients write.
-func (c *earlyCopy) copyChanged(ctx context.Context, m *mirror, duty *snapshot.Duty) error {
+func (c *earlyCopy) copyChanged(ctx context.Context, m *mirror, duty *snapshot.DutyCycle) error {
 	for left := m.Pending(); ; {
 		copied := 0
 		if err := c.step(ctx, m, duty, func() { copied = m.CopyChanged() }); err != nil {

@@ -160,14 +160,14 @@ func (m *movedKeys) delete(t *store.Table, keys [][]byte) {
 
 // partialImage is an image without some keys. Its Len includes them.
 type partialImage struct {
-	*store.Image
+	*store.TableView
 	omits func(key []byte) bool
 }
 
 // Next is store.Image.Next.
 func (i partialImage) Next(dst []store.Entry) []store.Entry {
 	for {
-		dst = i.Image.Next(dst)
+		dst = i.TableView.Next(dst)
 		if len(dst) == 0 {
 			return dst
 		}

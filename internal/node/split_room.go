@@ -96,7 +96,7 @@ func (c *earlyCopy) measure(ctx context.Context) int64 {
 			copied += int64(len(e.Key) + entryOverhead + len(e.Value))
 		}
 	}
-	duty := snapshot.NewDuty(time.Now)
+	duty := snapshot.NewDutyCycle(time.Now)
 	for cursor := p.Table.Scan(0, dropAtOnce, add); cursor != 0 && duty.Rest(ctx) == nil; {
 		cursor = p.Table.Scan(cursor, dropAtOnce, add)
 	}

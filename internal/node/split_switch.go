@@ -161,7 +161,7 @@ func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
 	if s.o.BeforeDrop != nil {
 		s.o.BeforeDrop(s.ctx)
 	}
-	duty := snapshot.NewDuty(time.Now)
+	duty := snapshot.NewDutyCycle(time.Now)
 	bytes, keys := float64(f.copies.bytes), float64(max(q.Table.Len(), 1))
 	dropped := 0.0
 	moved := func(key []byte) bool {

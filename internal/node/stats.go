@@ -48,8 +48,8 @@ func (n *Node) Stats() stats.Facts {
 			st.Replicated++
 		}
 	}
-	f.History = n.historyStats()
-	st.Unusable = n.unusableNets(f.History)
+	f.ChangeLog = n.historyStats()
+	st.Unusable = n.unusableNets(f.ChangeLog)
 	st.Watched, st.WatchBytes = n.watchStats()
 	if n.log != nil {
 		f.Log = n.log.Stats()
@@ -61,7 +61,7 @@ func (n *Node) Stats() stats.Facts {
 }
 
 // unusableNets returns stats.Node.Unusable.
-func (n *Node) unusableNets(history *stats.History) map[string]int64 {
+func (n *Node) unusableNets(history *stats.ChangeLog) map[string]int64 {
 	nets := map[string]int64{}
 	add := func(net string, unusable bool) {
 		nets[net] = 0

@@ -32,11 +32,11 @@ type nodeReport struct {
 	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
 	Sends      []sendReport           `json:"sends,omitempty"`
 
-	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
-	Usage        *usageReport            `json:"usage,omitempty"`
-	History      []changelog.Span        `json:"history,omitempty"`
-	Holds        []changelog.Hold        `json:"holds,omitempty"`
-	Archive      *wire.ArchiveStatus     `json:"archive,omitempty"`
+	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
+	Usage        *usageReport              `json:"usage,omitempty"`
+	History      []changelog.Span          `json:"history,omitempty"`
+	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
+	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
 }
 
 // sendReport describes a snapshot that the node is sending.
@@ -217,7 +217,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		if len(s.Partitions[i].Replicas) == 0 {
 			c.describeLeaderless(&s.Partitions[i], pl)
 		}
-		s.Partitions[i].Moving = !pl.Settled()
+		s.Partitions[i].Moving = !pl.Converged()
 		for _, r := range pl.Target {
 			s.Partitions[i].Target = append(s.Partitions[i].Target, r.Node.String())
 		}
@@ -227,12 +227,12 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.Transactions = mergeTransactions(view, reports)
 	var spans []changelog.Span
-	var holds []changelog.Hold
+	var holds []changelog.RetentionHold
 	for _, r := range reports {
 		spans = append(spans, r.History...)
 		holds = append(holds, r.Holds...)
 	}
-	s.History = historyStatus(len(s.Partitions), spans, holds)
+	s.ChangeLog = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
 	s.Standby = c.standby.status()
 	s.MovesWaiting = meta.Waiting(view)

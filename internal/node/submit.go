@@ -23,7 +23,7 @@ const largeEntry = 1 << 20
 // the log. now is the node's time, see Now.
 //
 // On a single node, the entry is applied at once, and sink gets its results before Submit returns.
-// The caller calls Settle when its batch is complete, and sends no reply that depends on the write
+// The caller calls FlushLog when its batch is complete, and sends no reply that depends on the write
 // before it is Safe(pos). If the node is Clustered, Submit copies entry. sink gets the results and
 // Done, or Failed, later; pos is 0.
 //
@@ -140,21 +140,21 @@ func (n *Node) admit() error {
 	return nil
 }
 
-// Settle starts to make the log safe up to pos, which Submit or a read (Partition.Found) has
+// FlushLog starts to make the log safe up to pos, which Submit or a read (Partition.Found) has
 // returned. Sessions call it once for a batch of requests, before they reply. With fsync always, it
 // wakes the log and returns: Safe reports the result, and NotifyDurable waits for it. With the
-// other policies, Settle itself passes the log's buffer to the operating system, so that a killed
+// other policies, FlushLog itself passes the log's buffer to the operating system, so that a killed
 // process loses no acknowledged write.
 //
 // After an error, which was reported as fatal, no reply may be sent.
-func (n *Node) Settle(pos uint64) error { return n.solo.flush(pos) }
+func (n *Node) FlushLog(pos uint64) error { return n.solo.flush(pos) }
 
 // Safe reports whether the log is as safe up to pos as the fsync policy promises, so that replies
 // may depend on it: durable with always, and passed to the operating system with the other policies.
 func (n *Node) Safe(pos uint64) bool { return n.solo.safe(pos) }
 
 // SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than
-// Settle. It returns false at once if the log's own goroutine is at work. It is for fsync always.
+// FlushLog. It returns false at once if the log's own goroutine is at work. It is for fsync always.
 func (n *Node) SyncHere() bool { return n.log.SyncHere() }
 
 // SyncTime returns how long a sync of the log usually takes.

@@ -136,14 +136,14 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	*clockEntryAt = began
 	entry := command.AppendClock(command.Begin(nil))
 	if reclaims {
-		command.SetRoom(entry, command.Room{}) // Submit fills it in
+		command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
 	}
 	pos, err := n.Submit(p, now, entry, nil)
 	if err != nil {
 		n.logger.Debug("log time not moved on", "partition", p.Number, "err", err)
 		return
 	}
-	n.Settle(pos) // after an error, the process ends
+	n.FlushLog(pos) // after an error, the process ends
 }
 
 // removeWatched removes expired keys that clients watch. The partition's leader does it with a
@@ -165,7 +165,7 @@ func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 		return
 	}
 	s.expired.Add(uint64(len(keys)))
-	n.Settle(pos) // after an error, the process ends
+	n.FlushLog(pos) // after an error, the process ends
 }
 
 // withoutLocked removes the keys that a pending batch has locked. Their writes would pile up.
@@ -202,7 +202,7 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 		}
 		until = max(until, pos)
 	}
-	n.Settle(until) // after an error, the process ends
+	n.FlushLog(until) // after an error, the process ends
 }
 
 // sweepable tracks which entries of a partition the sweeper may remove: those that are safe in the

@@ -38,8 +38,8 @@ import (
 
 // truncatedLog is the part of the node's log that a truncator needs. *wal.Log implements it.
 type truncatedLog interface {
-	SetFloor(group uint32, index uint64)
-	Laggards() []uint32
+	SetLowWatermark(group uint32, index uint64)
+	GroupsBlockingTruncation() []uint32
 	Truncatable() bool
 	TruncateBefore(pos uint64) (removed int, err error)
 	Stats() stats.Log
@@ -176,7 +176,7 @@ func (k *truncator) TruncateKeeping(snapshots int) error {
 	}
 	for _, group := range groups {
 		if index := floors[group]; index > 0 {
-			k.log.SetFloor(group, index)
+			k.log.SetLowWatermark(group, index)
 		}
 	}
 	if !k.log.Truncatable() {
@@ -199,7 +199,7 @@ func (k *truncator) idle() (groups []uint32) {
 		}
 		groups = append(groups, group)
 		if peers && index > 0 {
-			k.log.SetFloor(group, index) // if its snapshot proves damaged, peers can send another
+			k.log.SetLowWatermark(group, index) // if its snapshot proves damaged, peers can send another
 		}
 	}
 	return groups
@@ -213,7 +213,7 @@ func (k *truncator) idle() (groups []uint32) {
 // most once per round. If no segment is blocked, nothing is written.
 func (k *truncator) unpin(idle []uint32) (bytes int64, err error) {
 	for {
-		pinning := k.log.Laggards()
+		pinning := k.log.GroupsBlockingTruncation()
 		busy := slices.ContainsFunc(pinning, func(group uint32) bool { return !slices.Contains(idle, group) })
 		if len(pinning) == 0 || busy {
 			return bytes, nil

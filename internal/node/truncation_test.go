@@ -46,8 +46,8 @@ func (w *notedNode) LockTruncation() func() {
 }
 func (w *notedNode) Progress(done, groups int) {}
 
-func (w *notedNode) SetFloor(group uint32, index uint64) { w.tell("floor %d %d", group, index) }
-func (w *notedNode) Laggards() []uint32 {
+func (w *notedNode) SetLowWatermark(group uint32, index uint64) { w.tell("floor %d %d", group, index) }
+func (w *notedNode) GroupsBlockingTruncation() []uint32 {
 	if len(w.laggards) == 0 {
 		return nil
 	}

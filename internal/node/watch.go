@@ -11,7 +11,7 @@ type Changes = statemachine.Changes
 // Changes returns the changes of a watched key or prefix after a place in p, up to about most
 // bytes. It returns false if this replica does not have all changes since then. They may not be
 // safe in the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
-func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
+func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.WatchPosition, most int) (c Changes, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c, ok = p.group.Changes(key, prefix, from, most)

@@ -66,7 +66,7 @@ func (n *Node) attemptWhole(
 	case <-ctx.Done():
 		return id, ErrLocked
 	}
-	b := coordinator.Batch{Whole: true, Patience: patience, Locked: func(locked txn.ID) { id = locked }}
+	b := coordinator.Batch{AllKeys: true, Timeout: patience, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
 	slots := n.slots.Load()
 	for number := range slots.Len() {

@@ -47,7 +47,7 @@ func IsEnvelope(spec *command.Spec) bool {
 // Unwrap replaces a Single request whose command IsEnvelope with the request inside.
 func (r *Request) Unwrap(table *command.Table, users *auth.Users) error {
 	outer, sender := r.Commands[0], r.Rights()
-	if err := sender.Permit(outer.Spec, outer.Args, auth.AnyDatabase); err != nil {
+	if err := sender.Authorize(outer.Spec, outer.Args, auth.AnyDatabase); err != nil {
 		return err
 	}
 	if outer.Spec.Name == "as" {
@@ -60,7 +60,7 @@ func (r *Request) Unwrap(table *command.Table, users *auth.Users) error {
 			return nil
 		}
 		outer = inner
-		if err := sender.Permit(outer.Spec, outer.Args, auth.AnyDatabase); err != nil {
+		if err := sender.Authorize(outer.Spec, outer.Args, auth.AnyDatabase); err != nil {
 			return err
 		}
 	}

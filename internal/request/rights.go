@@ -17,12 +17,12 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() { // its ops pass no check
 		return ErrKeyDenied
 	}
-	if r.User != nil && !r.User.PermitsAtOnce(spec, args) {
+	if r.User != nil && !r.User.AllowsOnFastPath(spec, args) {
 		db := r.Database
 		if r.Form == Transaction || r.Form == AllOrNothing {
 			db = auth.AnyDatabase // it may contain SELECT: the check is repeated when the command runs
 		}
-		if err := r.User.Permit(spec, args, db); err != nil {
+		if err := r.User.Authorize(spec, args, db); err != nil {
 			return err
 		}
 	}
@@ -31,8 +31,8 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 
 // CheckIn is Request.Check for a command that runs while the database db is selected.
 func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int64) error {
-	if c.User != nil && !c.User.PermitsAtOnce(spec, args) {
-		if err := c.User.Permit(spec, args, db); err != nil {
+	if c.User != nil && !c.User.AllowsOnFastPath(spec, args) {
+		if err := c.User.Authorize(spec, args, db); err != nil {
 			return err
 		}
 	}

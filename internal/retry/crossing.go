@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// CrossingTime is how long a script goes directly to the coordinator after it has needed it.
-const CrossingTime = time.Minute
+// CrossPartitionTTL is how long a script goes directly to the coordinator after it has needed it.
+const CrossPartitionTTL = time.Minute
 
-// CrossingScripts remembers the scripts that have used keys of several partitions without declaring
+// CrossPartitionScripts remembers the scripts that have used keys of several partitions without declaring
 // them. Their next calls skip the attempt at the leader of their first key. A wrong answer costs only
 // time, so two scripts may share a place. The zero value is ready to use. It is safe for concurrent use.
-type CrossingScripts struct {
+type CrossPartitionScripts struct {
 	latestEnd atomic.Int64 // of all places, in unix seconds
 	// A place has the checksum of a script in its high half, and its end in unix seconds in the low half.
 	places [512]atomic.Uint64
 }
 
 // Add remembers a script for CrossingTime. name is its source, its digest or the name of its function.
-func (c *CrossingScripts) Add(name []byte, nowMs int64) {
-	sum, end := crc32.ChecksumIEEE(name), (nowMs+CrossingTime.Milliseconds())/1000
+func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
+	sum, end := crc32.ChecksumIEEE(name), (nowMs+CrossPartitionTTL.Milliseconds())/1000
 	c.places[int(sum%uint32(len(c.places)))].Store(uint64(sum)<<32 | uint64(uint32(end)))
 	c.latestEnd.Store(end)
 }
 
 // Has reports whether a script is remembered.
-func (c *CrossingScripts) Has(name []byte, nowMs int64) bool {
+func (c *CrossPartitionScripts) Has(name []byte, nowMs int64) bool {
 	now := nowMs / 1000
 	if now >= c.latestEnd.Load() {
 		return false

@@ -4,7 +4,7 @@ import "testing"
 
 func TestCrossingScripts_RemembersEachScriptForAMinute(t *testing.T) {
 	const start = 1_800_000_000_000
-	var c CrossingScripts
+	var c CrossPartitionScripts
 	c.Add([]byte("early"), start)
 	c.Add([]byte("late"), start+30_000)
 	for _, test := range []struct {

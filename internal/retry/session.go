@@ -21,8 +21,8 @@ import (
 //     becomes full if one write is blocked while thousands after it are done. New writes then use a new
 //     session.
 type Session struct {
-	ID   wire.SessionID
-	Born time.Time
+	ID        wire.SessionID
+	CreatedAt time.Time
 
 	next  uint64 // the last number used
 	acked uint64
@@ -47,7 +47,7 @@ func DefaultAges() Ages {
 
 // Begin makes s a new session, created now by the server's clock.
 func (s *Session) Begin(c Clock, now time.Time, random uint64) {
-	*s = Session{Born: now}
+	*s = Session{CreatedAt: now}
 	ms := c.Read(now)
 	if ms == 0 {
 		ms = uint64(now.UnixMilli())
@@ -71,8 +71,8 @@ func (s *Session) Acked() uint64 { return s.acked }
 // Outstanding returns how many numbers above the mark are used.
 func (s *Session) Outstanding() uint64 { return s.next - s.acked }
 
-// Settle records that the result of a write is no longer needed. Call it once for each number.
-func (s *Session) Settle(sequence uint64) {
+// Release records that the result of a write is no longer needed. Call it once for each number.
+func (s *Session) Release(sequence uint64) {
 	if sequence != s.acked+1 {
 		s.done[sequence/64%uint64(len(s.done))] |= 1 << (sequence % 64)
 		return
@@ -91,10 +91,10 @@ func (s *Session) Settle(sequence uint64) {
 }
 
 // Joins reports whether the session accepts new writes.
-func (s *Session) Joins(a Ages, now time.Time) bool { return now.Sub(s.Born) <= a.Use }
+func (s *Session) Joins(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) <= a.Use }
 
 // repeats reports whether writes of the session may still be repeated.
-func (s *Session) repeats(a Ages, now time.Time) bool { return now.Sub(s.Born) < a.Repeat }
+func (s *Session) repeats(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) < a.Repeat }
 
 // Clock is the server's time, as received in its hello.
 type Clock struct {
@@ -111,12 +111,12 @@ func (c Clock) Read(now time.Time) uint64 {
 	return c.Ms + uint64(now.Sub(c.At)/time.Millisecond)
 }
 
-// Doubted reports whether the client should reconnect, to get the server's time again, after the server has
+// NeedsResync reports whether the client should reconnect, to get the server's time again, after the server has
 // refused a session as too old. For the client the session was young, so the server's clock differs from
 // the expected time; for example, one of the machines was suspended. Doubted returns false if the time was
 // received only recently: otherwise a clock that a new hello cannot correct would cause reconnections
 // without end.
-func (c Clock) Doubted(s *Session, a Ages, now time.Time) bool {
+func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {
 	// By the wall clock, which continues while a machine is suspended.
 	return s.Joins(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
 }

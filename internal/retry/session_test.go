@@ -46,7 +46,7 @@ func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing
 				}
 				n := outstanding[at]
 				outstanding = append(outstanding[:at], outstanding[at+1:]...)
-				s.Settle(n)
+				s.Release(n)
 				if s.Acked() != first()-1 {
 					t.Fatalf("acknowledged %d with %v outstanding", s.Acked(), outstanding)
 				}
@@ -67,8 +67,8 @@ func TestSession_IsAsOldAsTheServersClockSays(t *testing.T) {
 	} {
 		var s Session
 		s.Begin(c.clock, now, 0x0102030405060708)
-		if ms := binary.BigEndian.Uint64(s.ID[:]); ms != c.ms || s.ID[8] != 8 || s.ID[15] != 1 || !s.Born.Equal(now) {
-			t.Errorf("%+v: %x of %v, want %d ms", c.clock, s.ID, s.Born, c.ms)
+		if ms := binary.BigEndian.Uint64(s.ID[:]); ms != c.ms || s.ID[8] != 8 || s.ID[15] != 1 || !s.CreatedAt.Equal(now) {
+			t.Errorf("%+v: %x of %v, want %d ms", c.clock, s.ID, s.CreatedAt, c.ms)
 		}
 	}
 	if (Clock{At: told}).Read(now) != 0 {
@@ -78,7 +78,7 @@ func TestSession_IsAsOldAsTheServersClockSays(t *testing.T) {
 
 func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 	ages, born := DefaultAges(), time.Unix(5000, 0)
-	s := &Session{Born: born}
+	s := &Session{CreatedAt: born}
 	const servers = 10 * time.Minute
 	if ages.Use > ages.Repeat/2 || ages.Repeat > servers/2 {
 		t.Errorf("%+v: no room for clocks that differ", ages)
@@ -94,7 +94,7 @@ func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 
 func TestSession_ClockIsDoubtedWhenAYoungSessionIsRefusedAndTheNewsIsOld(t *testing.T) {
 	ages, born := DefaultAges(), time.Unix(5000, 0)
-	s := &Session{Born: born}
+	s := &Session{CreatedAt: born}
 	for _, c := range []struct {
 		name           string
 		session, clock time.Duration // ages
@@ -105,7 +105,7 @@ func TestSession_ClockIsDoubtedWhenAYoungSessionIsRefusedAndTheNewsIsOld(t *test
 		{"the session is old as well", ages.Use + 1, time.Hour, false},
 	} {
 		now := born.Add(c.session)
-		if got := (Clock{At: now.Add(-c.clock)}).Doubted(s, ages, now); got != c.want {
+		if got := (Clock{At: now.Add(-c.clock)}).NeedsResync(s, ages, now); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// MaxDoubts is the maximum number of retries after UNKNOWN_OUTCOME, and MaxRenewals after
+	// MaxUnknownOutcomes is the maximum number of retries after UNKNOWN_OUTCOME, and MaxRenewals after
 	// SESSION_EXPIRED.
-	MaxDoubts   = 3
-	MaxRenewals = 2
+	MaxUnknownOutcomes = 3
+	MaxRenewals        = 2
 )
 
 // State is the history of a request. The zero value belongs to a request without attempts.
@@ -21,8 +21,8 @@ type State struct {
 	Outcome Outcome
 	Status  wire.Status // status of the reply; valid with Replied
 
-	// Doubt is true if an attempt may have been executed without a reply.
-	Doubt bool
+	// MayHaveExecuted is true if an attempt may have been executed without a reply.
+	MayHaveExecuted bool
 	// AtLeader is true if a replica has refused the read. Then it must go to the leader, even if another
 	// replica would be allowed.
 	AtLeader bool
@@ -39,7 +39,7 @@ func (s *State) Decided() bool { return s.Outcome == Replied && Decides(s.Status
 // Unknown reports whether the request may or may not have taken effect, if there is no further attempt. If
 // Unknown is false and there was no definite reply, the request has not taken effect.
 func (s *State) Unknown(r Request) bool {
-	return r.Writes && !s.Decided() && (s.Doubt || s.Outcome.Unanswered())
+	return r.Writes && !s.Decided() && (s.MayHaveExecuted || s.Outcome.Unanswered())
 }
 
 // Retriable reports whether the same request may be sent again and may get another answer: nothing was
@@ -50,7 +50,7 @@ func (s *State) Retriable(r Request, open bool) bool {
 	case LostUnsent:
 		return !r.Pinned && open
 	case LostSent, Stalled:
-		s.Doubt = true
+		s.MayHaveExecuted = true
 		return !r.Pinned && open && r.Repeatable()
 	case Replied:
 		switch s.Status {
@@ -58,14 +58,14 @@ func (s *State) Retriable(r Request, open bool) bool {
 			return !r.Stays
 		case wire.Busy:
 			// A proxy returns BUSY to the owner of the session, which may have to acknowledge replies.
-			return r.Own || !r.Numbered || s.Doubt
+			return r.Own || !r.Numbered || s.MayHaveExecuted
 		case wire.Unavailable, wire.ShuttingDown, wire.Loading:
 			return true
 		case wire.UnknownOutcome:
-			s.Doubt = true
+			s.MayHaveExecuted = true
 			return r.Repeatable()
 		case wire.SessionExpired:
-			return !s.Doubt && r.Own
+			return !s.MayHaveExecuted && r.Own
 		}
 	}
 	return false
@@ -109,7 +109,7 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	case wire.UnknownOutcome:
 		l.Refresh = true
 		s.doubts++
-		l.Again = s.doubts <= MaxDoubts
+		l.Again = s.doubts <= MaxUnknownOutcomes
 	case wire.SessionExpired:
 		s.renewals++
 		l.Renew = Fresh
@@ -142,15 +142,15 @@ const (
 // it needs a session that is young enough and a server that knows the session. session is the client's
 // session of the request, or nil. keeps reports whether the server supports sessions.
 func (s *State) Resend(r Request, session *Session, keeps bool, ages Ages, now time.Time) Permission {
-	if mutant.On(mutant.RepeatAsNew) && s.Doubt && session != nil {
+	if mutant.On(mutant.RepeatAsNew) && s.MayHaveExecuted && session != nil {
 		return Renumber // bug: treated as never executed
 	}
 	switch {
-	case session == nil && s.Doubt && r.Writes && !keeps:
+	case session == nil && s.MayHaveExecuted && r.Writes && !keeps:
 		return Refused
 	case session == nil, keeps && session.repeats(ages, now):
 		return Allowed
-	case s.Doubt:
+	case s.MayHaveExecuted:
 		return Refused
 	}
 	return Renumber

@@ -57,8 +57,8 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 					want = want || y == r
 				}
 				s := State{Outcome: c.outcome, Status: c.status}
-				if got := s.Retriable(r, true); got != want || s.Doubt != c.doubts {
-					t.Errorf("%+v: %v, want %v; in doubt: %v, want %v", r, got, want, s.Doubt, c.doubts)
+				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.doubts {
+					t.Errorf("%+v: %v, want %v; in doubt: %v, want %v", r, got, want, s.MayHaveExecuted, c.doubts)
 				}
 				s = State{Outcome: c.outcome, Status: c.status}
 				if c.outcome.Lost() && s.Retriable(r, false) {
@@ -88,20 +88,20 @@ func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
 	}{
 		{"never tried", State{}, false},
 		{"never sent", State{Outcome: LostUnsent}, false},
-		{"never sent, but an earlier attempt was", State{Outcome: LostUnsent, Doubt: true}, true},
+		{"never sent, but an earlier attempt was", State{Outcome: LostUnsent, MayHaveExecuted: true}, true},
 		{"sent", State{Outcome: LostSent}, true},
 		{"stalled", State{Outcome: Stalled}, true},
 		{"too late, unsent", State{Outcome: TimedOut}, false},
-		{"too late, unsent, but an earlier attempt was", State{Outcome: TimedOut, Doubt: true}, true},
+		{"too late, unsent, but an earlier attempt was", State{Outcome: TimedOut, MayHaveExecuted: true}, true},
 		{"too late, sent", State{Outcome: TimedOutSent}, true},
 		{"left, unsent", State{Outcome: Canceled}, false},
 		{"left, sent", State{Outcome: CanceledSent}, true},
 		{"refused", State{Outcome: Replied, Status: wire.Busy}, false},
-		{"refused after a doubt", State{Outcome: Replied, Status: wire.Busy, Doubt: true}, true},
-		{"forbidden after a doubt", State{Outcome: Replied, Status: wire.PermissionDenied, Doubt: true}, true},
-		{"decided after a doubt", State{Outcome: Replied, Status: wire.NotInteger, Doubt: true}, false},
-		{"carried out after a doubt", State{Outcome: Replied, Status: wire.OK, Doubt: true}, false},
-		{"condition is not met, after a doubt", State{Outcome: Replied, Status: wire.VersionMismatch, Doubt: true}, false},
+		{"refused after a doubt", State{Outcome: Replied, Status: wire.Busy, MayHaveExecuted: true}, true},
+		{"forbidden after a doubt", State{Outcome: Replied, Status: wire.PermissionDenied, MayHaveExecuted: true}, true},
+		{"decided after a doubt", State{Outcome: Replied, Status: wire.NotInteger, MayHaveExecuted: true}, false},
+		{"carried out after a doubt", State{Outcome: Replied, Status: wire.OK, MayHaveExecuted: true}, false},
+		{"condition is not met, after a doubt", State{Outcome: Replied, Status: wire.VersionMismatch, MayHaveExecuted: true}, false},
 	} {
 		for _, r := range []Request{bare, numbered, foreign} {
 			if got := c.state.Unknown(r); got != c.unknown {
@@ -181,7 +181,7 @@ func TestRetry_RedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
 
 func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.UnknownOutcome}
-	for i := range MaxDoubts {
+	for i := range MaxUnknownOutcomes {
 		if !s.Next(false, 0, 0).Again {
 			t.Fatalf("ends after %d", i+1)
 		}
@@ -218,8 +218,8 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 
 func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 	ages, now := DefaultAges(), time.Unix(1_000_000, 0)
-	young, old := &Session{Born: now.Add(-ages.Repeat + 1)}, &Session{Born: now.Add(-ages.Repeat)}
-	doubt := State{Doubt: true}
+	young, old := &Session{CreatedAt: now.Add(-ages.Repeat + 1)}, &Session{CreatedAt: now.Add(-ages.Repeat)}
+	doubt := State{MayHaveExecuted: true}
 	for _, c := range []struct {
 		name    string
 		state   State
@@ -286,7 +286,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			}
 			key := [2]uint64{}
 			if session != nil {
-				key = [2]uint64{uint64(session.Born.UnixNano()), number}
+				key = [2]uint64{uint64(session.CreatedAt.UnixNano()), number}
 			}
 			before := executed[key]
 			execute := func() {

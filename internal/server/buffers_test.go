@@ -117,7 +117,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 					return queued || h.srv.shared.BlockedClients.Load() > 0 ||
 						h.runningScripts() > 0 && h.srv.shared.Buffers.Used() > 2<<20
 				})
-				others := h.srv.shared.Buffers.Room() - 100<<10
+				others := h.srv.shared.Buffers.Available() - 100<<10
 				h.srv.shared.Buffers.Add(int(others))
 				write(t, other, asRequest("SET", "k", strings.Repeat("x", 200<<10)))
 				if line, err := bufio.NewReader(other).ReadString('\n'); line != "+OK\r\n" {
@@ -188,7 +188,7 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	large := n.ses.NewPendingReply()
 	large.Charge(1 << 20)
 	n.ses.Memory.Recount()
-	h.srv.shared.Buffers.Add(int(h.srv.shared.Buffers.Room()))
+	h.srv.shared.Buffers.Add(int(h.srv.shared.Buffers.Available()))
 	for n.ses.Memory.Needed() < n.ses.Memory.Charged {
 		large.Charge(1)
 	}

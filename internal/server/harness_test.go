@@ -196,7 +196,7 @@ func (c *testConn) settleLog() {
 	if !c.h.srv.shared.HasNode() {
 		return
 	}
-	if err := c.h.srv.shared.Local.Log.Settle(c.ses.Gate.Until); err != nil {
+	if err := c.h.srv.shared.Local.Log.FlushLog(c.ses.Gate.Until); err != nil {
 		c.h.t.Error(err)
 	}
 }

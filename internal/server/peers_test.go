@@ -78,7 +78,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 	}
 	for _, s := range slices.Backward(servers[:]) {
 		n := engineOf(s).node.(*node.Node)
-		suite.EventuallySucceeds(t, func() error { return status.Settled(n.ClusterStatus(t.Context())) })
+		suite.EventuallySucceeds(t, func() error { return status.Converged(n.ClusterStatus(t.Context())) })
 	}
 	return servers
 }

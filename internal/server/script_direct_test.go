@@ -22,7 +22,7 @@ import (
 func tablesOf(h *harness) map[string]string {
 	all := map[string]string{}
 	for _, p := range h.engine().present() {
-		image := p.Table.Image()
+		image := p.Table.NewView()
 		for entries := image.Next(nil); len(entries) > 0; entries = image.Next(entries[:0]) {
 			for _, e := range entries {
 				all[string(e.Key)] += fmt.Sprintf("kind %d version %d expires %d %q", e.Kind, e.Version, e.ExpireAt, e.Value)

@@ -33,7 +33,7 @@ func (w *World) endsAutoSplits() bool {
 		return false
 	}
 	st := w.placed
-	prevented := len(st.Splits.Crossed)+len(st.Splits.NoRoom) > 0
+	prevented := len(st.Splits.Crossed)+len(st.Splits.NoMemory) > 0
 	nodes := status.New(st).Members() // without those that are drained
 	if nodes > st.Replicas && len(st.Partitions)*st.Replicas < 4*nodes && !prevented {
 		w.fail("%d nodes have only %d partitions with %d replicas", nodes, len(st.Partitions), st.Replicas)

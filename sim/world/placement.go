@@ -55,7 +55,7 @@ func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
 
 // misplaced describes a difference between the cluster and its target; "": there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
-	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused {
+	if h := status.Judge(st); h.Verdict != status.Healthy || st.Paused {
 		return h.Line()
 	}
 	// Leaders may be anywhere: the operator has moved some by hand.

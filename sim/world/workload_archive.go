@@ -101,7 +101,7 @@ func (l *archives) remove(name string) {
 func (l *archives) usableUntil() (time.Duration, error) {
 	asked := l.w.rec.Now()
 	s, err := l.w.operator.status()
-	if a := s.Archive; err == nil && (a == nil || !a.Whole || a.Problem != "" || a.Error != "") {
+	if a := s.Archive; err == nil && (a == nil || !a.Complete || a.Problem != "" || a.Error != "") {
 		err = fmt.Errorf("its status is %+v", a)
 	}
 	if err != nil {

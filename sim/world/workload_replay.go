@@ -119,7 +119,7 @@ func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *
 }
 
 func keysOf(t *store.Table) (keys [][]byte) {
-	image := t.Image()
+	image := t.NewView()
 	defer image.Close()
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
 		for i := range some {

@@ -66,10 +66,10 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(st.History.Lacking) > 0 {
-		return fmt.Errorf("undo lacks the partitions %v", st.History.Lacking)
+	if len(st.ChangeLog.Lacking) > 0 {
+		return fmt.Errorf("undo lacks the partitions %v", st.ChangeLog.Lacking)
 	}
-	now, since := time.Now(), time.UnixMilli(st.History.SinceMs)
+	now, since := time.Now(), time.UnixMilli(st.ChangeLog.SinceMs)
 	if !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have room", now.Sub(since))
 	}
@@ -86,7 +86,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	defer release()
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
-		if after, _ := w.operator.status(); after.History != nil && after.History.SinceMs <= target.UnixMilli() {
+		if after, _ := w.operator.status(); after.ChangeLog != nil && after.ChangeLog.SinceMs <= target.UnixMilli() {
 			w.fail("the status promises undo since %v, but: %v", since.Sub(w.began), err)
 		}
 		return err

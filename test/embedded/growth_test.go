@@ -153,7 +153,7 @@ func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
 		}
 		for nodes := 2; nodes <= 3; nodes++ {
 			g.addNode()
-			countUntil(func(st wire.ClusterStatus) bool { return len(st.Nodes) == nodes && status.Settled(&st) == nil })
+			countUntil(func(st wire.ClusterStatus) bool { return len(st.Nodes) == nodes && status.Converged(&st) == nil })
 		}
 		g.admin(`{"op":"split","partition":0,"force":true}`)
 		countUntil(func(st wire.ClusterStatus) bool { return len(st.Partitions) == 2 })

@@ -140,7 +140,7 @@ func (w *world) awaitUploads() {
 		asked, lag := time.Now(), time.Duration(0)
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 			lag = time.Duration(s.LagMs) * time.Millisecond
-			return s.Whole && s.Error == "" && s.Problem == ""
+			return s.Complete && s.Error == "" && s.Problem == ""
 		})
 		if asked.Add(-lag).After(since) {
 			return

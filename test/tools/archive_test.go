@@ -244,7 +244,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		_, err := w.valuesAt(undo.Latest())
 		w.expectError(err, "has a gap")
 		w.expectError(w.problems(), "on can be restored")
-		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return !s.Whole && s.LagMs > 0 })
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return !s.Complete && s.LagMs > 0 })
 
 		unblock()
 		w.awaitUploads()
@@ -349,7 +349,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 		w.awaitError("upload a base of partition 2")
 		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
 			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
-				if s.Whole {
+				if s.Complete {
 					t.Fatal("the status calls an archive whole that cannot be restored")
 				}
 				return true

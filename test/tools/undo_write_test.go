@@ -32,7 +32,7 @@ func (d damaging) Read(ctx context.Context, partition int, after uint64) (change
 	return d.Source.Read(ctx, partition, after)
 }
 
-func (d damaging) OpenBase(ctx context.Context, base changelog.Base) (snapshot.File, error) {
+func (d damaging) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
 	f, err := d.Source.OpenBase(ctx, base)
 	if err == nil && base.Holder == d.holder {
 		f = flipped{f}
@@ -75,12 +75,12 @@ func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
 				must(0, node.Snapshot(t.Context()))
 			}
 			past, err = undo.Open(t.Context(), db)
-			if err == nil && !slices.ContainsFunc(past.Bases, func(b changelog.Base) bool { return b.Holder != past.Bases[0].Holder }) {
+			if err == nil && !slices.ContainsFunc(past.Bases, func(b changelog.BaseSnapshot) bool { return b.Holder != past.Bases[0].Holder }) {
 				err = errors.New("only one node has a base")
 			}
 			return err
 		})
-		newest := slices.MaxFunc(past.Bases, func(a, b changelog.Base) int { return int(a.Index) - int(b.Index) })
+		newest := slices.MaxFunc(past.Bases, func(a, b changelog.BaseSnapshot) int { return int(a.Index) - int(b.Index) })
 		source := damaging{past.Source, newest.Holder, newest.Index}
 		for _, b := range past.Bases {
 			source.oldest = min(source.oldest, b.Index)
@@ -90,7 +90,7 @@ func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
 		if state, err := checker.Restored(t.Context(), past, target); !slices.Equal(state["key"], []string{"value"}) {
 			t.Errorf("the state is %v: %v", state, err)
 		}
-		past.Bases = []changelog.Base{newest}
+		past.Bases = []changelog.BaseSnapshot{newest}
 		if _, err := checker.Restored(t.Context(), past, target); !errors.Is(err, snapshot.ErrCorrupt) {
 			t.Errorf("without another base: %v", err)
 		}

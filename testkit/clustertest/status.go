@@ -113,6 +113,6 @@ func (c *Cluster) WaitSettled(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return status.Settled(&s)
+		return status.Converged(&s)
 	})
 }

@@ -57,7 +57,7 @@ func TestStatus_SaysWhatIsWrong(t *testing.T) {
 func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for net, edit := range map[string]func(*wire.ClusterStatus){
-		"undo":        func(st *wire.ClusterStatus) { st.History = &wire.HistoryStatus{Problem: "why"} },
+		"undo":        func(st *wire.ClusterStatus) { st.ChangeLog = &wire.ChangeLogStatus{Problem: "why"} },
 		"the archive": func(st *wire.ClusterStatus) { st.Archive = &wire.ArchiveStatus{Problem: "why"} },
 		"the standby": func(st *wire.ClusterStatus) { st.Standby = &wire.StandbyStatus{Problem: "why"} },
 	} {

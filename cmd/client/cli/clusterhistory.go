@@ -38,9 +38,9 @@ With --archive, no server is needed, and the gaps of the archive are listed, too
 	return cmd
 }
 
-func reachOf(past *undo.Past) *wire.HistoryStatus {
+func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	since, lacking := changelog.Reach(len(past.Ends), past.Spans)
-	return &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 }
 
 // eventTime formats a time as --to takes it.

@@ -51,7 +51,7 @@ With --wait, the command waits until the cluster is whole. With --check, the exi
 			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				last = v.Status
 				h := status.Judge(last)
-				return h.Verdict == status.Whole, h.Line()
+				return h.Verdict == status.Healthy, h.Line()
 			})
 			if last != nil && (err == nil || explain(err, "").Exit == exitNotYet) {
 				err = errors.Join(err, a.printStatus(last))
@@ -147,7 +147,7 @@ has no vote yet. ! marks a replica on a node that is down.`,
 			var chosen []*wire.PartitionStatus
 			for _, p := range st.Partitions {
 				_, state := v.PartitionState(&p)
-				if (on == "" || status.HasReplica(&p, on)) && (!problems || state != status.Whole || p.Moving) {
+				if (on == "" || status.HasReplica(&p, on)) && (!problems || state != status.Healthy || p.Moving) {
 					chosen = append(chosen, &p)
 				}
 			}

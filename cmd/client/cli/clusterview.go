@@ -59,8 +59,8 @@ func (v *view) summaryText(s style, h status.Health) string {
 		fmt.Fprintf(&out, "; peer protocol %d", st.PeerProtocol)
 	}
 	fmt.Fprintln(&out)
-	if st.History != nil {
-		fmt.Fprintf(&out, "  %s\n", status.History(st.History, time.UnixMilli(st.TimeMs)))
+	if st.ChangeLog != nil {
+		fmt.Fprintf(&out, "  %s\n", status.History(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}
 	if st.Archive != nil {
 		fmt.Fprintf(&out, "  %s\n", status.Archive(st.Archive))
@@ -248,7 +248,7 @@ func (v *view) transactionsText(l layout) string {
 	text := fmt.Sprintf("\ntransactions across partitions\n  %s\n", strings.Join(lines, "\n  "))
 	t := v.Status.Transactions
 	var rows [][]cell
-	for _, c := range t.Crossings {
+	for _, c := range t.CrossPartition {
 		row := plainCells(c.Request, status.Percent(c.Writes, t.Recent.Across),
 			cmp.Or(strings.Join(c.Keys, " "), "–"), cmp.Or(strings.Join(c.Tagged, " "), "–"))
 		row[3].paint = style.cyan

@@ -23,11 +23,11 @@ func (b *Budget) Limit() int64 { return b.limit() }
 // Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// Room returns the largest number of bytes that Take would grant now.
-func (b *Budget) Room() int64 { return max(b.unreserved()-b.Used(), 0) }
+// Available returns the largest number of bytes that Take would grant now.
+func (b *Budget) Available() int64 { return max(b.unreserved()-b.Used(), 0) }
 
-// Lack returns how many bytes must be returned before Take grants n. It is not positive if they fit.
-func (b *Budget) Lack(n int) int64 { return b.Used() + int64(n) - b.unreserved() }
+// Shortfall returns how many bytes must be returned before Take grants n. It is not positive if they fit.
+func (b *Budget) Shortfall(n int) int64 { return b.Used() + int64(n) - b.unreserved() }
 
 // Take charges n bytes if they fit without the reserve, and reports whether they did.
 func (b *Budget) Take(n int) bool { return b.takeUpTo(int64(n), b.unreserved()) }

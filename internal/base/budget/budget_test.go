@@ -19,8 +19,8 @@ func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if granted.Load() != 7000 || b.Used() != 7000 || b.Room() != 0 || b.Take(math.MaxInt) {
-		t.Errorf("granted %d, used %d, room %d", granted.Load(), b.Used(), b.Room())
+	if granted.Load() != 7000 || b.Used() != 7000 || b.Available() != 0 || b.Take(math.MaxInt) {
+		t.Errorf("granted %d, used %d, room %d", granted.Load(), b.Used(), b.Available())
 	}
 }
 

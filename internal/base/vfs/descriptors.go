@@ -29,10 +29,10 @@ func openFile(name string, flag int) (f *os.File, err error) {
 	}
 }
 
-// Patient returns a file system that waits for a free descriptor as long as ctx lasts, in Open,
+// WaitingForDescriptors returns a file system that waits for a free descriptor as long as ctx lasts, in Open,
 // List and SyncDir. It is for work that cannot be refused or undone, such as the installation of a
 // snapshot.
-func Patient(ctx context.Context, fs FS) FS { return patient{fs, ctx} }
+func WaitingForDescriptors(ctx context.Context, fs FS) FS { return patient{fs, ctx} }
 
 type patient struct {
 	FS

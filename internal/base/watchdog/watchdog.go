@@ -20,14 +20,14 @@ type Watchdog struct {
 // patience and twice as long. That goroutine owns the loop from then on.
 func New(patience time.Duration, takeOver func()) *Watchdog {
 	w := &Watchdog{takeOver: takeOver}
-	w.SetPatience(patience)
+	w.SetTimeout(patience)
 	w.timer = time.AfterFunc(time.Hour, w.check)
 	w.timer.Stop()
 	return w
 }
 
-// SetPatience changes the patience from the next interval on.
-func (w *Watchdog) SetPatience(patience time.Duration) { w.patience.Store(int64(patience)) }
+// SetTimeout changes the patience from the next interval on.
+func (w *Watchdog) SetTimeout(patience time.Duration) { w.patience.Store(int64(patience)) }
 
 // Begin marks the beginning of a step. Until End, the caller must not use the state of the loop.
 func (w *Watchdog) Begin() (step uint64) {

@@ -42,7 +42,7 @@ func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 		entry = command.AppendTime(entry, r.Time)
 		command.SetCount(entry, 1+count)
 	}
-	command.SetStamp(entry, r.Time)
+	command.SetTimestamp(entry, r.Time)
 	a.entry = append(entry, r.Ops...)
 	return a.applier.Apply(t, r.Index, a.entry, nil)
 }

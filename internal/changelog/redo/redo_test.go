@@ -72,7 +72,7 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 // contents returns the live keys of a table with their values.
 func contents(x *commandtest.Executor, versions bool) map[string]string {
 	all := map[string]string{}
-	image := x.Data.Image()
+	image := x.Data.NewView()
 	defer image.Close()
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
 		for _, e := range some {

@@ -13,11 +13,11 @@ import (
 
 // Batch is a write to one or more partitions.
 type Batch struct {
-	Parts []Part // in ascending order of partitions; not empty
-	Whole bool   // see txn.Prepare
+	Parts   []Part // in ascending order of partitions; not empty
+	AllKeys bool   // see txn.Prepare
 	PrepareHead
-	// Patience limits the waiting for earlier batches, and then that for the votes. Large parts get more time.
-	Patience time.Duration
+	// Timeout limits the waiting for earlier batches, and then that for the votes. Large parts get more time.
+	Timeout time.Duration
 	// Locked is called when the batch is committed, before FINISH is sent. It may be nil.
 	Locked func(id txn.ID)
 	// AwaitsFinish lets Commit wait for Part.Applied, for at most Patience.
@@ -71,7 +71,7 @@ func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
 	if e == nil {
 		return ErrNotCoordinator
 	}
-	patience := b.Patience
+	patience := b.Timeout
 	for _, part := range b.Parts {
 		if !c.node.HasLeader(part.Partition) {
 			return &UnavailableError{part.Partition}
@@ -150,7 +150,7 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []tx
 	calls := make([]*exchange.Call, len(b.Parts))
 	for i, part := range b.Parts {
 		message := txn.Prepare{
-			ID: id, Participants: participants, Whole: b.Whole,
+			ID: id, Participants: participants, AllKeys: b.AllKeys,
 			LastSlot: part.LastSlot, AfterIndex: part.AfterIndex, Body: part.Body,
 		}
 		body := make(exchange.Writer, 0, len(part.Body)+64)

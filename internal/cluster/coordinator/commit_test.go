@@ -75,7 +75,7 @@ func start(t *testing.T, answers map[string]*txn.Answer) *leaders {
 }
 
 func (l *leaders) commit(partitions ...int) error {
-	b := Batch{Patience: time.Second}
+	b := Batch{Timeout: time.Second}
 	for _, p := range partitions {
 		b.Parts = append(b.Parts, Part{Partition: p})
 	}

@@ -60,9 +60,9 @@ func TestDescribe_SuggestsAHashTag(t *testing.T) {
 func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	var m Meter
 	for i := range 10_000 {
-		m.Note(wire.Crossing{Request: fmt.Sprint("rare ", i), Writes: 1})
+		m.Note(wire.CrossPartitionRequest{Request: fmt.Sprint("rare ", i), Writes: 1})
 		if i >= 5000 && i%10 == 0 {
-			m.Note(wire.Crossing{Request: "frequent", Writes: 1})
+			m.Note(wire.CrossPartitionRequest{Request: "frequent", Writes: 1})
 		}
 		if i == 7000 {
 			m.EndPeriod(wire.TransactionCounts{Across: 7})

@@ -27,8 +27,8 @@ const (
 //	user:42 cart:42               cart:* user:*     cart:{*} user:{*}
 //	bull:mail:wait bull:mail:17   bull:mail:*       {bull:mail}:*
 //	stock:tea orders              * stock:*         none
-func Describe(request string, keys []string) wire.Crossing {
-	c := wire.Crossing{Request: printable(request[:min(len(request), maxNameBytes)])}
+func Describe(request string, keys []string) wire.CrossPartitionRequest {
+	c := wire.CrossPartitionRequest{Request: printable(request[:min(len(request), maxNameBytes)])}
 	var divided [][]string
 	hasTags := false
 	for _, key := range keys[:min(len(keys), MaxKeys)] {

@@ -32,7 +32,7 @@ type period struct {
 
 // tracked is a counter of the Space-Saving algorithm (Metwally et al., 2005).
 type tracked struct {
-	wire.Crossing
+	wire.CrossPartitionRequest
 	floor uint64 // the count of the crossing that it has replaced
 }
 
@@ -53,14 +53,14 @@ func (m *Meter) Recent(totals wire.TransactionCounts, periods int) wire.Transact
 
 // Note counts c.Writes writes of a kind. If too many kinds are counted, it replaces the rarest one. So a
 // frequent kind stays, and many rare ones cannot push it out.
-func (m *Meter) Note(c wire.Crossing) {
+func (m *Meter) Note(c wire.CrossPartitionRequest) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := &m.periods[0]
 	rarest := 0
 	for i := range p.tracked {
 		t := &p.tracked[i]
-		if compareKinds(t.Crossing, c) == 0 {
+		if compareKinds(t.CrossPartitionRequest, c) == 0 {
 			t.Writes += c.Writes
 			return
 		}
@@ -69,22 +69,22 @@ func (m *Meter) Note(c wire.Crossing) {
 		}
 	}
 	if len(p.tracked) < maxTracked {
-		p.tracked = append(p.tracked, tracked{Crossing: c})
+		p.tracked = append(p.tracked, tracked{CrossPartitionRequest: c})
 		return
 	}
-	p.tracked[rarest] = tracked{Crossing: c, floor: p.tracked[rarest].count()}
+	p.tracked[rarest] = tracked{CrossPartitionRequest: c, floor: p.tracked[rarest].count()}
 }
 
 func (t *tracked) count() uint64 { return t.Writes + t.floor }
 
 // Top returns the most frequent crossings of the last minute.
-func (m *Meter) Top() []wire.Crossing {
+func (m *Meter) Top() []wire.CrossPartitionRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var all []wire.Crossing
+	var all []wire.CrossPartitionRequest
 	for i := range m.periods {
 		for _, t := range m.periods[i].tracked {
-			all = append(all, t.Crossing)
+			all = append(all, t.CrossPartitionRequest)
 		}
 	}
 	return Merge(all)
@@ -92,7 +92,7 @@ func (m *Meter) Top() []wire.Crossing {
 
 // Merge adds up crossings of the same kind, and returns at most MaxListed, the most frequent first. It
 // changes its argument.
-func Merge(all []wire.Crossing) (merged []wire.Crossing) {
+func Merge(all []wire.CrossPartitionRequest) (merged []wire.CrossPartitionRequest) {
 	slices.SortFunc(all, compareKinds)
 	for _, c := range all {
 		if last := len(merged) - 1; last >= 0 && compareKinds(merged[last], c) == 0 {
@@ -101,11 +101,11 @@ func Merge(all []wire.Crossing) (merged []wire.Crossing) {
 			merged = append(merged, c)
 		}
 	}
-	slices.SortStableFunc(merged, func(a, b wire.Crossing) int { return cmp.Compare(b.Writes, a.Writes) })
+	slices.SortStableFunc(merged, func(a, b wire.CrossPartitionRequest) int { return cmp.Compare(b.Writes, a.Writes) })
 	return merged[:min(len(merged), MaxListed)]
 }
 
-func compareKinds(a, b wire.Crossing) int {
+func compareKinds(a, b wire.CrossPartitionRequest) int {
 	return cmp.Or(strings.Compare(a.Request, b.Request), slices.Compare(a.Keys, b.Keys),
 		slices.Compare(a.Tagged, b.Tagged))
 }

@@ -68,7 +68,7 @@ func (s *State) Apply(index uint64, stampMs int64, command []byte) (Result, erro
 	if err != nil {
 		return Result{}, fmt.Errorf("at index %d: %w", index, err)
 	}
-	s.Index, s.StampMs = index, max(s.StampMs, stampMs)
+	s.Index, s.TimestampMs = index, max(s.TimestampMs, stampMs)
 	if result, done := s.Lookup(id); done {
 		return result, nil
 	}

@@ -14,7 +14,7 @@ func TestApply_LoneNodeHasEverything(t *testing.T) {
 	}
 	for g := range uint64(5) {
 		pl := s.Group(g)
-		if !pl.Settled() || len(pl.Actual) != 1 || pl.Actual[0] != (Replica{nodeID(0), 1, Voter}) || pl.NextID != 2 {
+		if !pl.Converged() || len(pl.Actual) != 1 || pl.Actual[0] != (Replica{nodeID(0), 1, Voter}) || pl.NextID != 2 {
 			t.Fatalf("group %d: %+v", g, pl)
 		}
 	}
@@ -26,10 +26,10 @@ func TestApply_LoneNodeHasEverything(t *testing.T) {
 func TestJoin_AddsAMember(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)
-	if got := m.Member(nodeID(1)); got == nil || got.State != Active || got.JoinedMs != m.StampMs || got.Addr != describe(1).Addr {
+	if got := m.Member(nodeID(1)); got == nil || got.State != Active || got.JoinedMs != m.TimestampMs || got.Addr != describe(1).Addr {
 		t.Fatalf("joined as %+v", got)
 	}
-	if got := m.Meta.Target[1]; got != (Replica{nodeID(1), 2, Learner}) || m.Meta.NextID != 3 || m.Meta.Settled() {
+	if got := m.Meta.Target[1]; got != (Replica{nodeID(1), 2, Learner}) || m.Meta.NextID != 3 || m.Meta.Converged() {
 		t.Fatalf("replica of the meta group: %+v", m.Meta)
 	}
 
@@ -88,8 +88,8 @@ func TestApply_MarkingDownMeansOneRunOfANode(t *testing.T) {
 	m.join(t, 1)
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	since := m.Member(nodeID(1)).DownSinceMs
-	if since != m.StampMs {
-		t.Fatalf("down since %d, marked at %d", since, m.StampMs)
+	if since != m.TimestampMs {
+		t.Fatalf("down since %d, marked at %d", since, m.TimestampMs)
 	}
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	if m.Member(nodeID(1)).DownSinceMs != since {
@@ -114,10 +114,10 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m.refused(t, UnknownNode, &Drain{nodeID(1)})
 	m.join(t, 1)
 	m.must(t, &Drain{nodeID(0)})
-	since := m.StampMs
+	since := m.TimestampMs
 	m.must(t, &Drain{nodeID(0)})
-	if got := m.Member(nodeID(0)); got.StateMs != since || m.StampMs == since {
-		t.Fatalf("drained at %d, again at %d: %+v", since, m.StampMs, got)
+	if got := m.Member(nodeID(0)); got.StateMs != since || m.TimestampMs == since {
+		t.Fatalf("drained at %d, again at %d: %+v", since, m.TimestampMs, got)
 	}
 	m.refused(t, NotNow, &Drain{nodeID(1)})
 	m.refused(t, NotNow, &Forget{nodeID(0)})
@@ -248,7 +248,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 	m.refused(t, Invalid, &SetReplicas{MaxReplicas + 1})
 	m.must(t, &Pause{})
 	m.must(t, &RequestRebalance{})
-	if m.UsersDoc == "" || m.Replicas != 5 || !m.Paused || m.RebalanceMs != m.StampMs {
+	if m.UsersDoc == "" || m.Replicas != 5 || !m.Paused || m.RebalanceMs != m.TimestampMs {
 		t.Fatalf("%+v", m.State)
 	}
 	m.must(t, &Resume{})
@@ -277,7 +277,7 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 	}
 	// It is forgotten after maxRecent others, on every replica at the same command.
 	for range maxRecent - 2 {
-		if _, err := m.Apply(m.Index+1, m.StampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
+		if _, err := m.Apply(m.Index+1, m.TimestampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -288,7 +288,7 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 		t.Fatal("the oldest but one is not known any more")
 	}
 	for range 3 * maxRecent {
-		if _, err := m.Apply(m.Index+1, m.StampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
+		if _, err := m.Apply(m.Index+1, m.TimestampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -329,14 +329,14 @@ func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 		"too long":       `{"v":1,` + id + `,"type":"pause","args":{}` + strings.Repeat(" ", maxCommandBytes) + `}`,
 	} {
 		before := string(m.Encode())
-		if _, err := m.Apply(m.Index+1, m.StampMs+1, []byte(command)); !errors.Is(err, ErrNotUnderstood) {
+		if _, err := m.Apply(m.Index+1, m.TimestampMs+1, []byte(command)); !errors.Is(err, ErrNotUnderstood) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if string(m.Encode()) != before {
 			t.Errorf("%s: it changed the state", name)
 		}
 	}
-	if _, err := m.Apply(m.Index, m.StampMs, mustEncode(m.requestID(), &Pause{})); err == nil {
+	if _, err := m.Apply(m.Index, m.TimestampMs, mustEncode(m.requestID(), &Pause{})); err == nil {
 		t.Error("an index was applied twice")
 	}
 }
@@ -349,7 +349,7 @@ func TestApply_LogsTimeNeverGoesBack(t *testing.T) {
 	if _, err := m.Apply(2, 4000, mustEncode(m.requestID(), &Resume{})); err != nil {
 		t.Fatal(err)
 	}
-	if m.StampMs != 5000 {
-		t.Fatalf("log time %d", m.StampMs)
+	if m.TimestampMs != 5000 {
+		t.Fatalf("log time %d", m.TimestampMs)
 	}
 }

@@ -69,7 +69,7 @@ func (m *machine) apply(t tb, command []byte) Result {
 	t.Helper()
 	before := m.Clone()
 	visible := visiblePart(m.State)
-	r, err := m.Apply(m.Index+1, m.StampMs+1000, command)
+	r, err := m.Apply(m.Index+1, m.TimestampMs+1000, command)
 	if err != nil {
 		t.Fatalf("apply %s: %v", command, err)
 	}
@@ -88,7 +88,7 @@ func (m *machine) apply(t tb, command []byte) Result {
 // visiblePart encodes what Epoch is the version of.
 func visiblePart(s *State) string {
 	c := *s
-	c.Index, c.StampMs, c.Epoch, c.recent = 0, 0, 0, nil
+	c.Index, c.TimestampMs, c.Epoch, c.recent = 0, 0, 0, nil
 	return string(c.Encode())
 }
 
@@ -123,7 +123,7 @@ func (m *machine) join(t tb, n int) {
 func (m *machine) settle(t tb) {
 	t.Helper()
 	for g := range uint64(len(m.Placements) + 1) {
-		if pl := m.Group(g); !pl.Settled() {
+		if pl := m.Group(g); !pl.Converged() {
 			m.must(t, &Report{[]GroupReport{{g, pl.ActualIndex + 3, pl.Target}}})
 		}
 	}

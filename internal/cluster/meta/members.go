@@ -159,7 +159,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return false, refuse(LimitReached,
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
-	m := Member{JoinedMs: s.StampMs}
+	m := Member{JoinedMs: s.TimestampMs}
 	c.Node.CopyTo(&m)
 	at, _ := s.memberIndex(m.ID)
 	s.Members = slices.Insert(slices.Clone(s.Members), at, m)
@@ -257,7 +257,7 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	marked := *m
 	marked.DownSinceMs = 0
 	if down {
-		marked.DownSinceMs = max(s.StampMs, 1)
+		marked.DownSinceMs = max(s.TimestampMs, 1)
 	}
 	return s.setMember(marked), Result{}
 }
@@ -348,7 +348,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 // setState changes the state of member m, and stores the time of the change.
 func (s *State) setState(m Member, state MemberState) bool {
 	if m.State != state {
-		m.State, m.StateMs = state, s.StampMs
+		m.State, m.StateMs = state, s.TimestampMs
 	}
 	return s.setMember(m)
 }

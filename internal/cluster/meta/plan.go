@@ -122,7 +122,7 @@ func Waiting(s *State) (count int) {
 	desired := ring.Place(members, len(present), s.Replicas, present)
 	for i := range s.Placements {
 		pl := &s.Placements[i]
-		if target, _ := p.step(pl, desired[i]); pl.Settled() && votersDiffer(pl.Target, target) {
+		if target, _ := p.step(pl, desired[i]); pl.Converged() && votersDiffer(pl.Target, target) {
 			count++
 		}
 	}

@@ -293,7 +293,7 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 		t.Skip("the meta group is without a majority too")
 	}
 	s.run(100)
-	if !reflect.DeepEqual(s.Placements[2].Actual, lost) || !s.Placements[2].Settled() {
+	if !reflect.DeepEqual(s.Placements[2].Actual, lost) || !s.Placements[2].Converged() {
 		t.Fatalf("%v became %v, wanted %v", lost, s.Placements[2].Actual, s.Placements[2].Target)
 	}
 	if notes := strings.Join(Plan(s.State, s.view()).Notes, "\n"); !strings.Contains(notes, "have no live majority") {

@@ -52,7 +52,7 @@ func (p *planner) planPartitions() {
 		pl := &p.s.Placements[i]
 		present[i] = nodesOf(pl.Target)
 		switch {
-		case pl.Settled():
+		case pl.Converged():
 		case pl.Splitting():
 			p.splitting[i], p.splitting[pl.From.Partition] = true, true
 		case p.targetObsolete(pl):
@@ -75,7 +75,7 @@ func (p *planner) planPartitions() {
 	blocked := 0
 	for i := range p.s.Placements {
 		pl := &p.s.Placements[i]
-		if !pl.Settled() || p.splitting[i] {
+		if !pl.Converged() || p.splitting[i] {
 			continue
 		}
 		target, why := p.step(pl, desired[i])

@@ -32,7 +32,7 @@ func JudgeSplits(s *State, rules SplitRules, usage map[int]*Usage) []SplitVerdic
 // MaySplit reports whether the controller of a cluster could split a partition, so that it needs their Usage.
 func MaySplit(s *State, rules SplitRules) bool {
 	return (rules.Auto || rules.PerNode > 0) && min(s.working(), s.Replicas) >= minSplitReplicas &&
-		len(s.Placements) < s.Room()
+		len(s.Placements) < s.MaxPartitions()
 }
 
 // working counts the members that are active and up.
@@ -79,5 +79,5 @@ func (p *planner) planSplit() {
 // maySplit reports whether a partition needs no repair, which a split would delay.
 func (p *planner) maySplit(pl *Placement, replicas int) bool {
 	unfit := func(r Replica) bool { return !p.alive(r.Node) || !p.wanted(r.Node) }
-	return pl.Settled() && len(pl.Target) >= max(replicas, minSplitReplicas) && !slices.ContainsFunc(pl.Target, unfit)
+	return pl.Converged() && len(pl.Target) >= max(replicas, minSplitReplicas) && !slices.ContainsFunc(pl.Target, unfit)
 }

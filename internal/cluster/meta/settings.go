@@ -156,6 +156,6 @@ type RequestRebalance struct{}
 func (c *RequestRebalance) Type() string { return "request-rebalance" }
 
 func (c *RequestRebalance) apply(s *State) (bool, Result) {
-	s.RebalanceMs = max(s.StampMs, 1)
+	s.RebalanceMs = max(s.TimestampMs, 1)
 	return true, Result{}
 }

@@ -62,7 +62,7 @@ func (s *sim) view() *View {
 	v.LeadersTogether = s.together
 	v.Splits, v.Usage = s.rules, map[int]*Usage{}
 	for i := range s.Placements {
-		v.Usage[i] = &Usage{Room: math.MaxInt64}
+		v.Usage[i] = &Usage{FreeBytes: math.MaxInt64}
 	}
 	for id, up := range s.up {
 		v.Alive[id] = up
@@ -102,7 +102,7 @@ func (s *sim) control() bool {
 		if s.draw(20) == 0 {
 			continue // the proposal is lost
 		}
-		s.StampMs = s.nowMs - 1000 // do adds a second
+		s.TimestampMs = s.nowMs - 1000 // do adds a second
 		s.must(s.t, op)
 		if split, ok := op.(*Split); ok {
 			parent := s.groups[split.Partition+1]
@@ -171,7 +171,7 @@ func (s *sim) nextConfig(g *simGroup) []Replica {
 
 func sameReplicas(a, b []Replica) bool {
 	p := Placement{Target: a, Actual: b}
-	return p.Settled()
+	return p.Converged()
 }
 
 func (s *sim) reconfigure(group uint64, next []Replica) {
@@ -212,7 +212,7 @@ func (s *sim) settled() {
 	quiet := 0
 	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
 		s.tick()
-		if wants := s.control(); wants || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Settled() }) || !s.Meta.Settled() {
+		if wants := s.control(); wants || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
 			quiet = 0
 		} else if quiet++; quiet > 3 {
 			s.checkSettled()

@@ -22,8 +22,8 @@ type Usage struct {
 	// Bytes is its size, and Slots are those of some of its keys, chosen at random.
 	Bytes int64    `json:"bytes,omitempty"`
 	Slots []uint16 `json:"slots,omitempty"`
-	// Room is the number of bytes that each replica's node can copy within its memory limit.
-	Room int64 `json:"room"`
+	// FreeBytes is the number of bytes that each replica's node can copy within its memory limit.
+	FreeBytes int64 `json:"room"`
 	// Observed is set if its leader has counted requests for long enough.
 	Observed bool `json:"observed,omitempty"`
 	// Recent are the requests of the last seconds, and Minute those of the last minute.
@@ -33,20 +33,20 @@ type Usage struct {
 
 // Requests counts the requests to a partition in some time.
 type Requests struct {
-	All       int64 `json:"all"`
-	PerSecond int64 `json:"per_second"`
-	Upper     int64 `json:"upper"`    // with keys only from its middle slot on
-	Crossing  int64 `json:"crossing"` // with keys in both halves
+	All            int64 `json:"all"`
+	PerSecond      int64 `json:"per_second"`
+	Upper          int64 `json:"upper"`    // with keys only from its middle slot on
+	CrossPartition int64 `json:"crossing"` // with keys in both halves
 }
 
 // Add adds the requests that another node has counted.
 func (r *Requests) Add(o Requests) {
-	*r = Requests{r.All + o.All, r.PerSecond + o.PerSecond, r.Upper + o.Upper, r.Crossing + o.Crossing}
+	*r = Requests{r.All + o.All, r.PerSecond + o.PerSecond, r.Upper + o.Upper, r.CrossPartition + o.CrossPartition}
 }
 
 // cross reports whether at least a percentage of the requests has keys in both halves.
 func (r Requests) cross(percent int64) bool {
-	return r.Crossing > 0 && 100*r.Crossing >= percent*r.All && !mutant.On(mutant.SplitCrossed)
+	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All && !mutant.On(mutant.SplitCrossed)
 }
 
 // SplitReason says why a partition should be split.
@@ -68,7 +68,7 @@ const (
 	NoObstacle    SplitObstacle = iota
 	Unobserved                  // its requests are not known yet
 	RequestsCross               // too many of its requests would need the coordinator
-	NoRoom                      // a node has no memory for the copy
+	NoMemory                    // a node has no memory for the copy
 )
 
 // SplitVerdict is the result of the policy for one partition. Without a Reason, it is not split.
@@ -193,11 +193,11 @@ func (u *Usage) border(last uint16, width int) (uint16, SplitObstacle) {
 		if len(u.Slots) > 0 { // hash tags can put more keys there
 			bytes = max(bytes, u.Bytes*u.keysFrom(at)/int64(len(u.Slots)))
 		}
-		if bytes+bytes/4 <= u.Room || mutant.On(mutant.SplitWithoutRoom) { // the size is an estimate
+		if bytes+bytes/4 <= u.FreeBytes || mutant.On(mutant.SplitWithoutRoom) { // the size is an estimate
 			return at, NoObstacle
 		}
 	}
-	return 0, NoRoom
+	return 0, NoMemory
 }
 
 // keysFrom counts the sampled keys from a slot on.

@@ -21,7 +21,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
 	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
 	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
-	crossing := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, Crossing: n}) }
+	crossing := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	for _, tc := range []struct {
 		name         string
 		nodes, width int
@@ -38,8 +38,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"many requests cross", 5, all, 0, crossing(40), SplitVerdict{ForBalance, RequestsCross, 0}},
 		{"not observed yet", 5, all, 0, func(u *Usage) { u.Observed = false }, SplitVerdict{ForBalance, Unobserved, 0}},
 		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
-		{"room for a quarter", 5, all, 0, func(u *Usage) { u.Room = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
-		{"no room", 5, all, 0, func(u *Usage) { u.Room = -1 }, SplitVerdict{ForBalance, NoRoom, 0}},
+		{"room for a quarter", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
+		{"no room", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
 		{"large", 3, all, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{ForSize, NoObstacle, half}},
 		{"large, and requests cross", 3, all, 0, func(u *Usage) { crossing(100)(u); u.Bytes = 1000 },
 			SplitVerdict{ForSize, NoObstacle, half}},
@@ -52,7 +52,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"hot, and requests cross", 3, all, 0, load(Requests{6000, 100, 1500, 3000}),
 			SplitVerdict{ForLoad, RequestsCross, 0}},
 	} {
-		u := Usage{Bytes: 600, Slots: spread(tc.width), Room: math.MaxInt64, Observed: true}
+		u := Usage{Bytes: 600, Slots: spread(tc.width), FreeBytes: math.MaxInt64, Observed: true}
 		if tc.change != nil {
 			tc.change(&u)
 		}
@@ -69,21 +69,21 @@ func TestSplitPolicy_RemembersCrossingRequestsUntilOthersReplaceThem(t *testing.
 	partitionsAfter := func(r Requests) int {
 		for range 2 {
 			v := s.view()
-			v.Usage[0] = &Usage{Room: math.MaxInt64, Observed: true, Recent: r, Minute: r}
+			v.Usage[0] = &Usage{FreeBytes: math.MaxInt64, Observed: true, Recent: r, Minute: r}
 			for _, op := range Plan(s.State, v).Commands {
 				s.must(t, op)
 			}
 		}
 		return len(s.Placements)
 	}
-	partitionsAfter(Requests{All: 200, Crossing: 150})
+	partitionsAfter(Requests{All: 200, CrossPartition: 150})
 	s.joinNext()
-	for _, r := range []Requests{{}, {All: unmarkFrom - 1}, {All: 2000, Crossing: 600}} {
+	for _, r := range []Requests{{}, {All: unmarkFrom - 1}, {All: 2000, CrossPartition: 600}} {
 		if partitionsAfter(r) != 1 {
 			t.Fatalf("split after the requests %+v", r)
 		}
 	}
-	if partitionsAfter(Requests{All: 2000, Crossing: 100}) != 2 {
+	if partitionsAfter(Requests{All: 2000, CrossPartition: 100}) != 2 {
 		t.Error("no split, although few requests cross now")
 	}
 }

@@ -34,14 +34,14 @@ func (c *Split) apply(s *State) (bool, Result) {
 		return false, refuse(Invalid, "there is no partition %d", c.Partition)
 	}
 	from := &s.Placements[c.Partition]
-	if !from.Settled() || s.Splits(c.Partition) {
+	if !from.Converged() || s.Splits(c.Partition) {
 		return false, refuse(NotNow,
 			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
 	if len(from.Target) < minSplitReplicas {
 		return false, refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
 	}
-	if into >= s.Room() {
+	if into >= s.MaxPartitions() {
 		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
 			s.initialPartitions(), into)
 	}
@@ -73,8 +73,8 @@ func (s *State) adoptIDs(pl *Placement) {
 	}
 }
 
-// Room returns the most partitions that the cluster can have.
-func (s *State) Room() int { return ring.Room(s.initialPartitions()) }
+// MaxPartitions returns the most partitions that the cluster can have.
+func (s *State) MaxPartitions() int { return ring.MaxPartitionsFor(s.initialPartitions()) }
 
 // minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
 const minSplitReplicas = 2

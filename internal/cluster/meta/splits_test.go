@@ -54,7 +54,7 @@ func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
 	begun := slices.Clone(m.Placements[0].Actual)
 	begun[1].ID = 9
 	m.must(t, &Report{[]GroupReport{{2, 77, begun}}})
-	if q := m.Placements[1]; !q.Settled() || q.NextID != 10 {
+	if q := m.Placements[1]; !q.Converged() || q.NextID != 10 {
 		t.Errorf("the new placement is %+v", q)
 	}
 }
@@ -105,7 +105,7 @@ func TestSplit_MovesWaitForSplits(t *testing.T) {
 func TestSplit_ReachesMaxPartitions(t *testing.T) {
 	for _, founding := range []int{1, 12, 64} {
 		m := replicated(t, founding)
-		if got := m.Room(); got != ring.MaxPartitions {
+		if got := m.MaxPartitions(); got != ring.MaxPartitions {
 			t.Errorf("%d partitions: room for %d", founding, got)
 		}
 		m.must(t, &Split{0, 1})

@@ -11,8 +11,8 @@ import (
 
 // State is the replicated state of the meta group after a command of its log. Only Apply changes it.
 type State struct {
-	Index   uint64 // log index of the last applied command
-	StampMs int64  // log time of that command, unix ms; never goes back
+	Index       uint64 // log index of the last applied command
+	TimestampMs int64  `json:"StampMs"` // log time of that command, unix ms; never goes back
 
 	// Epoch is the version of the topology: it increases with every change that is visible to clients or
 	// nodes.
@@ -141,8 +141,8 @@ type Placement struct {
 	From *SplitFrom
 }
 
-// Settled reports whether the group has exactly the desired replicas.
-func (p *Placement) Settled() bool {
+// Converged reports whether the group has exactly the desired replicas.
+func (p *Placement) Converged() bool {
 	if len(p.Target) != len(p.Actual) {
 		return false
 	}

@@ -93,8 +93,8 @@ type Log interface {
 	// DurabilityName returns always, everysec, never or in-memory.
 	DurabilityName() string
 	Safe(pos uint64) bool
-	// Settle starts to make pos safe. After an error, it never will be.
-	Settle(pos uint64) error
+	// FlushLog starts to make pos safe. After an error, it never will be.
+	FlushLog(pos uint64) error
 	// NotifyDurable calls f, on any goroutine, when the log is on the disk up to pos.
 	NotifyDurable(pos uint64, f func())
 	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is doing so.

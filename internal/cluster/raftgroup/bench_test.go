@@ -24,7 +24,7 @@ func BenchmarkApply(b *testing.B) {
 				e = command.BeginSession(nil, session)
 			}
 			e = command.AppendPut(e, []byte("key-of-16-bytes."), make([]byte, 64), command.PutOp{})
-			command.SetStamp(e, 1000)
+			command.SetTimestamp(e, 1000)
 			b.ReportAllocs()
 			index := uint64(0)
 			for b.Loop() {

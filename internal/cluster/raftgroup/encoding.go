@@ -116,7 +116,7 @@ func (d *decoder) watches() *watches {
 	s := &watches{}
 	all := make([]*keyWatch, d.Count(7))
 	type queued struct {
-		at wire.Place
+		at wire.WatchPosition
 		w  *keyWatch
 	}
 	var queue []queued
@@ -125,7 +125,7 @@ func (d *decoder) watches() *watches {
 		w.Prefix = d.Byte() == 1
 		w.Key = string(d.Bytes())
 		w.began, w.Until = d.Signed(), d.Signed()
-		w.from = wire.Place{Index: d.Number(), Seen: uint32(d.Number())}
+		w.from = wire.WatchPosition{Index: d.Number(), Seen: uint32(d.Number())}
 		for range d.Count(changeBytes) {
 			time := d.Signed()
 			var c wire.Change

@@ -56,7 +56,7 @@ func (g *gated) entry(line string) (entry []byte) {
 	default:
 		entry = parseWrite(words, traceStart)
 	}
-	command.SetStamp(entry, traceStart)
+	command.SetTimestamp(entry, traceStart)
 	g.lines[string(entry[command.HeaderBytes:])] = line
 	return entry
 }

@@ -132,7 +132,7 @@ func (t LogTime) StampEntry(entry []byte, now int64, stepBack bool) {
 		command.StepBack(entry, now)
 		return
 	}
-	command.SetStamp(entry, max(now, int64(t)))
+	command.SetTimestamp(entry, max(now, int64(t)))
 }
 
 // Prepare sets the log time of an entry in a single node's group, and rec to the record to append.
@@ -141,7 +141,7 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 	t := g.LogTime()
 	t.StampEntry(entry, now, t.Ahead(now))
 	if t.Behind(now) {
-		command.MarkLeap(entry)
+		command.MarkClockJump(entry)
 	}
 	rec.Group = g.id
 	rec.Type = RecordEntry
@@ -153,7 +153,7 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 // Accept uses the index from Prepare, after the log has accepted the record.
 func (g *Group) Accept(entry []byte) {
 	g.last++
-	g.stamp = command.Stamp(entry)
+	g.stamp = command.Timestamp(entry)
 }
 
 // Apply applies the next entry to t. If a session has already sent the same write, the table does
@@ -187,7 +187,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		return err
 	}
 	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
-	g.appliedStamp = max(g.appliedStamp, command.Stamp(entry))
+	g.appliedStamp = max(g.appliedStamp, command.Timestamp(entry))
 	t.SetTime(g.tableTime())
 	if g.last == g.applied {
 		g.stamp = g.appliedStamp
@@ -209,12 +209,12 @@ func (g *Group) execute(t *store.Table, index, term uint64, entry []byte, sink c
 	if locks != nil && !isMessage && locks.blocks(g.applier, entry) {
 		return ErrLocked
 	}
-	if command.StepsBack(entry) && command.Stamp(entry) < g.appliedStamp && locks == nil {
+	if command.StepsBack(entry) && command.Timestamp(entry) < g.appliedStamp && locks == nil {
 		if err := g.applier.Commands().Validate(entry); err != nil {
 			return err
 		}
 		t.SetTime(g.appliedStamp) // so that every replica removes the same entries
-		g.appliedStamp = command.Stamp(entry)
+		g.appliedStamp = command.Timestamp(entry)
 		t.SetTime(g.appliedStamp)
 		g.sessions.stepBack(g.appliedStamp)
 		g.outline.Changed = index
@@ -223,15 +223,15 @@ func (g *Group) execute(t *store.Table, index, term uint64, entry []byte, sink c
 			g.watches = nil
 		}
 	}
-	if command.Leaps(entry) {
-		g.sessions.leap(g.appliedStamp, command.Stamp(entry))
+	if command.HasClockJump(entry) {
+		g.sessions.leap(g.appliedStamp, command.Timestamp(entry))
 	}
 	if len(entry) >= command.HeaderBytes {
-		g.sessions.tick(entry, term, max(command.Stamp(entry), g.appliedStamp))
+		g.sessions.tick(entry, term, max(command.Timestamp(entry), g.appliedStamp))
 	}
 	execute := !isMessage
 	if isMessage {
-		stamp := max(command.Stamp(entry), g.appliedStamp)
+		stamp := max(command.Timestamp(entry), g.appliedStamp)
 		if err := g.applyTransaction(t, index, term, stamp, message, sink); err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func (g *Group) execute(t *store.Table, index, term uint64, entry []byte, sink c
 	if execute {
 		once, stamp := command.HasOnce(entry), g.appliedStamp
 		if once {
-			stamp = max(stamp, command.Stamp(entry))
+			stamp = max(stamp, command.Timestamp(entry))
 			g.sessions.purge(stamp)
 			g.applier.SetRefused(!g.sessions.allNew(entry, stamp) && !mutant.On(mutant.RepeatedScript))
 		}
@@ -266,7 +266,7 @@ func (g *Group) beginWrite(
 	t *store.Table, index uint64, entry []byte, id command.Session, sink command.Sink,
 ) (record command.Sink, execute bool) {
 	s := g.sessions
-	stamp := max(command.Stamp(entry), g.appliedStamp)
+	stamp := max(command.Timestamp(entry), g.appliedStamp)
 	count := command.Count(entry)
 	record, execute = s.begin(id, stamp, count, sink)
 	if !execute {
@@ -310,14 +310,14 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	if g.watches == nil {
 		g.watches = &watches{watchIndex: newWatchIndex(nil)}
 	}
-	g.watches.add(o, index, max(command.Stamp(entry), g.appliedStamp))
+	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedStamp))
 	return nil
 }
 
 // saveWatched saves the state of the watched keys that an entry is about to use.
 func (g *Group) saveWatched(t *store.Table, entry []byte) {
 	if g.watches != nil && len(entry) >= command.HeaderBytes {
-		stamp := max(command.Stamp(entry), g.appliedStamp)
+		stamp := max(command.Timestamp(entry), g.appliedStamp)
 		g.watches.beforeApply(g.applier.Commands(), t, entry, stamp, g.applier.Locked())
 	}
 }
@@ -327,9 +327,9 @@ func (g *Group) recordChanges(t *store.Table, index uint64, entry []byte) {
 	if g.watches == nil {
 		return
 	}
-	stamp := max(command.Stamp(entry), g.appliedStamp)
+	stamp := max(command.Timestamp(entry), g.appliedStamp)
 	g.watches.maxBytes = watchBytes
-	if command.RoomOf(entry).NoMoreChanges {
+	if command.ReplyBudgetOf(entry).NoMoreChanges {
 		g.watches.maxBytes = g.watches.bytes
 	}
 	g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
@@ -354,7 +354,7 @@ func (g *Group) Lock(t *store.Table, entry []byte) (passed bool, err error) {
 	if !passed || !command.HasSessions(entry) || !checkedByLock(entry) {
 		return passed, err
 	}
-	stamp := max(command.Stamp(entry), g.appliedStamp)
+	stamp := max(command.Timestamp(entry), g.appliedStamp)
 	if id, ok := command.EntrySession(entry); ok {
 		return g.sessions.executes(id, stamp), err
 	}

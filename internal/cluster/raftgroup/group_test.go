@@ -32,7 +32,7 @@ func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
 		e := entry()
 		rec := prepare(g, step.now, e)
-		if got := command.Stamp(e); got != step.want {
+		if got := command.Timestamp(e); got != step.want {
 			t.Errorf("at %d: stamp %d, want %d", step.now, got, step.want)
 		}
 		g.Accept(e)
@@ -50,8 +50,8 @@ func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
 	first := prepare(g, 10_000, entry())
 	e := entry()
 	again := prepare(g, 10, e)
-	if first.Index != 1 || again.Index != 1 || command.Stamp(e) != 10 || g.Last() != 0 {
-		t.Errorf("indexes %d and %d, stamp %d, last %d", first.Index, again.Index, command.Stamp(e), g.Last())
+	if first.Index != 1 || again.Index != 1 || command.Timestamp(e) != 10 || g.Last() != 0 {
+		t.Errorf("indexes %d and %d, stamp %d, last %d", first.Index, again.Index, command.Timestamp(e), g.Last())
 	}
 }
 

@@ -32,7 +32,7 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 	l := &Locks{
 		ID:           m.ID,
 		Participants: m.Participants,
-		Whole:        m.Whole || body.AllKeys,
+		Whole:        m.AllKeys || body.AllKeys,
 		keys:         make(map[string]bool, len(body.Checks)),
 	}
 	// A key that the batch has only listed may expire, too.

@@ -31,7 +31,7 @@ func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 		entry = command.AppendCheck(entry, []byte(key), version)
 		entry = command.AppendIncr(entry, []byte(key), 1, command.IncrOp{})
 		command.SetCount(entry, len(seqs)+2)
-		command.SetStamp(entry, now)
+		command.SetTimestamp(entry, now)
 		index++
 		if err := g.Apply(table, index, 1, entry, command.SinkFunc(func(_ int, r *command.Result) { status = r.Status })); err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 			entry = command.AppendOnce(entry, id, []byte(w.reply))
 		}
 		entry = command.AppendIncr(entry, key, 1, command.IncrOp{})
-		command.SetStamp(entry, now)
+		command.SetTimestamp(entry, now)
 		before := table.Len()
 		if err := g.Apply(table, uint64(i+1), 1, entry, nil); err != nil {
 			t.Fatal(err)

@@ -153,7 +153,7 @@ func (g *Group) vote(
 		return txn.Conflict
 	}
 	for _, check := range checks {
-		holds, expires := g.applier.Holds(t, check, b.tableTime)
+		holds, expires := g.applier.CheckPasses(t, check, b.tableTime)
 		if !holds {
 			return txn.Conflict
 		}

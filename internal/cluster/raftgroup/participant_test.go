@@ -165,7 +165,7 @@ func parseMessage(words []string, now int64) txn.Message {
 		key, version, checks := strings.Cut(word, "@")
 		switch {
 		case word == "whole":
-			m.Whole = true
+			m.AllKeys = true
 			continue
 		case name == "with":
 			m.Participants[1] = int(number(value))
@@ -192,13 +192,13 @@ func parseMessage(words []string, now int64) txn.Message {
 
 // apply applies an entry to both replicas, and describes the result.
 func (p *participantTrace) apply(entry []byte) string {
-	command.SetStamp(entry, p.now)
+	command.SetTimestamp(entry, p.now)
 	if p.stepBack {
 		command.StepBack(entry, p.now)
 	}
 	leader, follower := p.replicas[0], &p.replicas[1]
 	if LogTime(leader.group.appliedStamp).Behind(p.now) {
-		command.MarkLeap(entry)
+		command.MarkClockJump(entry)
 	}
 	index := leader.group.State().Index + 1
 	text := "ok"
@@ -238,7 +238,7 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	loaded, image := table(p.t), r.table.Image()
+	loaded, image := table(p.t), r.table.NewView()
 	defer image.Close()
 	loaded.SetTime(state.Stamp)
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
@@ -300,7 +300,7 @@ func (p *participantTrace) show(r tracedReplica) string {
 
 // changes lists the changes of a watched key from an index on.
 func (p *participantTrace) changes(key string, from uint64) string {
-	found, ok := p.replicas[0].group.Changes(key, false, wire.Place{Index: from}, 1<<20)
+	found, ok := p.replicas[0].group.Changes(key, false, wire.WatchPosition{Index: from}, 1<<20)
 	if !ok {
 		return "    unknown: the client must read the key again"
 	}

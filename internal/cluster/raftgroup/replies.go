@@ -45,9 +45,9 @@ const (
 // replyRoom is the part of Sessions that limits the stored replies. All fields except stored and
 // node are replicated.
 type replyRoom struct {
-	node     command.Room       // of the present entry
-	stored   [sizeClasses]int64 // bytes, in all sessions
-	maxValue int64              // max-value-bytes of the latest write; 0: no entry had a session
+	node     command.ReplyBudget // of the present entry
+	stored   [sizeClasses]int64  // bytes, in all sessions
+	maxValue int64               // max-value-bytes of the latest write; 0: no entry had a session
 	// since is the log time of the first entry in term. Replies are protected from then on again,
 	// because clients could not repeat their writes while there was no leader.
 	term        uint64
@@ -163,7 +163,7 @@ func (s *Sessions) largestShare(ses *session, own int64) int64 {
 // HasRoom reports whether the group can store a reply of this size for a write with
 // command.AppendOnce. The leader asks before it proposes the entry, which is then always stored. It
 // is true for a write that is not new. After false, the next entries may make room.
-func (g *Group) HasRoom(id command.Session, bytes int, node command.Room) bool {
+func (g *Group) HasRoom(id command.Session, bytes int, node command.ReplyBudget) bool {
 	s := g.sessions
 	s.node = node // the next entry sets its own
 	id.After = 0  // the predecessor may be in the same entry
@@ -216,8 +216,8 @@ func (s *Sessions) refusal(id command.Session, count int, returned func() int64)
 
 // tick is called before each entry with data. stamp is its log time.
 func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
-	s.node = command.RoomOf(entry)
-	if command.HasSessions(entry) || command.HasRoom(entry) {
+	s.node = command.ReplyBudgetOf(entry)
+	if command.HasSessions(entry) || command.HasReplyBudget(entry) {
 		s.maxValue = max(s.maxValue, 1)
 		if limit, ok := command.ValueLimit(entry); ok {
 			s.maxValue = limit
@@ -227,7 +227,7 @@ func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 		return
 	}
 	// since is also reset if a wrong clock has moved log time, in either direction.
-	if term != s.term || command.Leaps(entry) || command.StepsBack(entry) {
+	if term != s.term || command.HasClockJump(entry) || command.StepsBack(entry) {
 		s.term = term
 		s.since = stamp
 		s.reclaimedAt = stamp
@@ -250,7 +250,7 @@ func (s *Sessions) reclaim(entry []byte, stamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
-		full[class] = s.stored[class] >= total || s.stored[class] > 0 && s.nodeLimit(class) == command.NoRoom
+		full[class] = s.stored[class] >= total || s.stored[class] > 0 && s.nodeLimit(class) == command.NoReplyBudget
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
 	if !full[smallReply] && !full[largeReply] && !tooMany || checkedByLock(entry) {
@@ -276,7 +276,7 @@ func (s *Sessions) reclaim(entry []byte, stamp int64) {
 // admitsLarge reports whether large replies are still admitted, so that none has to be dropped.
 func (s *Sessions) admitsLarge() bool {
 	_, total := s.limits(largeReply)
-	return s.node.Large != command.NoRoom && s.stored[largeReply]-s.largestShare(nil, 0) < total
+	return s.node.Large != command.NoReplyBudget && s.stored[largeReply]-s.largestShare(nil, 0) < total
 }
 
 // unprotected reports whether a reply is no longer protected at this log time.

@@ -22,7 +22,7 @@ type replyGroup struct {
 	tables [2]*store.Table
 	term   uint64
 	now    int64
-	room   command.Room
+	room   command.ReplyBudget
 }
 
 const (
@@ -73,9 +73,9 @@ func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.St
 func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	r.t.Helper()
 	command.SetValueLimit(entry, 4*mebibyte)
-	command.SetStamp(entry, r.now)
-	if r.room != (command.Room{}) {
-		command.SetRoom(entry, r.room)
+	command.SetTimestamp(entry, r.now)
+	if r.room != (command.ReplyBudget{}) {
+		command.SetReplyBudget(entry, r.room)
 	}
 	restored, err := RestoreGroup(types.Table(), 1, r.groups[1].State(), r.groups[1].AppendState(nil))
 	if err != nil {
@@ -198,7 +198,7 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 		for seq := uint64(1); ; seq++ {
 			id := writeOf(client, seq, 0)
 			g := &Group{groupState: groupState{sessions: s}, appliedStamp: replyEpoch}
-			if !g.HasRoom(id, len(value.Bytes), command.Room{}) {
+			if !g.HasRoom(id, len(value.Bytes), command.ReplyBudget{}) {
 				break
 			}
 			s.begin(id, replyEpoch, 1, nil)
@@ -257,7 +257,7 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 
 func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	r := newReplyGroup(t)
-	r.room = command.Room{Large: 8000}
+	r.room = command.ReplyBudget{Large: 8000}
 	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
 	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
 	r.now += ProtectedMs
@@ -265,7 +265,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if !r.stored(1, 1) {
 		t.Error("a reply was dropped although the node has room")
 	}
-	r.room.Large, r.term = command.NoRoom, 2
+	r.room.Large, r.term = command.NoReplyBudget, 2
 	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
 	if !r.stored(1, 1) || !r.groups[0].HasRoom(writeOf(1, 2, 1), mebibyte, r.room) {
 		t.Error("a reply must stay after an election, and its session may replace it")
@@ -275,7 +275,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
 		t.Errorf("only the large reply must be dropped: %v", kept)
 	}
-	r.room.Small = command.NoRoom
+	r.room.Small = command.NoReplyBudget
 	r.want("a small one without room", r.pop(3, 1, 0, 4000), wire.Busy)
 	r.want("a tiny one", r.pop(3, 1, 0, 10), wire.OK)
 }
@@ -302,9 +302,9 @@ func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
 func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
 	r := newReplyGroup(t)
 	r.apply(begin("k", false, r.now+60_000), func(int, *command.Result) {})
-	write := func() (bytes int64, next wire.Place) {
+	write := func() (bytes int64, next wire.WatchPosition) {
 		for range 10 {
-			next = wire.Place{Index: r.groups[0].Last() + 1}
+			next = wire.WatchPosition{Index: r.groups[0].Last() + 1}
 			r.do(nil, "SET k "+strings.Repeat("v", 1000))
 		}
 		return r.groups[0].Kept()[KeptChanges], next

@@ -54,7 +54,7 @@ func (r *Raft) countMembers(queue []proposal) int {
 	size, slow := 0, 0
 	for n, p := range queue {
 		w, ok := p.w.(StreamWaiter)
-		if !ok || p.early || command.StepsBack(p.entry) || command.Stamp(p.entry) != command.Stamp(queue[0].entry) {
+		if !ok || p.early || command.StepsBack(p.entry) || command.Timestamp(p.entry) != command.Timestamp(queue[0].entry) {
 			return n
 		}
 		sharesEntry, sharesVersion := w.MayShare()

@@ -85,7 +85,7 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 		"nothing":       {func(*gated, *streamed) {}, []int{5}},
 		"alone":         {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
 		"a watched key": {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
-		"a later time":  {func(g *gated, _ *streamed) { command.SetStamp(g.r.queue[2].entry, traceStart+1) }, []int{2, 3}},
+		"a later time":  {func(g *gated, _ *streamed) { command.SetTimestamp(g.r.queue[2].entry, traceStart+1) }, []int{2, 3}},
 		"a step back":   {func(g *gated, _ *streamed) { command.StepBack(g.r.queue[2].entry, traceStart) }, []int{2, 1, 2}},
 		"its size":      {func(g *gated, _ *streamed) { g.h.o.SharedBytes = 100 }, []int{2, 2, 1}},
 		"many members": {func(g *gated, _ *streamed) {
@@ -232,7 +232,7 @@ func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
 		}
 	}
 	var got []string
-	changes, _ := g.Changes("", true, wire.Place{Index: 2}, 1<<20)
+	changes, _ := g.Changes("", true, wire.WatchPosition{Index: 2}, 1<<20)
 	for _, body := range changes.Bodies {
 		var c wire.Change
 		if _, err := c.Decode(body); err != nil {

@@ -88,7 +88,7 @@ func (g *Group) split(s command.Split) error {
 func (g *Group) splitWatches(s command.Split) {
 	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
-	c := wire.Change{Type: wire.ChangeSplit, At: wire.Place{Index: g.applied}, Previous: uint64(s.Into)}
+	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {
 		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {

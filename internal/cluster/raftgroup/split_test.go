@@ -28,7 +28,7 @@ func newDivided(t *testing.T) *divided {
 
 func (d *divided) apply(entry []byte, sink command.Sink) error {
 	d.index++
-	command.SetStamp(entry, 1_000_000+int64(d.index))
+	command.SetTimestamp(entry, 1_000_000+int64(d.index))
 	return d.Apply(d.table, d.index, 3, entry, sink)
 }
 
@@ -147,7 +147,7 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 	}
 	fork, result := d.Fork(), command.Result{}
 	again := entry()
-	command.SetStamp(again, 1_000_100)
+	command.SetTimestamp(again, 1_000_100)
 	if err := fork.Apply(d.table, d.index+1, 4, again, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	changes, _ := d.Changes("", true, wire.Place{Index: 2}, 1<<20)
+	changes, _ := d.Changes("", true, wire.WatchPosition{Index: 2}, 1<<20)
 	var last wire.Change
 	if len(changes.Bodies) != 2 {
 		t.Fatalf("%d changes, not the write and the split", len(changes.Bodies))
@@ -172,7 +172,7 @@ func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
 	if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
 		t.Errorf("the last change is %+v: %v", last, err)
 	}
-	if changes, ok := d.Fork().Changes("", true, wire.Place{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
+	if changes, ok := d.Fork().Changes("", true, wire.WatchPosition{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
 		t.Errorf("the new partition has the watch: %v, with %d changes", ok, len(changes.Bodies))
 	}
 }

@@ -42,7 +42,7 @@ func (g *Group) branchForTerm(index, term uint64) {
 // proposeTimeline puts the entry that begins a new leader's timeline before all proposals.
 func (r *Raft) proposeTimeline() {
 	entry := command.AppendTimeline(command.Begin(nil), uint32(r.c.Timeline))
-	command.SetStamp(entry, r.stamp)
+	command.SetTimestamp(entry, r.stamp)
 	r.queue = slices.Insert(r.queue, 0, proposal{entry: entry})
 	r.queueBytes += int64(len(entry))
 	r.waitingBytes += int64(len(entry))

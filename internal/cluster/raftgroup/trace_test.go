@@ -337,7 +337,7 @@ func (n *traced) split() {
 
 func (n *traced) submit(group uint32, name string, entry []byte) {
 	n.names[string(entry[command.HeaderBytes:])] = name
-	command.SetStamp(entry, n.now)
+	command.SetTimestamp(entry, n.now)
 	if c := (client{n, name}); !n.host().Propose(group, entry, c, false) {
 		c.Failed(ErrNotLeader)
 	}

@@ -48,15 +48,15 @@ const (
 // keyWatch is a watch of one key or prefix.
 type keyWatch struct {
 	command.Watch
-	began   int64      // log time
-	from    wire.Place // earlier changes are unknown
+	began   int64              // log time
+	from    wire.WatchPosition // earlier changes are unknown
 	changes fifo[change]
 	changed chan struct{} // closed at the next change; nil: no client waits
 }
 
 // change is a change with its encoding (wire.Change).
 type change struct {
-	at   wire.Place
+	at   wire.WatchPosition
 	time int64 // log time
 	body []byte
 }
@@ -172,7 +172,7 @@ func (s *watches) add(o command.Watch, index uint64, stamp int64) {
 	if w := s.of(o.Key, o.Prefix); w != nil {
 		w.Until = max(w.Until, o.Until)
 	} else {
-		all = append(all, &keyWatch{Watch: o, began: stamp, from: wire.Place{Index: index + 1}})
+		all = append(all, &keyWatch{Watch: o, began: stamp, from: wire.WatchPosition{Index: index + 1}})
 	}
 	s.setAll(all)
 	if len(all) > maxWatches {
@@ -222,7 +222,7 @@ func (w *keyWatch) wake() {
 // drop forgets the oldest change.
 func (w *keyWatch) drop(s *watches) {
 	c := w.changes.pop()
-	w.from = wire.Place{Index: c.at.Index, Seen: c.at.Seen + 1}
+	w.from = wire.WatchPosition{Index: c.at.Index, Seen: c.at.Seen + 1}
 	s.bytes -= len(c.body) + changeOverhead
 }
 
@@ -325,7 +325,7 @@ func stateOfKey(t *store.Table, key []byte, stamp int64, most int, locked bool) 
 // expired: a replica may have removed it already when a later watch began, so that watch does not
 // get the change.
 func (s *watches) record(c *wire.Change, index uint64, expired int64) {
-	c.At = wire.Place{Index: index, Seen: s.seen}
+	c.At = wire.WatchPosition{Index: index, Seen: s.seen}
 	var body []byte
 	s.each(c.Key, func(w *keyWatch) {
 		if expired != 0 && expired <= w.began {
@@ -360,7 +360,7 @@ func (s *watches) dropChanges(match func(*keyWatch) bool, index uint64) {
 		for range w.changes.items() {
 			w.drop(s)
 		}
-		w.from = wire.Place{Index: index + 1}
+		w.from = wire.WatchPosition{Index: index + 1}
 		w.wake()
 	}
 }
@@ -378,7 +378,7 @@ func (s *watches) cleared(db int, index uint64) {
 			return w.Prefix && database.Plain([]byte(w.Key)) && w.mayHave(db)
 		}, index)
 	}
-	c := wire.Change{Type: wire.ChangeClear, At: wire.Place{Index: index}}
+	c := wire.Change{Type: wire.ChangeClear, At: wire.WatchPosition{Index: index}}
 	body := c.Append(nil)
 	for _, w := range s.sorted() {
 		if of, _ := database.Split([]byte(w.Key)); db == database.All || db == of {
@@ -390,7 +390,7 @@ func (s *watches) cleared(db int, index uint64) {
 // Changes are changes of a watched key or prefix.
 type Changes struct {
 	Bodies   [][]byte           // encoded, see wire.Change. Never change them
-	Next     wire.Place         // the place after them
+	Next     wire.WatchPosition // the place after them
 	News     <-chan struct{}    // if there are none: closed when there is something new
 	Until    int64              // log time at which the watch ends, unix ms
 	Timeline changelog.Timeline // of the last applied entry
@@ -399,7 +399,7 @@ type Changes struct {
 
 // Changes returns the changes of a watched key or prefix after a place, up to about most bytes. It
 // returns false if it does not have all changes since then.
-func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
+func (g *Group) Changes(key string, prefix bool, from wire.WatchPosition, most int) (c Changes, ok bool) {
 	if g.watches == nil {
 		return c, false
 	}
@@ -407,13 +407,13 @@ func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c C
 	if w == nil || from.Before(w.from) {
 		return c, false
 	}
-	c.Next, c.Until = wire.Place{Index: g.applied + 1}, w.Until
+	c.Next, c.Until = wire.WatchPosition{Index: g.applied + 1}, w.Until
 	c.Timeline = g.Lineage().Newest()
 	if c.Next.Before(from) {
 		c.Next = from
 	}
 	all := w.changes.items()
-	first, _ := slices.BinarySearchFunc(all, from, func(c change, from wire.Place) int {
+	first, _ := slices.BinarySearchFunc(all, from, func(c change, from wire.WatchPosition) int {
 		if c.at.Before(from) {
 			return -1
 		}

@@ -37,7 +37,7 @@ func (w *watcher) sweep() [][]byte {
 }
 
 // all returns what the group remembers of a watch, decoded.
-func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.Place) (list []wire.Change, next wire.Place) {
+func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
 	if !ok {
@@ -69,7 +69,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 		}
 		index, now := uint64(0), int64(1_000_000)
 		apply := func(entry []byte) {
-			command.SetStamp(entry, now)
+			command.SetTimestamp(entry, now)
 			index++
 			for _, w := range replicas {
 				w.apply(t, index, entry)
@@ -104,7 +104,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			replicas[1].sweep()
 		}
 		apply(begin("a", true, now+1_000_000))
-		start := wire.Place{Index: index + 1}
+		start := wire.WatchPosition{Index: index + 1}
 		model := map[string]string{}
 		_ = replicas[0].tab.Scan(0, 1000, func(e *store.Entry) {
 			if strings.HasPrefix(string(e.Key), "a") && !command.Expired(e.ExpireAt, now) {
@@ -163,7 +163,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			}
 		}
 		changes, _ := replicas[2].all(t, "a", true, start)
-		last := wire.Place{}
+		last := wire.WatchPosition{}
 		for _, c := range changes {
 			if !last.Before(c.At) {
 				t.Fatalf("%v comes after %v", c.At, last)
@@ -213,19 +213,19 @@ func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 	for i := range n {
 		w.apply(t, 2+i, command.AppendPut(command.Begin(nil), []byte("k"), value, command.PutOp{}))
 	}
-	if _, ok := w.g.Changes("k", false, wire.Place{Index: 2}, 1<<20); ok {
+	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 2}, 1<<20); ok {
 		t.Error("the first change is still known")
 	}
 	if _, size := w.g.WatchStats(); size > watchBytes {
 		t.Errorf("%d bytes, the limit is %d", size, watchBytes)
 	}
-	c, ok := w.g.Changes("k", false, wire.Place{Index: n}, 150<<10)
-	if !ok || len(c.Bodies) != 2 || c.Next != (wire.Place{Index: n + 2}) && c.Next.Index != n+2 {
+	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: n}, 150<<10)
+	if !ok || len(c.Bodies) != 2 || c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2 {
 		t.Fatalf("%v, %d changes, then %v", ok, len(c.Bodies), c.Next)
 	}
 	long := make([]byte, maxWatchedValue+1)
 	w.apply(t, n+2, command.AppendPut(command.Begin(nil), []byte("k"), long, command.PutOp{}))
-	changes, next := w.all(t, "k", false, wire.Place{Index: n + 2})
+	changes, next := w.all(t, "k", false, wire.WatchPosition{Index: n + 2})
 	if len(changes) != 1 || !changes[0].ValueCut || !changes[0].OldCut || next.Index != n+3 {
 		t.Errorf("a long value: %d changes, then %v", len(changes), next)
 	}
@@ -235,22 +235,22 @@ func TestWatch_Ends(t *testing.T) {
 	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	put := func(index uint64, at int64) {
 		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
-		command.SetStamp(e, at)
+		command.SetTimestamp(e, at)
 		w.apply(t, index, e)
 	}
 	w.apply(t, 1, begin("k", false, 100))
 	w.apply(t, 2, begin("", true, 200))
 	put(3, 99)
-	c, ok := w.g.Changes("k", false, wire.Place{Index: 4}, 1)
+	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
 	if !ok || c.News == nil || c.Until != 100 {
 		t.Fatalf("%+v, %v", c, ok)
 	}
 	put(4, 100)
 	<-c.News
-	if _, ok := w.g.Changes("k", false, wire.Place{Index: 4}, 1); ok {
+	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1); ok {
 		t.Error("it has not ended")
 	}
-	if changes, _ := w.all(t, "", true, wire.Place{Index: 3}); len(changes) != 2 {
+	if changes, _ := w.all(t, "", true, wire.WatchPosition{Index: 3}); len(changes) != 2 {
 		t.Errorf("the other watch has %d changes", len(changes))
 	}
 	put(5, 200)

@@ -225,7 +225,7 @@ func (v *witness) propose(o *op, e []byte) *op {
 	n := o.n
 	o.since = n.w.now
 	v.ops = append(v.ops, o)
-	command.SetStamp(e, n.clock())
+	command.SetTimestamp(e, n.clock())
 	n.calls = append(n.calls, func() {
 		if !n.host.Propose(testGroup, e, o, false) {
 			o.Failed(ErrNotLeader)

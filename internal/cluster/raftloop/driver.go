@@ -21,7 +21,7 @@ type Log interface {
 	Kick()
 	Flush(pos uint64) error
 	Sync(ctx context.Context) error
-	Room() (free, reserve int64, limited bool)
+	FreeBytes() (free, reserve int64, limited bool)
 	Prepare(size, largest int64) error
 }
 

@@ -59,12 +59,12 @@ func (w *world) AppendReserved(recs ...*wal.Record) (uint64, error) {
 	w.tell("append")
 	return w.pos, nil
 }
-func (w *world) AppendedPos() uint64        { return w.pos }
-func (w *world) DurablePos() uint64         { return w.durable }
-func (w *world) Kick()                      { w.tell("kick") }
-func (w *world) Flush(uint64) error         { w.tell("flush"); return nil }
-func (w *world) Sync(context.Context) error { w.tell("sync"); return nil }
-func (w *world) Room() (int64, int64, bool) { return w.free, w.left, w.limited }
+func (w *world) AppendedPos() uint64             { return w.pos }
+func (w *world) DurablePos() uint64              { return w.durable }
+func (w *world) Kick()                           { w.tell("kick") }
+func (w *world) Flush(uint64) error              { w.tell("flush"); return nil }
+func (w *world) Sync(context.Context) error      { w.tell("sync"); return nil }
+func (w *world) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
 func (w *world) Prepare(size, _ int64) error {
 	if w.limited && size > w.free+w.left {
 		return wal.ErrNoSpace

@@ -55,7 +55,7 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 // checkSpace checks how much room the log has, and reports when the disk becomes full or is no longer
 // full. It runs once per turn.
 func (d *Driver) checkSpace() {
-	free, left, limited := d.log.Room()
+	free, left, limited := d.log.FreeBytes()
 	d.room, d.claimed = free+left, 0
 	full := len(d.backlog) > 0 || limited && (free < d.reserve/4 || d.full && free < d.reserve)
 	if full != d.full {

@@ -34,9 +34,9 @@ const NoSlots = 1<<16 - 1
 // MaxPartitions is the number of partitions to which splits can bring any cluster.
 const MaxPartitions = 1024
 
-// Room returns the most partitions that a cluster can ever have if it began with founding ones:
+// MaxPartitionsFor returns the most partitions that a cluster can ever have if it began with founding ones:
 // MaxPartitions, or the next power of two.
-func Room(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
+func MaxPartitionsFor(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
 
 // Even returns the table of n partitions of the same size in ascending order, 1 ≤ n ≤ Slots. Their
 // sizes differ by at most one. Every cluster begins with it.

@@ -16,9 +16,9 @@ func (h *Health) noteSplits(v *View) {
 		h.note("%s %s not split, because many requests would cross the new border: give their keys a {tag}, "+
 			"or use vega-client cluster split", NounOf(len(s.Crossed), "partition"), Ranges(s.Crossed))
 	}
-	if len(s.NoRoom) > 0 {
+	if len(s.NoMemory) > 0 {
 		h.note("%s %s not split, because a node has no memory for the copy: raise memory-limit",
-			NounOf(len(s.NoRoom), "partition"), Ranges(s.NoRoom))
+			NounOf(len(s.NoMemory), "partition"), Ranges(s.NoMemory))
 	}
 	if members := v.Members(); (!s.Auto || st.Replicas == 1) && len(st.Partitions)*st.Replicas < members {
 		h.note("%s cannot use %s: automatic splits need the setting auto-split, and 2 replicas or more",

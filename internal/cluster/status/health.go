@@ -12,7 +12,7 @@ type Verdict int
 
 // The verdicts, from good to bad.
 const (
-	Whole       Verdict = iota // every partition works and has all its replicas
+	Healthy     Verdict = iota // every partition works and has all its replicas
 	Degraded                   // every partition works, but replicas or nodes are missing
 	Unavailable                // some partition does not work
 )
@@ -77,7 +77,7 @@ func Judge(st *wire.ClusterStatus) Health {
 }
 
 // Passes reports whether nothing needs a person: the cluster is whole, and its safety nets work.
-func (h *Health) Passes() bool { return h.Verdict == Whole && len(h.Problems) == 0 }
+func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
 
 func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	add := func(net, problem string) {
@@ -85,9 +85,9 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 			h.Problems = append(h.Problems, net+" cannot be used: "+problem)
 		}
 	}
-	if st.History != nil {
-		add("undo", st.History.Problem)
-		h.noteHold(st.History)
+	if st.ChangeLog != nil {
+		add("undo", st.ChangeLog.Problem)
+		h.noteHold(st.ChangeLog)
 	}
 	if st.Archive != nil {
 		add("the archive", st.Archive.Problem)

@@ -8,7 +8,7 @@ import (
 )
 
 // History says how far back a restore can go.
-func History(h *wire.HistoryStatus, now time.Time) string {
+func History(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
 		return fmt.Sprintf("undo lacks the history of %s %s", NounOf(len(h.Lacking), "partition"), Ranges(h.Lacking))
@@ -21,7 +21,7 @@ func History(h *wire.HistoryStatus, now time.Time) string {
 }
 
 // noteHold says that the nodes keep more history than usual.
-func (h *Health) noteHold(s *wire.HistoryStatus) {
+func (h *Health) noteHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 		h.note("an undo holds the history since %s, as far as the disks allow, until it is complete or until %s",
@@ -33,7 +33,7 @@ func (h *Health) noteHold(s *wire.HistoryStatus) {
 func Archive(a *wire.ArchiveStatus) string {
 	lag := (time.Duration(a.LagMs) * time.Millisecond).Round(100 * time.Millisecond)
 	text := fmt.Sprintf("archive %s is at most %s behind", a.Place, lag)
-	if !a.Whole {
+	if !a.Complete {
 		text = fmt.Sprintf("archive %s is not up to date", a.Place)
 	}
 	if a.Error != "" && a.Error != a.Problem { // the verdict has the problem

@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Settled returns nil if the cluster plans no further change: its replicas are placed, and every
+// Converged returns nil if the cluster plans no further change: its replicas are placed, and every
 // partition has the leader that it will keep. Otherwise the error names one thing that is missing.
-func Settled(st *wire.ClusterStatus) error {
+func Converged(st *wire.ClusterStatus) error {
 	if err := ReplicasPlaced(st); err != nil {
 		return err
 	}

@@ -154,18 +154,18 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	case c.current < c.live:
 		return "catching up", Degraded
 	case p.Splitting > 0:
-		return fmt.Sprintf("splits into %d", p.Splitting), Whole
+		return fmt.Sprintf("splits into %d", p.Splitting), Healthy
 	case p.Moving:
-		return "waits to move", Whole
+		return "waits to move", Healthy
 	}
-	return "ok", Whole
+	return "ok", Healthy
 }
 
 func (v *View) copiesVerdict(c replicas) Verdict {
 	if c.live < c.wanted {
 		return Degraded
 	}
-	return Whole
+	return Healthy
 }
 
 // Slots returns the slots of a partition.

@@ -254,7 +254,7 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 			Code: Busy,
 			Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving),
 		}
-	case stranger && t.strangers >= t.limits.Strangers:
+	case stranger && t.strangers >= t.limits.NonMemberCalls:
 		return &RefusedError{
 			Code: Busy,
 			Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again",

@@ -59,7 +59,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 	}
 	from, largest := h.from, t.limits.CallBytes
 	if h.cluster.IsZero() {
-		from, largest = ring.NodeID{}, t.limits.StrangerBytes
+		from, largest = ring.NodeID{}, t.limits.NonMemberCallBytes
 	}
 	frames := c.frames(largest+callHeader+tagBytes, t.limits.Handshake)
 	frames.whole = t.limits.Handshake

@@ -112,7 +112,7 @@ func (c *conn) noAnswer(addr string, err error) error {
 		err = c.probeProtocol(err)
 	}
 	if stranger := (*notAnAnswerError)(nil); errors.As(err, &stranger) {
-		return &StrangerError{Addr: addr, Text: stranger.describe(overTLS)}
+		return &NotAPeerError{Addr: addr, Text: stranger.describe(overTLS)}
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {

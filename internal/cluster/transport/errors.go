@@ -53,14 +53,14 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s refused (%s): %s", e.Addr, e.Code, e.Text)
 }
 
-// StrangerError means that the server at an address is not a node's peer port, because it uses
+// NotAPeerError means that the server at an address is not a node's peer port, because it uses
 // another protocol. Another attempt would not help.
-type StrangerError struct {
+type NotAPeerError struct {
 	Addr string // dialled address
 	Text string // what the server seems to be
 }
 
-func (e *StrangerError) Error() string { return e.Addr + " is no node's peer port: " + e.Text }
+func (e *NotAPeerError) Error() string { return e.Addr + " is no node's peer port: " + e.Text }
 
 // RemoteError is an error that the Handler of another node has returned.
 type RemoteError struct {

@@ -321,7 +321,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 
 func TestHandshake_ConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
 	b := newBook()
-	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.Strangers, l.Peers = 3, 1, 1, 1 }))
+	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.NonMemberCalls, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
 	stranger := validHello(z, purposeCall)
 	stranger.cluster = ring.NodeID{}

@@ -5,11 +5,11 @@ import "time"
 // Limits protect a node against its peers: they limit its memory and its waiting time. A zero field means
 // the default.
 type Limits struct {
-	FrameBytes    int // largest frame; default 65 MiB
-	QueueBytes    int // frames that wait or are being sent to one connected peer; default 64 MiB
-	OfflineBytes  int // the same for a peer without a connection; default 4 MiB
-	CallBytes     int // request or reply of a call, header of a snapshot; default 8 MiB
-	StrangerBytes int // request of a node outside the cluster; default 64 KiB
+	FrameBytes         int // largest frame; default 65 MiB
+	QueueBytes         int // frames that wait or are being sent to one connected peer; default 64 MiB
+	OfflineBytes       int // the same for a peer without a connection; default 4 MiB
+	CallBytes          int // request or reply of a call, header of a snapshot; default 8 MiB
+	NonMemberCallBytes int // request of a node outside the cluster; default 64 KiB
 
 	Connections int // established incoming connections; default 1024
 
@@ -17,9 +17,9 @@ type Limits struct {
 	// closed; default 128
 	Handshakes int
 
-	Snapshots int // incoming snapshots at the same time; default 64
-	Strangers int // calls from nodes outside the cluster at the same time; default 8
-	Peers     int // nodes with a queue or a connection; default 1024
+	Snapshots      int // incoming snapshots at the same time; default 64
+	NonMemberCalls int // calls from nodes outside the cluster at the same time; default 8
+	Peers          int // nodes with a queue or a connection; default 1024
 
 	Dial      time.Duration // TCP connect; default 2 s
 	Handshake time.Duration // TLS and both hellos; also the time until the request of a call is complete; default 5 s
@@ -39,8 +39,8 @@ func (l *Limits) setDefaults() {
 		value int
 	}{
 		{&l.FrameBytes, 65 << 20}, {&l.QueueBytes, 64 << 20}, {&l.OfflineBytes, 4 << 20},
-		{&l.CallBytes, 8 << 20}, {&l.StrangerBytes, 64 << 10},
-		{&l.Connections, 1024}, {&l.Handshakes, 128}, {&l.Snapshots, 64}, {&l.Strangers, 8}, {&l.Peers, 1024},
+		{&l.CallBytes, 8 << 20}, {&l.NonMemberCallBytes, 64 << 10},
+		{&l.Connections, 1024}, {&l.Handshakes, 128}, {&l.Snapshots, 64}, {&l.NonMemberCalls, 8}, {&l.Peers, 1024},
 	} {
 		if *d.field == 0 {
 			*d.field = d.value

@@ -62,7 +62,7 @@ func TestStranger_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			addr := stranger(t, test.answer)
 			_, err := a.Call(t.Context(), addr, 1, nil)
-			if !errors.As(err, new(*StrangerError)) || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), addr) {
+			if !errors.As(err, new(*NotAPeerError)) || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), addr) {
 				t.Error(err)
 			}
 		})
@@ -73,7 +73,7 @@ func TestStranger_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		"a node with a secret that takes time": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
 		"a node that takes time":               func(c net.Conn) { untilLineEnd(c); c.Write((&answer{version: 1, node: nodeID(3)}).append(nil)) },
 	} {
-		if _, err := a.Call(t.Context(), stranger(t, answer), 1, nil); err == nil || errors.As(err, new(*StrangerError)) {
+		if _, err := a.Call(t.Context(), stranger(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
 			t.Errorf("%s: %v: that may be a node in trouble", name, err)
 		}
 	}

@@ -22,7 +22,7 @@ var ErrMalformed = errors.New("malformed message of a transaction across partiti
 func (p *Prepare) Append(dst []byte) []byte {
 	dst = varint.Append(append(dst, kindPrepare), p.ID.Epoch, p.ID.Counter)
 	dst = appendPartitions(dst, p.Participants)
-	dst = varint.Append(dst, uint64(p.LastSlot), bit(p.Whole), p.AfterIndex)
+	dst = varint.Append(dst, uint64(p.LastSlot), bit(p.AllKeys), p.AfterIndex)
 	return append(dst, p.Body...)
 }
 
@@ -44,7 +44,7 @@ func Decode(b []byte) (m Message, err error) {
 	case kindPrepare:
 		p := &Prepare{ID: readID(r), Participants: readPartitions(r)}
 		p.LastSlot = uint16(r.AtMost(ring.Slots - 1))
-		p.Whole = r.AtMost(1) == 1
+		p.AllKeys = r.AtMost(1) == 1
 		p.AfterIndex = r.Number()
 		if r.More() {
 			p.Body = r.Rest()

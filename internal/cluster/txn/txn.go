@@ -36,8 +36,8 @@ type Prepare struct {
 	// LastSlot is the end of the partition's range, as the coordinator knows it. The vote is Moved if a
 	// split has taken that slot away.
 	LastSlot uint16
-	// Whole locks all keys of the partition. Reads go on only if Body is empty: that is a barrier.
-	Whole bool
+	// AllKeys locks all keys of the partition. Reads go on only if Body is empty: that is a barrier.
+	AllKeys bool
 	// AfterIndex makes the vote Conflict unless this entry directly follows that log index; 0: any.
 	// It protects a batch that has listed keys against new ones (phantoms).
 	AfterIndex uint64

@@ -6,7 +6,7 @@ import (
 )
 
 var messages = []Message{
-	&Prepare{ID: ID{3, 1 << 40}, Participants: []int{0, 7, 300}, LastSlot: 16383, Whole: true, AfterIndex: 9, Body: []byte("body")},
+	&Prepare{ID: ID{3, 1 << 40}, Participants: []int{0, 7, 300}, LastSlot: 16383, AllKeys: true, AfterIndex: 9, Body: []byte("body")},
 	&Prepare{ID: ID{1, 1}},
 	&Finish{Epoch: 4, ID: ID{3, 2}, Commit: true},
 	&Fence{Epoch: 5},

@@ -126,7 +126,7 @@ func (x *Executor) write(spec *command.Spec, args [][]byte) (err error) {
 // Apply applies x.Entry as the next entry.
 func (x *Executor) Apply(sink command.Sink) {
 	x.Index++
-	command.SetStamp(x.Entry, x.Now)
+	command.SetTimestamp(x.Entry, x.Now)
 	if err := x.Applier.Apply(x.Data, x.Index, x.Entry, sink); err != nil {
 		panic(err) // we encoded it ourselves
 	}

@@ -13,7 +13,7 @@ import (
 // the same fingerprint, and others almost certainly not. It does not protect against an
 // attacker. The table must not change during the call.
 func Fingerprint(t *store.Table, now int64) (sum uint64) {
-	img := t.Image()
+	img := t.NewView()
 	defer img.Close()
 	h := fnv.New64a()
 	var room []store.Entry

@@ -57,6 +57,6 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 		}
 		// Unless every write is synced, the log's queue is only emptied on request. After an error of
 		// the log, the process ends.
-		_ = d.Node.Settle(d.LatestPosition())
+		_ = d.Node.FlushLog(d.LatestPosition())
 	}
 }

@@ -12,12 +12,12 @@ func (b *batch) countAcross(err error) {
 	counters := &b.ws.runner.Node.Transactions().Crossings
 	counters.CountAttempt(len(b.jobs))
 	if err == nil && len(b.jobs) > 0 {
-		counters.CountCommit(len(b.jobs), func(sample int) wire.Crossing { return b.jobs[sample].describe() })
+		counters.CountCommit(len(b.jobs), func(sample int) wire.CrossPartitionRequest { return b.jobs[sample].describe() })
 	}
 }
 
 // describe returns the kind of a job across partitions, by the keys that it has really used.
-func (j *job) describe() wire.Crossing {
+func (j *job) describe() wire.CrossPartitionRequest {
 	var keys []string
 	for _, stored := range j.used[:min(len(j.used), crossing.MaxKeys)] {
 		_, key := database.Split([]byte(stored))

@@ -146,7 +146,7 @@ func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byt
 	entry := command.Begin(ws.encoded[:0])
 	command.SetValueLimit(entry, ws.runner.Live.Current().MaxValueBytes)
 	command.SetProto(entry, proto)
-	command.SetStamp(entry, ws.now)
+	command.SetTimestamp(entry, ws.now)
 	entry, err := spec.Encode(entry, args, ws.now)
 	ws.encoded = entry
 	return entry, err
@@ -191,7 +191,7 @@ func (ws *workspace) apply(
 // limits: the replicas execute only the commands that have stayed within them here.
 func (ws *workspace) writeLimits(w *resp.Writer) command.Limits {
 	l := ws.runner.WriteLimits()
-	l.Reply = min(ws.replyRoom(w), max(ws.runner.Buffers.Room()/2, budget.Small))
+	l.Reply = min(ws.replyRoom(w), max(ws.runner.Buffers.Available()/2, budget.Small))
 	l.Growth = max(l.Growth-ws.spent.Growth, 1)
 	l.Work = max(l.Work-ws.spent.Work, 1)
 	return l
@@ -263,7 +263,7 @@ func (ws *workspace) rebuild(e *store.Entry, entry []byte) error {
 	if !e.Large() || e.Exceeds(fewElements, fewBytes) {
 		return nil
 	}
-	command.SetStamp(entry, ws.now)
+	command.SetTimestamp(entry, ws.now)
 	return ws.applier.Apply(ws.copies, ws.version(), entry, nil)
 }
 

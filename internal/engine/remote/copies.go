@@ -184,7 +184,7 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 	}
 	for key, step := range outcome.Steps.All() {
 		if d := v.distant[string(key)]; d != nil && !oneKey {
-			command.SetStamp(step, c.Now)
+			command.SetTimestamp(step, c.Now)
 			d.history = append(d.history, bytes.Clone(step))
 		}
 	}

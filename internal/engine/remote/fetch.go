@@ -159,7 +159,7 @@ func appendKey(out *exchange.Writer, t *store.Table, key []byte, room *int64) {
 
 // appendValue is the part of appendKey that needs the key's stripe. For a large collection, it returns
 // the value instead of its parts, because reading those must not block the stripe.
-func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) (large *store.Held) {
+func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) (large *store.DetachedValue) {
 	var e store.Entry
 	h := t.Hash(key)
 	stripe := t.Stripe(h)
@@ -183,7 +183,7 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) 
 	}
 	*room -= e.Bytes()
 	if e.Large() {
-		return store.Hold(&e)
+		return store.DetachValue(&e)
 	}
 	e.Load() // t may have copies. If the memory is refused, their job fails as a whole
 	appendPart(out, store.Whole, e.Value)
@@ -191,9 +191,9 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) 
 	return nil
 }
 
-func appendParts(out *exchange.Writer, large *store.Held) {
+func appendParts(out *exchange.Writer, large *store.DetachedValue) {
 	defer large.Close()
-	image := large.Image()
+	image := large.NewView()
 	defer image.Close()
 	for parts := image.Next(nil); len(parts) > 0; parts = image.Next(parts) {
 		for i := range parts {

@@ -287,7 +287,7 @@ const votePatience = 4
 // If indexes is not nil, Commit waits until the entries are applied, and stores their indexes there; 0: not
 // known. The error is ErrStalled, ErrValueTooLarge, or one of node.Transactions.Commit.
 func (v *View) Commit(parts []node.Part, listed bool, indexes []uint64) error {
-	b := coordinator.Batch{Whole: listed, AwaitsFinish: indexes != nil, Patience: votePatience * v.patience}
+	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: votePatience * v.patience}
 	b.Owner = v.owner
 	b.Parts = make([]coordinator.Part, len(parts))
 	for i := range parts {

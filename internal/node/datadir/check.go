@@ -163,7 +163,7 @@ func (in *inspection) readFloors() error {
 func (in *inspection) snapshots() error {
 	dir := in.file(snapshotsDir)
 	// splits may have made more than the directory began with
-	ids := make([]uint32, 1+ring.Room(in.manifest.Partitions))
+	ids := make([]uint32, 1+ring.MaxPartitionsFor(in.manifest.Partitions))
 	for i := range ids {
 		ids[i] = uint32(i)
 	}
@@ -288,7 +288,7 @@ func someOf(names []string) string {
 // rebase returns the step that declares a group's state to be the state at the index `at`.
 func (in *inspection) rebase(g *groupCheck, at uint64) step {
 	m := snapshot.Meta{
-		Group: g.id(), Index: at, Term: max(g.term, g.loaded.Meta.Term), Stamp: g.loaded.Meta.Stamp,
+		Group: g.id(), Index: at, Term: max(g.term, g.loaded.Meta.Term), Timestamp: g.loaded.Meta.Timestamp,
 		Partitions: uint32(in.manifest.Partitions), Cluster: in.manifest.Cluster,
 	}
 	return func(fs vfs.FS) error {

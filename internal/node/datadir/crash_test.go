@@ -101,7 +101,7 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	check(w.t, err)
 	floors := map[uint32]uint64{group: snapshot.JoinIndex(infos, group, 2)}
 	check(w.t, w.dir.SetFloors(floors))
-	w.log.SetFloor(group, floors[group])
+	w.log.SetLowWatermark(group, floors[group])
 	_, err = w.log.Truncate()
 	check(w.t, err)
 }

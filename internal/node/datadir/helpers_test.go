@@ -142,7 +142,7 @@ func (s *source) Next(dst []store.Entry) []store.Entry {
 // publish writes a snapshot of a group at index, with as many entries.
 func (w *world) publish(group uint32, index uint64) string {
 	w.t.Helper()
-	m := snapshot.Meta{Group: group, Term: 1, Index: index, Stamp: 5, Partitions: uint32(w.dir.Partitions), Cluster: w.dir.Cluster}
+	m := snapshot.Meta{Group: group, Term: 1, Index: index, Timestamp: 5, Partitions: uint32(w.dir.Partitions), Cluster: w.dir.Cluster}
 	info, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(index)}, snapshot.WriteOptions{})
 	check(w.t, err)
 	return info.Path
@@ -195,7 +195,7 @@ func (w *world) truncate(floors map[uint32]uint64) {
 	w.t.Helper()
 	check(w.t, w.dir.SetFloors(floors))
 	for g, i := range floors {
-		w.log.SetFloor(g, i)
+		w.log.SetLowWatermark(g, i)
 	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); runtime.Gosched() {
 		removed, err := w.log.Truncate()

@@ -148,7 +148,7 @@ func (l *raftLife) shorten(snap bool) {
 	check(t, l.w.log.Sync(context.Background()))
 	check(t, l.w.dir.SetFloors(floors))
 	for g, i := range floors {
-		l.w.log.SetFloor(g, i)
+		l.w.log.SetLowWatermark(g, i)
 	}
 	_, err = l.w.log.TruncateBefore(pos)
 	check(t, err)

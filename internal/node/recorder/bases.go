@@ -17,7 +17,7 @@ import (
 
 // base is a snapshot file.
 type base struct {
-	changelog.Base
+	changelog.BaseSnapshot
 	name       string
 	bytes      int64
 	retired    bool  // it is in Options.Dir
@@ -87,7 +87,7 @@ func (r *Recorder) describe(dir, name string) (b base, ok bool) {
 	path := filepath.Join(dir, name)
 	info, err := snapshot.ReadInfo(r.o.FS, path)
 	if err == nil {
-		b.Base, b.oldestCopy, err = r.o.Describe(info.Meta)
+		b.BaseSnapshot, b.oldestCopy, err = r.o.Describe(info.Meta)
 	}
 	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.o.Dir {
 		r.o.Logger.Warn("a useless base is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
@@ -153,7 +153,7 @@ func (r *Recorder) Inventory() changelog.Inventory {
 	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
 	all.Oldest, all.Holds = r.oldestTarget(), r.Holds()
 	for _, b := range r.allBases() {
-		all.Bases = append(all.Bases, b.Base)
+		all.Bases = append(all.Bases, b.BaseSnapshot)
 	}
 	return all
 }
@@ -178,7 +178,7 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 			ranges = append(ranges, Range{end, end})
 		}
 		for _, in := range ranges {
-			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBase}
+			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBaseSnapshot}
 			if in.After == t.bornAt.Load() {
 				s.Since = 0
 			}
@@ -191,13 +191,13 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 		})
 		if at < 0 {
 			all = append(all, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
-		} else if all[at].Since == changelog.NoBase {
+		} else if all[at].Since == changelog.NoBaseSnapshot {
 			all[at].Since = b.Time
 		}
 	}
 	oldest := r.oldestTarget()
 	for i := range all {
-		if all[i].Since != changelog.NoBase {
+		if all[i].Since != changelog.NoBaseSnapshot {
 			all[i].Since = max(all[i].Since, oldest)
 		}
 	}

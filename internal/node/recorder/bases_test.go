@@ -13,8 +13,8 @@ import (
 
 const snapshotDir = "/data/snapshots"
 
-func describe(m snapshot.Meta) (changelog.Base, int64, error) {
-	return changelog.Base{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Stamp}, math.MaxInt64, nil
+func describe(m snapshot.Meta) (changelog.BaseSnapshot, int64, error) {
+	return changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Timestamp}, math.MaxInt64, nil
 }
 
 // snapshot does what a node does that keeps one snapshot.
@@ -23,7 +23,7 @@ func (g *rig) snapshot() {
 	g.track.Seal(g.Context())
 	err := vfs.MkdirAllSync(g.fs, snapshotDir)
 	if err == nil {
-		meta := snapshot.Meta{Group: 1, Index: g.group.Last(), Stamp: g.now, Partitions: 1}
+		meta := snapshot.Meta{Group: 1, Index: g.group.Last(), Timestamp: g.now, Partitions: 1}
 		_, err = snapshot.Write(g.Context(), g.fs, snapshotDir, meta, nil, snapshot.WriteOptions{})
 	}
 	if err == nil {
@@ -129,7 +129,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), change)
 	g.fs.SetLimit(1 << 20)
 	g.steps(2, 20*time.Second)
-	hold := changelog.Hold{Time: g.now - 25_000} // between the bases
+	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the bases
 	g.Hold(hold, true)
 	now := g.now
 

@@ -31,7 +31,7 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		}
 	}
 	// This also syncs the directory.
-	lost := func(h changelog.Hold) bool { return h.Time <= upTo }
+	lost := func(h changelog.RetentionHold) bool { return h.Time <= upTo }
 	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), lost)))
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // largeHash returns a hash with so many fields, which has not been closed.
-func (g *rig) largeHash(name string, fields int) *store.Held {
+func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	hash := g.table.Hash([]byte(name))
 	stripe := g.table.Stripe(hash)
 	stripe.Lock()
@@ -26,7 +26,7 @@ func (g *rig) largeHash(name string, fields int) *store.Held {
 	c.Close(store.Meta{Kind: store.KindHash})
 	var e store.Entry
 	stripe.Find(hash, []byte(name), &e)
-	return store.Hold(&e)
+	return store.DetachValue(&e)
 }
 
 func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
@@ -51,7 +51,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	take(3, "c", 1000)
 	put([]byte("after"))
 	command.SetCount(entry, 6)
-	command.SetStamp(entry, g.now)
+	command.SetTimestamp(entry, g.now)
 	if err := g.track.Apply(g.group, g.table, &Entry{Index: 1, Term: 1, Payload: entry}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -18,25 +18,25 @@ const (
 )
 
 // Holds returns a copy of the holds that have not ended, in the order in which they began. r may be nil.
-func (r *Recorder) Holds() []changelog.Hold {
+func (r *Recorder) Holds() []changelog.RetentionHold {
 	if r == nil {
 		return nil
 	}
 	now := r.o.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.holds), func(h changelog.Hold) bool {
+	return slices.DeleteFunc(slices.Clone(r.holds), func(h changelog.RetentionHold) bool {
 		return h.Until <= now || h.Until > now+holdFor.Milliseconds()+marginMs // the clock was set back
 	})
 }
 
 // Hold begins or ends a hold, whose Until is ignored. To begin it again does not prolong it. A
 // hold cannot bring back a time that is already too old.
-func (r *Recorder) Hold(h changelog.Hold, begin bool) {
+func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	all := r.Holds()
-	same := func(other changelog.Hold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
+	same := func(other changelog.RetentionHold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
 	if !begin {
 		all = slices.DeleteFunc(all, same)
 	} else if !slices.ContainsFunc(all, same) && h.Time >= r.back(r.o.Keep)-marginMs {
@@ -49,7 +49,7 @@ func (r *Recorder) Hold(h changelog.Hold, begin bool) {
 }
 
 // setHolds replaces the holds, also in their file. r.trimming is held.
-func (r *Recorder) setHolds(all []changelog.Hold) error {
+func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
 	r.mu.Lock()
 	r.holds = all
 	r.mu.Unlock()

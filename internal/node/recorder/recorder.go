@@ -31,7 +31,7 @@ type Options struct {
 	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base, and the log time of
 	// the oldest reply or watched change in it.
 	SnapshotDir string
-	Describe    func(snapshot.Meta) (b changelog.Base, oldestCopy int64, err error)
+	Describe    func(snapshot.Meta) (b changelog.BaseSnapshot, oldestCopy int64, err error)
 	Removed     func(partition int) bool // reports whether the node has no replica; may be nil
 	Created     int64                    // when the data directory was, unix ms
 
@@ -60,7 +60,7 @@ type Recorder struct {
 	bases  []base           // guarded by mu; likewise
 	spans  []changelog.Span // guarded by mu; likewise
 
-	holds []changelog.Hold // guarded by mu; likewise. Changes also need trimming
+	holds []changelog.RetentionHold // guarded by mu; likewise. Changes also need trimming
 
 	requests requests
 
@@ -198,8 +198,8 @@ func (r *Recorder) lose(partition int, cause error) {
 }
 
 // Stats returns the present figures.
-func (r *Recorder) Stats() *stats.History {
-	return &stats.History{
+func (r *Recorder) Stats() *stats.ChangeLog {
+	return &stats.ChangeLog{
 		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),
 	}
 }

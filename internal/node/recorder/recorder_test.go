@@ -61,7 +61,7 @@ var key = []byte("key")
 func (g *rig) put(n int, value []byte) {
 	for range n {
 		g.entry = command.AppendPut(command.Begin(g.entry[:0]), key, value, command.PutOp{})
-		command.SetStamp(g.entry, g.now)
+		command.SetTimestamp(g.entry, g.now)
 		if err := g.track.Apply(g.group, g.table, &Entry{Index: g.group.Last() + 1, Term: 1, Payload: g.entry}, nil); err != nil {
 			g.Fatal(err)
 		}
@@ -207,7 +207,7 @@ func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
 				t.Fatal(err)
 			}
 			g.checkFiles()
-			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != changelog.NoBase || g.Stats().Gaps != 1 {
+			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != changelog.NoBaseSnapshot || g.Stats().Gaps != 1 {
 				t.Errorf("the history claims %+v, with %d gaps", spans, g.Stats().Gaps)
 			}
 			g.put(2, key)

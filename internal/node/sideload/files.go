@@ -24,10 +24,10 @@ const maxUnwritten = 16
 type Value struct {
 	Number uint64
 	Group  uint32
-	Held   *store.Held // nil: closed, or Files has taken it over
-	Lent   bool        // an earlier entry of the log lends it
-	Index  uint64      // index of the entry that takes it, or a later one
-	bound  int64       // Held.MaxBytes, while the value waits for its file
+	Held   *store.DetachedValue // nil: closed, or Files has taken it over
+	Lent   bool                 // an earlier entry of the log lends it
+	Index  uint64               // index of the entry that takes it, or a later one
+	bound  int64                // Held.MaxBytes, while the value waits for its file
 }
 
 // Close frees a value that was not committed. After Commit has succeeded, it does nothing.
@@ -171,7 +171,7 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	if err := errors.Join(f.FS.MkdirAll(f.Dir), f.FS.SyncDir(filepath.Dir(f.Dir))); err != nil {
 		return fmt.Errorf("create %s: %w", f.Dir, err)
 	}
-	img := v.Held.Image()
+	img := v.Held.NewView()
 	defer img.Close()
 	info, err := snapshot.Write(ctx, f.FS, f.Dir, snapshot.Meta{Group: v.Group, Index: v.Number}, img, f.Write())
 	f.Written(info.Bytes)

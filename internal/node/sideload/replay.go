@@ -18,11 +18,11 @@ import (
 //	r.After(group, index, table, ops)  // also if a snapshot contains it
 type Replay struct {
 	files *Files
-	held  map[uint64]*store.Held // by number
+	held  map[uint64]*store.DetachedValue // by number
 }
 
 // Replay begins a replay. Nothing else may use f before its Close.
-func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.Held{}} }
+func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.DetachedValue{}} }
 
 // Before holds the values that an entry lends, and offers t those that it takes. The error means
 // that a value is lost.
@@ -33,7 +33,7 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 			continue
 		}
 		if r.held[op.Number] == nil {
-			v := t.NewHeld()
+			v := t.NewDetachedValue()
 			path := r.files.path(&Value{Group: group, Number: op.Number})
 			_, err := snapshot.Load(r.files.FS, path,
 				func(snapshot.Meta) (snapshot.Sink, error) { return snapshot.Each(v.Load), nil })
@@ -55,7 +55,7 @@ func (r *Replay) lend(t *store.Table, op command.Sideload) {
 	defer s.Unlock()
 	// If another write came first, the key has another value or none. Then no entry takes this number.
 	if e := new(store.Entry); s.Find(h, op.Key, e) && e.Large() && r.held[op.Number] == nil {
-		r.held[op.Number] = store.Hold(e)
+		r.held[op.Number] = store.DetachValue(e)
 	}
 }
 

@@ -29,16 +29,16 @@ func (s State) Percent() float64 {
 
 // Facts is everything that is known about a running server at one moment. Counters start with the process.
 type Facts struct {
-	State    State     `json:"state"`
-	Node     Node      `json:"node"`
-	Memory   Memory    `json:"memory"`
-	Log      Log       `json:"log"`
-	Snapshot Snapshot  `json:"snapshot"`
-	Archive  *Archive  `json:"archive,omitempty"` // nil: the cluster has none
-	History  *History  `json:"history,omitempty"` // nil: the node records none, or is not ready
-	Server   Server    `json:"server"`
-	Cluster  *Cluster  `json:"cluster,omitempty"` // nil: the node has no peer address
-	Commands []Command `json:"commands"`          // only commands that were called
+	State     State      `json:"state"`
+	Node      Node       `json:"node"`
+	Memory    Memory     `json:"memory"`
+	Log       Log        `json:"log"`
+	Snapshot  Snapshot   `json:"snapshot"`
+	Archive   *Archive   `json:"archive,omitempty"` // nil: the cluster has none
+	ChangeLog *ChangeLog `json:"history,omitempty"` // nil: the node records none, or is not ready
+	Server    Server     `json:"server"`
+	Cluster   *Cluster   `json:"cluster,omitempty"` // nil: the node has no peer address
+	Commands  []Command  `json:"commands"`          // only commands that were called
 }
 
 // Node describes the node and its data.
@@ -111,8 +111,8 @@ type Snapshot struct {
 	Failed              uint64    `json:"failed_total" metric:"snapshots_total result=failed"`
 }
 
-// History is the state of the history on this node, for undo and the change feed.
-type History struct {
+// ChangeLog is the state of the history on this node, for undo and the change feed.
+type ChangeLog struct {
 	DiskBytes     int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the history's records and old snapshots."`
 	LimitBytes    int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now. The last minute and a running undo may have more."`
 	BufferedBytes int64     `json:"buffered_bytes" metric:"history_buffered_bytes" help:"Records of the history that wait for the disk."`

@@ -335,8 +335,8 @@ type ClusterStatus struct {
 	TargetsChange bool               `json:"targets_change,omitempty"`
 	Transactions  *TransactionStatus `json:"transactions,omitempty"`
 	Splits        SplitStatus        `json:"splits,omitzero"`
-	// History is nil if no node keeps one.
-	History *HistoryStatus `json:"history,omitempty"`
+	// ChangeLog is nil if no node keeps one.
+	ChangeLog *ChangeLogStatus `json:"history,omitempty"`
 	// Archive is nil without the setting archive.
 	Archive *ArchiveStatus `json:"archive,omitempty"`
 	// Standby is nil unless the cluster is one.
@@ -346,11 +346,11 @@ type ClusterStatus struct {
 // ArchiveStatus describes the uploads to the archive: of one node, or the worst of a cluster.
 type ArchiveStatus struct {
 	Place string `json:"place"` // the setting archive
-	// Whole is true if each partition is known to have a base and the records after it. The archive then
+	// Complete is true if each partition is known to have a base and the records after it. The archive then
 	// has all writes that are older than LagMs.
-	Whole bool   `json:"whole"`
-	LagMs int64  `json:"lag_ms"`
-	Error string `json:"error,omitempty"` // of an upload that has not succeeded since
+	Complete bool   `json:"whole"`
+	LagMs    int64  `json:"lag_ms"`
+	Error    string `json:"error,omitempty"` // of an upload that has not succeeded since
 	// Problem says why the archive cannot be used, and what to do; "": it can.
 	Problem string `json:"problem,omitempty"`
 }
@@ -376,8 +376,8 @@ type AdminStandbyReply struct {
 	Silent   []string       `json:"silent,omitempty"`   // for people: the nodes that have not answered, and why
 }
 
-// HistoryStatus says which earlier states can be restored from the nodes that answer.
-type HistoryStatus struct {
+// ChangeLogStatus says which earlier states can be restored from the nodes that answer.
+type ChangeLogStatus struct {
 	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
 	Lacking []int `json:"lacking,omitempty"` // partitions whose present history has no base
 	// While an undo holds the history, HeldMs is its target and HeldUntilMs the latest end, in unix ms.
@@ -392,8 +392,8 @@ type SplitStatus struct {
 	Auto    bool `json:"auto,omitempty"`    // the setting auto-split is on
 	Waiting int  `json:"waiting,omitempty"` // partitions that will be split
 	// Partitions that should be split, but whose requests would cross the border, or whose nodes lack memory.
-	Crossed []int `json:"crossed,omitempty"`
-	NoRoom  []int `json:"no_room,omitempty"`
+	Crossed  []int `json:"crossed,omitempty"`
+	NoMemory []int `json:"no_room,omitempty"`
 }
 
 // AdminSetting is one setting of the whole cluster.

@@ -5,10 +5,10 @@ import "encoding/json"
 // TransactionStatus describes the transactions across partitions in a ClusterStatus.
 type TransactionStatus struct {
 	// LeadersTogether is set while the coordinator's node is the preferred leader of all its partitions.
-	LeadersTogether bool              `json:"leaders_together"`
-	Recent          TransactionCounts `json:"recent"`              // about the last minute
-	Pending         []PendingStatus   `json:"pending,omitempty"`   // the oldest first
-	Crossings       []Crossing        `json:"crossings,omitempty"` // of that time, the most frequent first
+	LeadersTogether bool                    `json:"leaders_together"`
+	Recent          TransactionCounts       `json:"recent"`              // about the last minute
+	Pending         []PendingStatus         `json:"pending,omitempty"`   // the oldest first
+	CrossPartition  []CrossPartitionRequest `json:"crossings,omitempty"` // of that time, the most frequent first
 }
 
 // TransactionCounts counts the work of a node or of a cluster.
@@ -58,8 +58,8 @@ type PendingStatus struct {
 	Locked       []int  `json:"locked"`       // those whose leaders have it pending
 }
 
-// Crossing is a kind of request that writes across partitions.
-type Crossing struct {
+// CrossPartitionRequest is a kind of request that writes across partitions.
+type CrossPartitionRequest struct {
 	Request string   `json:"request"`          // "MSET", "script 3f2a9c01", "function transfer"
 	Writes  uint64   `json:"writes"`           // estimated from samples
 	Keys    []string `json:"keys,omitempty"`   // patterns: "user:*"
@@ -72,9 +72,9 @@ func (s *TransactionStatus) WithoutKeys() *TransactionStatus {
 		return nil
 	}
 	out := *s
-	out.Crossings = nil
-	for _, c := range s.Crossings {
-		out.Crossings = append(out.Crossings, Crossing{Request: c.Request, Writes: c.Writes})
+	out.CrossPartition = nil
+	for _, c := range s.CrossPartition {
+		out.CrossPartition = append(out.CrossPartition, CrossPartitionRequest{Request: c.Request, Writes: c.Writes})
 	}
 	return &out
 }

@@ -1,15 +1,15 @@
 package wire
 
-// Place is a place between two changes of a partition: behind all changes of the log entries before
+// WatchPosition is a place between two changes of a partition: behind all changes of the log entries before
 // Index, and behind the first Seen changes of entry Index. Example: entry 7 is a batch that sets a
 // and b. {7, 1} is between the two.
-type Place struct {
+type WatchPosition struct {
 	Index uint64
 	Seen  uint32
 }
 
 // Before reports whether p is before q.
-func (p Place) Before(q Place) bool {
+func (p WatchPosition) Before(q WatchPosition) bool {
 	return p.Index < q.Index || p.Index == q.Index && p.Seen < q.Seen
 }
 
@@ -28,7 +28,7 @@ func (p Place) Before(q Place) bool {
 type WatchBody struct {
 	Partition uint32
 	WaitMs    uint32
-	From      Place
+	From      WatchPosition
 	Timeline  uint32
 	Key       []byte // a view
 }
@@ -38,11 +38,13 @@ const (
 	watchBodyFixed = 4 + 4 + placeBytes + 4
 )
 
-func appendPlace(dst []byte, p Place) []byte {
+func appendPlace(dst []byte, p WatchPosition) []byte {
 	return le.AppendUint32(le.AppendUint64(dst, p.Index), p.Seen)
 }
 
-func placeAt(b []byte) Place { return Place{Index: le.Uint64(b), Seen: le.Uint32(b[8:])} }
+func placeAt(b []byte) WatchPosition {
+	return WatchPosition{Index: le.Uint64(b), Seen: le.Uint32(b[8:])}
+}
 
 // Append appends the body.
 func (w *WatchBody) Append(dst []byte) []byte {
@@ -97,7 +99,7 @@ type Change struct {
 	Kind     uint8
 	ValueCut bool
 	OldCut   bool
-	At       Place
+	At       WatchPosition
 	Previous uint64
 	ExpireAt uint64
 	Key      []byte // a view, like Value and Old
@@ -150,7 +152,7 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 }
 
 // AppendWatchReply appends the body of the reply to WATCH.
-func AppendWatchReply(dst []byte, next Place, changes [][]byte) []byte {
+func AppendWatchReply(dst []byte, next WatchPosition, changes [][]byte) []byte {
 	dst = appendPlace(dst, next)
 	for _, c := range changes {
 		dst = append(dst, c...)
@@ -159,7 +161,7 @@ func AppendWatchReply(dst []byte, next Place, changes [][]byte) []byte {
 }
 
 // DecodeWatchReply returns the place behind the reply, and the changes, one behind the other.
-func DecodeWatchReply(body []byte) (next Place, changes []byte, err error) {
+func DecodeWatchReply(body []byte) (next WatchPosition, changes []byte, err error) {
 	if len(body) < placeBytes {
 		return next, nil, ErrTruncated
 	}

@@ -30,8 +30,8 @@ func busyNode() *fake {
 		Memory: stats.Memory{UsedBytes: 300 << 20, LimitBytes: 2 << 30, RefusedWrites: 3},
 		Log: stats.Log{Segments: 3, DiskBytes: 192 << 20, LiveBytes: 100 << 20, Records: 55, Commits: 44, RefusedBusy: 1, RefusedNoSpace: 2,
 			Fsync: stats.Histogram{BoundsSeconds: []float64{.001, .01}, Counts: []uint64{90, 9, 1}, SumSeconds: .2}},
-		History:  &stats.History{DiskBytes: 4096, Since: time.Unix(1000, 0), Gaps: 2},
-		Snapshot: stats.Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
+		ChangeLog: &stats.ChangeLog{DiskBytes: 4096, Since: time.Unix(1000, 0), Gaps: 2},
+		Snapshot:  stats.Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
 		Server: stats.Server{Connections: map[string]int64{"resp": 40, "native": 2}, Closed: map[string]uint64{"peer": 10, "idle_timeout": 1},
 			Accepted: 53, ReceivedBytes: 1000, SentBytes: 2000, Hits: 10, Misses: 4, CertificateExpiry: map[string]time.Time{"data": time.Unix(1_800_000_000, 0)}},
 		Archive:  &stats.Archive{LagSeconds: 0.5, UploadedBytes: 1000, Failures: 2, Gaps: 1},
@@ -45,7 +45,7 @@ func busyCluster() *stats.Cluster {
 	a, b, c := strings.Repeat("a1", 16), strings.Repeat("b2", 16), strings.Repeat("c3", 16)
 	heard := time.Now().Add(-2 * time.Second)
 	return &stats.Cluster{
-		Transactions: stats.Transactions{Pending: 1, OldestSeconds: 0.002, Crossings: map[string]uint64{"MSET": 12}},
+		Transactions: stats.Transactions{Pending: 1, OldestSeconds: 0.002, CrossPartition: map[string]uint64{"MSET": 12}},
 		Member:       true, Epoch: 42, Replicas: 3, MetaLeader: a, MetaTerm: 7, MetaContact: time.Now(), Sessions: 9,
 		Members: []stats.Member{
 			{ID: a, Self: true, Addr: "10.0.0.1:8342", AdminAddr: "10.0.0.1:8343", Zone: "east", State: "active", Meta: "voter", Leads: 33, Replicas: 64},

@@ -52,7 +52,7 @@ func (c *Console) permit(user *auth.User, db int, args [][]byte, withOthers bool
 	}
 	stored, keyspace := slices.Clone(args), request.Keyspace{Database: db}
 	keyspace.StoreKeys(spec, stored)
-	if err := user.Permit(spec, stored, db); err != nil {
+	if err := user.Authorize(spec, stored, db); err != nil {
 		return err
 	}
 	if needsSession(spec) || withOthers && spec.Flags&command.FlagNoAuth != 0 { // AUTH and RESET change the user

@@ -29,7 +29,7 @@
 // # Replies that wait for the log
 //
 // A session holds a reply back until the Log is safe up to the position that the reply depends on.
-// The driver calls Log.Settle once for all sessions of a turn (group commit), and asks for output
+// The driver calls Log.FlushLog once for all sessions of a turn (group commit), and asks for output
 // again when the log has made progress. If nearly all sessions of an event loop write, the loop
 // syncs the log itself (sync_linux.go). After an error of the log, the connection is closed.
 //

@@ -298,7 +298,7 @@ func (l *loop) finishTurn() {
 	if !log.Safe(pos) {
 		l.syncer.wanted = l.opts.SyncAlways && l.syncer.onLoop(log.SyncTime())
 		if !l.syncer.wanted {
-			failed = log.Settle(pos) != nil
+			failed = log.FlushLog(pos) != nil
 		}
 	}
 	for i, c := range touched {

@@ -69,8 +69,8 @@ type Host interface {
 // Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
 type Log interface {
 	Safe(pos uint64) bool
-	// Settle starts to make pos safe. After an error, it never will be.
-	Settle(pos uint64) error
+	// FlushLog starts to make pos safe. After an error, it never will be.
+	FlushLog(pos uint64) error
 	// NotifyDurable calls f, on any goroutine, when pos is safe.
 	NotifyDurable(pos uint64, f func())
 	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is doing so.
@@ -91,7 +91,7 @@ func (o Options) withDefaults() *Options {
 type noLog struct{}
 
 func (noLog) Safe(uint64) bool                 { return true }
-func (noLog) Settle(uint64) error              { return nil }
+func (noLog) FlushLog(uint64) error            { return nil }
 func (noLog) NotifyDurable(_ uint64, f func()) { f() }
 func (noLog) SyncHere() bool                   { return true }
 func (noLog) SyncTime() time.Duration          { return 0 }

@@ -284,7 +284,7 @@ func (l *streamConn) handshake() bool {
 // settle makes the session's writes safe before their replies are sent. l.mu is held.
 func (l *streamConn) settle() State {
 	st := l.ses.State()
-	if err := l.driver.opts.Log.Settle(st.DependsOn); err != nil {
+	if err := l.driver.opts.Log.FlushLog(st.DependsOn); err != nil {
 		l.broken, l.logFailed = true, true
 	}
 	return st

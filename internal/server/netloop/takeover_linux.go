@@ -68,7 +68,7 @@ func (l *loop) takeOver() {
 	l.opts.Buffers.Add(loopReadBytes)
 	c.detached = new(detachment)
 	l.detached++
-	l.commands.SetPatience(detachPatience)
+	l.commands.SetTimeout(detachPatience)
 	if err := c.controlIfOpen(unix.EPOLL_CTL_DEL); err != nil {
 		l.opts.Logger.Error("detach a connection", "err", err)
 	}
@@ -87,7 +87,7 @@ func (c *conn) reattach() {
 	l.opts.Buffers.Give(loopReadBytes)
 	l.detached--
 	if l.detached == 0 {
-		l.commands.SetPatience(commandPatience)
+		l.commands.SetTimeout(commandPatience)
 	}
 	c.touch()
 	delivered := make([]delivery, len(arrived.results))

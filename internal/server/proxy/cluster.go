@@ -83,7 +83,7 @@ type Cluster struct {
 	began atomic.Int64 // unix ms of Connect
 
 	sessions sessions
-	crossing retry.CrossingScripts
+	crossing retry.CrossPartitionScripts
 	lanes    atomic.Uint32 // numbers the connections: see Client.Send
 
 	slots atomic.Int64 // requests in progress

@@ -56,7 +56,7 @@ func (s *sessions) settle(key *writeKey) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key.session.Settle(key.sequence)
+	key.session.Release(key.sequence)
 	*key = writeKey{}
 }
 

@@ -157,7 +157,7 @@ func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Even
 	body := wire.WatchBody{
 		Partition: uint32(partition),
 		WaitMs:    uint32(pollWait.Milliseconds()),
-		From:      wire.Place{Index: from},
+		From:      wire.WatchPosition{Index: from},
 	}
 	req := wire.Request{
 		Op:      wire.OpWatch,

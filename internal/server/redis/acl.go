@@ -122,7 +122,7 @@ func handleACLDryRun(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 	keyspace := request.Keyspace{Database: s.Database}
 	keyspace.StoreKeys(spec, asked)
-	if denial, ok := errors.AsType[*auth.Denial](u.Permit(spec, asked, s.Database)); ok {
+	if denial, ok := errors.AsType[*auth.Denial](u.Authorize(spec, asked, s.Database)); ok {
 		s.out.BulkString(denial.Explain())
 		return
 	}

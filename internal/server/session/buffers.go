@@ -26,7 +26,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	}
 	wanted := account.Held() + int64(n)
 	soon := s.HasNode() && s.Local.Memory.FreeReplies()
-	freed := s.evictAbove(2*wanted, s.Buffers.Lack(n))
+	freed := s.evictAbove(2*wanted, s.Buffers.Shortfall(n))
 	switch {
 	case freed && account.TakeReserve(n): // until the evicted memory is free
 		return nil

@@ -53,7 +53,7 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 }
 
 // NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the
-// buffer. Drivers call NextOutput after node.Settle, until it returns nil.
+// buffer. Drivers call NextOutput after node.FlushLog, until it returns nil.
 func (s *Session) NextOutput() []byte {
 	out := s.takeSafe()
 	if s.Memory.Charged > 0 {

@@ -57,7 +57,7 @@ func (s *slab) Next(dst []store.Entry) []store.Entry {
 }
 
 func benchMeta(group uint32) Meta {
-	return Meta{Group: group, Term: 1, Index: 10_000_000, Stamp: 1, Partitions: 64}
+	return Meta{Group: group, Term: 1, Index: 10_000_000, Timestamp: 1, Partitions: 64}
 }
 
 func BenchmarkWrite(b *testing.B) {
@@ -131,7 +131,7 @@ func BenchmarkTable(b *testing.B) {
 	dir := b.TempDir()
 	var info Info
 	write := func(b *testing.B) {
-		i := table.Image()
+		i := table.NewView()
 		defer i.Close()
 		var err error
 		if info, err = Write(context.Background(), vfs.OS(), dir, benchMeta(1), i, WriteOptions{}); err != nil {

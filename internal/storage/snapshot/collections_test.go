@@ -55,7 +55,7 @@ func TestCollections_ComeBackFromAFile(t *testing.T) {
 	fill(table, "large ", 20_000)
 	fill(table, "small ", 5)
 	collection(table, "large list", store.KindList, func(c *store.Collection) { c.Insert(777, make([]byte, 3*MaxBlockBytes)) })
-	img := table.Image()
+	img := table.NewView()
 	defer img.Close()
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 10), img)

@@ -106,7 +106,7 @@
 // While a node runs, it writes a snapshot, truncates the log, and removes old snapshots:
 //
 //	info, err := snapshot.Write(ctx, fs, dir, meta, table.Image(), snapshot.WriteOptions{})
-//	log.SetFloor(meta.Group, joinIndex) // see JoinIndex
+//	log.SetLowWatermark(meta.Group, joinIndex) // see JoinIndex
 //	log.Truncate()
 //	err = snapshot.Prune(fs, dir, meta.Group, 2, fs.Remove)
 //

@@ -8,10 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Duty limits background work to about half of a core (its duty cycle): after a slice of work it rests for
+// DutyCycle limits background work to about half of a core (its duty cycle): after a slice of work it rests for
 // as long as the work took. On a busy machine a slice takes longer, and so does the rest. A nil *Duty does
 // not rest. A Duty belongs to one goroutine.
-type Duty struct {
+type DutyCycle struct {
 	clock func() time.Time
 	begun time.Time // start of the present slice; zero: the next call starts a slice
 	busy  time.Time // no yield before this time
@@ -27,12 +27,12 @@ const (
 	dutyEntries = 64
 )
 
-// NewDuty returns a Duty that measures time with clock.
-func NewDuty(clock func() time.Time) *Duty { return &Duty{clock: clock} }
+// NewDutyCycle returns a Duty that measures time with clock.
+func NewDutyCycle(clock func() time.Time) *DutyCycle { return &DutyCycle{clock: clock} }
 
 // Rest is called between two pieces of the work, as often as the caller likes. It sleeps only when a slice
 // is over. Within a slice, it lets requests go first that wait for this processor.
-func (d *Duty) Rest(ctx context.Context) error {
+func (d *DutyCycle) Rest(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (d *Duty) Rest(ctx context.Context) error {
 
 // yield gives the processor away for a moment. That time is no work. If it was long, the machine is
 // saturated: then there is no yield for a while, or the work would hardly advance.
-func (d *Duty) yield() {
+func (d *DutyCycle) yield() {
 	before := d.clock()
 	if before.Before(d.busy) {
 		return
@@ -69,7 +69,7 @@ func (d *Duty) yield() {
 
 // due returns how long to rest now: 0 within a slice. A new slice begins with the first call and after each
 // rest.
-func (d *Duty) due() time.Duration {
+func (d *DutyCycle) due() time.Duration {
 	now := d.clock()
 	if d.begun.IsZero() || now.Before(d.begun) {
 		d.begun = now
@@ -82,7 +82,7 @@ func (d *Duty) due() time.Duration {
 }
 
 // Sink returns a Sink that passes entries to sink and rests in between.
-func (d *Duty) Sink(ctx context.Context, sink Sink) Sink {
+func (d *DutyCycle) Sink(ctx context.Context, sink Sink) Sink {
 	if d == nil {
 		return sink
 	}

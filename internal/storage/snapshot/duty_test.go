@@ -9,7 +9,7 @@ import (
 
 func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
-	d := NewDuty(func() time.Time { return now })
+	d := NewDutyCycle(func() time.Time { return now })
 	if got := d.due(); got != 0 {
 		t.Fatalf("rest before any work: %v", got)
 	}
@@ -29,7 +29,7 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 
 func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
 	now := time.Unix(1000, 0)
-	d := NewDuty(func() time.Time { return now })
+	d := NewDutyCycle(func() time.Time { return now })
 	for range 3 {
 		if err := d.Rest(t.Context()); err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
 
 func TestDuty_RestEndsWithItsContext(t *testing.T) {
 	now := time.Unix(1000, 0)
-	d := NewDuty(func() time.Time { return now })
+	d := NewDutyCycle(func() time.Time { return now })
 	_ = d.Rest(t.Context())
 	now = now.Add(time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -51,7 +51,7 @@ func TestDuty_RestEndsWithItsContext(t *testing.T) {
 	if err := d.Rest(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("err = %v, want %v", err, context.Canceled)
 	}
-	if err := (*Duty)(nil).Rest(ctx); err != nil {
+	if err := (*DutyCycle)(nil).Rest(ctx); err != nil {
 		t.Errorf("no duty: %v", err)
 	}
 }

@@ -48,11 +48,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Meta identifies a snapshot: its group, its index, and the data directory it belongs to.
 type Meta struct {
-	Group   uint32
-	Term    uint64
-	Index   uint64 // the snapshot contains the effect of all log records of the group up to this index
-	Stamp   int64  // the group's log time at Index, unix ms
-	Entries uint64 // in the file; Write ignores it
+	Group     uint32
+	Term      uint64
+	Index     uint64 // the snapshot contains the effect of all log records of the group up to this index
+	Timestamp int64  // the group's log time at Index, unix ms
+	Entries   uint64 // in the file; Write ignores it
 
 	// Raft is true if the replica belonged to a Raft group with several members. A start needs to know this
 	// before it reads the log, whose first records with this information may have been truncated: entries
@@ -83,7 +83,7 @@ type header struct {
 // fields lists the fields after the magic bytes, in the order of the file. flags stands for Raft.
 func (h *header) fields(flags *uint32) []any {
 	return []any{
-		&h.version, &h.Group, &h.Term, &h.Index, &h.Stamp, &h.Partitions, flags, &h.Cluster, &h.created, &h.stateBytes,
+		&h.version, &h.Group, &h.Term, &h.Index, &h.Timestamp, &h.Partitions, flags, &h.Cluster, &h.created, &h.stateBytes,
 	}
 }
 

@@ -57,7 +57,7 @@ func numbered(n int) *entries {
 }
 
 func testMeta(group uint32, index uint64) Meta {
-	return Meta{Group: group, Term: 3, Index: index, Stamp: 1_000_000, Partitions: 64, Cluster: [16]byte{7}}
+	return Meta{Group: group, Term: 3, Index: index, Timestamp: 1_000_000, Partitions: 64, Cluster: [16]byte{7}}
 }
 
 // withState gives m a state of n bytes that do not compress.

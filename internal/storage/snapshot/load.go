@@ -70,7 +70,7 @@ func Verify(fs vfs.FS, path string) (Info, error) {
 	return verify(context.Background(), fs, path, nil)
 }
 
-func verify(ctx context.Context, fs vfs.FS, path string, duty *Duty) (Info, error) {
+func verify(ctx context.Context, fs vfs.FS, path string, duty *DutyCycle) (Info, error) {
 	r, err := openReader(fs, path)
 	if err != nil {
 		return Info{}, err
@@ -79,7 +79,7 @@ func verify(ctx context.Context, fs vfs.FS, path string, duty *Duty) (Info, erro
 	return r.verify(ctx, duty)
 }
 
-func (r *fileReader) verify(ctx context.Context, duty *Duty) (Info, error) {
+func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) {
 	if err := r.readState(ctx); err != nil {
 		return Info{}, err
 	}

@@ -20,7 +20,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		key := fmt.Appendf(nil, "key %d", i)
 		check(t, table.Load(&store.Entry{Key: key, Value: key, Version: 1}))
 	}
-	img := table.Image()
+	img := table.NewView()
 	defer img.Close()
 	fs := newMem(t)
 	path := write(t, fs, testMeta(1, 10), img).Path

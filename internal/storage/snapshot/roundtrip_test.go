@@ -65,7 +65,7 @@ func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 			src.all = append(src.all, drawEntry(rt, m.Index))
 		}
 		alive := slices.DeleteFunc(slices.Clone(src.all), func(e store.Entry) bool {
-			return e.ExpireAt != 0 && e.ExpireAt < m.Stamp
+			return e.ExpireAt != 0 && e.ExpireAt < m.Timestamp
 		})
 		info := write(t, fs, m, src)
 		m.Entries = uint64(len(alive))
@@ -97,7 +97,7 @@ func TestRoundTrip_TableComesBackFromItsImage(t *testing.T) {
 		s.Put(h, e.Key, e.Value, store.Meta{Version: e.Version})
 		s.Unlock()
 	}
-	img := table.Image()
+	img := table.NewView()
 	defer img.Close()
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, n), img)

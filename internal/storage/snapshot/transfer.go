@@ -82,8 +82,8 @@ type ReceiveOptions struct {
 	MaxBytes int64
 	// Pacer limits the rate of writing. All receptions should share one.
 	Pacer *Pacer
-	// Duty limits the share of a core that the reception uses.
-	Duty *Duty
+	// DutyCycle limits the share of a core that the reception uses.
+	DutyCycle *DutyCycle
 	// BeforePublish is called when the file is complete, verified, and durable under its temporary name.
 	// info includes State, and Path is that name. After an error, the file is removed instead of published.
 	BeforePublish func(ctx context.Context, info Info) error
@@ -185,7 +185,7 @@ func (in *incoming) finish(ctx context.Context) (Info, error) {
 	if err := in.writeFile(ctx); err != nil {
 		return Info{}, err
 	}
-	info, err := verify(ctx, in.fs, in.tmp, in.o.Duty)
+	info, err := verify(ctx, in.fs, in.tmp, in.o.DutyCycle)
 	if err != nil {
 		return Info{}, err
 	}

@@ -79,7 +79,7 @@ func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T)
 	fs, to := newMem(t), newMem(t)
 	m := withState(testMeta(3, 900), 300_000)
 	published := write(t, newMem(t), m, incompressible(900, 1000, 1))
-	f, written, err := WriteForSend(context.Background(), fs, testDir, m, incompressible(900, 1000, 1), WriteOptions{Duty: NewDuty(time.Now)})
+	f, written, err := WriteForSend(context.Background(), fs, testDir, m, incompressible(900, 1000, 1), WriteOptions{DutyCycle: NewDutyCycle(time.Now)})
 	size := written.Bytes
 	check(t, err)
 	if size != published.Bytes {
@@ -88,7 +88,7 @@ func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T)
 	if infos, err := List(fs, testDir); err != nil || len(infos) != 0 {
 		t.Errorf("what is only sent counts as a snapshot: %v, %v", infos, err)
 	}
-	info, err := Receive(context.Background(), to, testDir, f, size, nil, ReceiveOptions{Duty: NewDuty(time.Now)})
+	info, err := Receive(context.Background(), to, testDir, f, size, nil, ReceiveOptions{DutyCycle: NewDutyCycle(time.Now)})
 	check(t, err)
 	if info.Entries != published.Entries || !equalMeta(info.Meta, published.Meta) {
 		t.Errorf("received %+v, want %+v", info, published)

@@ -30,8 +30,8 @@ type Source interface {
 type WriteOptions struct {
 	// Pacer limits the rate of writing. All writes should share one.
 	Pacer *Pacer
-	// Duty limits the share of a core that the writing uses.
-	Duty *Duty
+	// DutyCycle limits the share of a core that the writing uses.
+	DutyCycle *DutyCycle
 	// BeforePublish is called when the file is complete and durable under its temporary name. An error
 	// prevents the publication. The node uses it to make the log durable up to the image's index: if a
 	// snapshot were ahead of the durable log, a power cut would leave a gap between them.
@@ -172,7 +172,7 @@ func (w *fileWriter) addAll(img Source) error {
 			e := &batch[i]
 			// Strictly before: the entry is then expired whether or not the exact millisecond counts as
 			// expired.
-			if e.ExpireAt != 0 && e.ExpireAt < w.h.Stamp && !w.h.KeepExpired {
+			if e.ExpireAt != 0 && e.ExpireAt < w.h.Timestamp && !w.h.KeepExpired {
 				if e.Part != store.NextPart {
 					w.foot.expired++
 				}

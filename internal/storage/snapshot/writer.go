@@ -18,7 +18,7 @@ type fileWriter struct {
 	foot  footer
 	sums  sums
 	pacer *Pacer
-	duty  *Duty
+	duty  *DutyCycle
 
 	maxKind uint8 // see Info.MaxKind
 
@@ -39,7 +39,7 @@ type fileWriter struct {
 const maxBackoff = 16
 
 func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
-	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.Duty, syncEvery: syncEvery}
+	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.DutyCycle, syncEvery: syncEvery}
 	front := h.encode() // also sets h.crc
 	w.h = h
 	w.foot.headerCRC, w.sums.seed = h.crc, h.crc

@@ -23,7 +23,7 @@ func TestImages_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 			w.set("a", f, turn)
 			w.set("b", f, turn)
 			if turn > 1 && f%701 == 300 {
-				img := tab.Image()
+				img := tab.NewView()
 				reading.Go(func() { checkTurns(t, img, fields, f, turn) })
 			}
 		}
@@ -50,7 +50,7 @@ func (w *turnWriter) set(key string, field int, turn uint64) {
 }
 
 // checkTurns checks that the fields up to last have the value of turn, and the others that of the turn before.
-func checkTurns(t *testing.T, img *Image, fields, last int, turn uint64) {
+func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
 	defer img.Close()
 	into := New(Options{source: heapSource{}})
 	defer into.Close()

@@ -45,7 +45,7 @@ type collectionModel struct {
 }
 
 type runningImage struct {
-	img  *Image
+	img  *TableView
 	want map[string]*plain
 	into *Table // what the image has returned
 }
@@ -77,7 +77,7 @@ func (m *collectionModel) step() {
 		for name, p := range m.want {
 			want[name] = p.clone()
 		}
-		m.images = append(m.images, runningImage{m.table.Image(), want, New(Options{Stripes: 1})})
+		m.images = append(m.images, runningImage{m.table.NewView(), want, New(Options{Stripes: 1})})
 	case n < 60 && len(m.images) > 0:
 		m.readImage(m.rng.IntN(len(m.images)))
 	case n < 100:

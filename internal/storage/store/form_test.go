@@ -15,19 +15,19 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 		a, b := New(Options{}), New(Options{Stripes: 1})
 		for round := range 300 {
 			name := modelNames[rng.IntN(4)]
-			img := b.Image()
+			img := b.NewView()
 			changes := rng.Uint64()
 			n, deletes := 1+rng.IntN(20), rng.IntN(10)
 			changeSome(a, name, changes, n, deletes)
 			changeSome(b, name, changes, n, deletes)
 			if round%50 == 49 {
 				img.Close()
-				img = b.Image()
+				img = b.NewView()
 				into := New(Options{Stripes: 1})
 				loadAll(t, into, img)
 				img.Close()
 				b.Close()
-				b, img = into, into.Image()
+				b, img = into, into.NewView()
 			}
 			img.Close()
 			b.Sweep(0, 100)
@@ -38,7 +38,7 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	}
 }
 
-func loadAll(t *testing.T, into *Table, img *Image) {
+func loadAll(t *testing.T, into *Table, img *TableView) {
 	t.Helper()
 	for got := img.Next(nil); len(got) > 0; got = img.Next(got) {
 		for i := range got {

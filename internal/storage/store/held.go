@@ -1,6 +1,6 @@
 package store
 
-// Held is a large collection on its way into a table. It has no key, and does not change when its
+// DetachedValue is a large collection on its way into a table. It has no key, and does not change when its
 // original does. Example:
 //
 //	v := store.Hold(&e)             // e's stripe is locked
@@ -10,22 +10,22 @@ package store
 //	v.Close()
 //
 // The time of these steps does not depend on the number of elements.
-type Held struct {
+type DetachedValue struct {
 	table *Table // its only entry has the empty key
 }
 
-func newHeld() *Held { return &Held{New(Options{Stripes: 1})} }
+func newDetachedValue() *DetachedValue { return &DetachedValue{New(Options{Stripes: 1})} }
 
-// Hold returns the value of an entry that Find has returned.
-func Hold(e *Entry) *Held {
-	v := newHeld()
+// DetachValue returns the value of an entry that Find has returned.
+func DetachValue(e *Entry) *DetachedValue {
+	v := newDetachedValue()
 	v.table.Stripe(0).PutCopy(v.table.Hash(nil), nil, e, Meta{})
 	return v
 }
 
-// NewHeld returns a value that Load fills. Its memory counts for t.
-func (t *Table) NewHeld() *Held {
-	v := newHeld()
+// NewDetachedValue returns a value that Load fills. Its memory counts for t.
+func (t *Table) NewDetachedValue() *DetachedValue {
+	v := newDetachedValue()
 	t.stripes[0].Lock()
 	defer t.stripes[0].Unlock()
 	v.table.home = t.nodes
@@ -33,13 +33,13 @@ func (t *Table) NewHeld() *Held {
 	return v
 }
 
-// HoldFor is Hold for a large collection that t will keep. If the nodes do not count for t's
+// DetachValueFor is Hold for a large collection that t will keep. If the nodes do not count for t's
 // Memory, as those that a script has made, it copies all elements. No stripe of t may be locked.
-func (t *Table) HoldFor(e *Entry) *Held {
+func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	if e.nodes.mem == t.mem {
-		return Hold(e)
+		return DetachValue(e)
 	}
-	v := t.NewHeld()
+	v := t.NewDetachedValue()
 	var f flattener
 	for f.add(e); len(f.waiting) > 0; {
 		part := f.read()
@@ -51,15 +51,15 @@ func (t *Table) HoldFor(e *Entry) *Held {
 }
 
 // Load adds a part that the Image of a Held has returned.
-func (v *Held) Load(e *Entry) error {
+func (v *DetachedValue) Load(e *Entry) error {
 	return v.table.Load(&Entry{Value: e.Value, Kind: e.Kind, Part: e.Part})
 }
 
-// Image returns an image with the value as its only entry.
-func (v *Held) Image() *Image { return v.table.Image() }
+// NewView returns an image with the value as its only entry.
+func (v *DetachedValue) NewView() *TableView { return v.table.NewView() }
 
 // entry fills e with the value, and reports whether there is one.
-func (v *Held) entry(e *Entry) bool {
+func (v *DetachedValue) entry(e *Entry) bool {
 	s := v.table.Stripe(0)
 	s.Lock()
 	defer s.Unlock()
@@ -67,14 +67,14 @@ func (v *Held) entry(e *Entry) bool {
 }
 
 // MaxBytes returns an upper bound of the value's size in a file: its size in memory.
-func (v *Held) MaxBytes() int64 {
+func (v *DetachedValue) MaxBytes() int64 {
 	var e Entry
 	v.entry(&e)
 	return e.Bytes()
 }
 
 // Close gives up the value. Call it once.
-func (v *Held) Close() {
+func (v *DetachedValue) Close() {
 	v.table.Close()
 	if home := v.table.home; home != nil {
 		home.takeBack()
@@ -82,7 +82,7 @@ func (v *Held) Close() {
 }
 
 // Offer lets PutOffered find a value by a number, until Withdraw.
-func (t *Table) Offer(number uint64, v *Held) { t.offered.Store(number, v) }
+func (t *Table) Offer(number uint64, v *DetachedValue) { t.offered.Store(number, v) }
 
 // Withdraw ends an Offer.
 func (t *Table) Withdraw(number uint64) { t.offered.Delete(number) }
@@ -91,7 +91,7 @@ func (t *Table) Withdraw(number uint64) { t.offered.Delete(number) }
 // there is none of the kind in m.
 func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
 	var e Entry
-	if v, ok := s.table.offered.Load(number); !ok || !v.(*Held).entry(&e) || e.Kind != m.Kind {
+	if v, ok := s.table.offered.Load(number); !ok || !v.(*DetachedValue).entry(&e) || e.Kind != m.Kind {
 		return false
 	}
 	s.PutCopy(h, key, &e, m)
@@ -128,7 +128,7 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 }
 
 // AppendValue is Stripe.AppendValue for the value.
-func (v *Held) AppendValue(dst []byte) []byte {
+func (v *DetachedValue) AppendValue(dst []byte) []byte {
 	s, h := v.table.Stripe(0), v.table.Hash(nil)
 	s.Lock()
 	defer s.Unlock()

@@ -32,7 +32,7 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	}
 	var want []byte
 	openLocked(b, "z", func(c *Collection) { want = c.AppendTo(nil) })
-	img := b.Image()
+	img := b.NewView()
 	openLocked(b, "z", func(c *Collection) { c.Cut(10, 2000) })
 	b.Clear()
 	sweep()

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// Image is a point-in-time view of a table, read while the table is written. It belongs to one goroutine.
+// TableView is a point-in-time view of a table, read while the table is written. It belongs to one goroutine.
 //
 // It is copy-on-write by home. The iterator walks the homes of each stripe in order. A writer that is about
 // to change a home checks whether a running image still needs it. If so, the writer first copies the
@@ -23,7 +23,7 @@ import (
 //
 // An image keeps in memory only the entries that writers have changed and Next has not yet returned: Next
 // empties the queues before it continues the walk.
-type Image struct {
+type TableView struct {
 	table  *Table
 	len    int
 	views  []view
@@ -40,7 +40,7 @@ type Image struct {
 // view is the part of an image that belongs to one stripe. Guarded by the stripe's lock, except for fields
 // that never change.
 type view struct {
-	image  *Image
+	image  *TableView
 	stripe *Stripe
 	shard  *shard
 	bit    uint64
@@ -66,9 +66,9 @@ const (
 	savedFixed = 8        // length or 0, ref
 )
 
-// Image begins an image. It locks all stripes for an instant. The caller makes sure that no write is half
+// NewView begins an image. It locks all stripes for an instant. The caller makes sure that no write is half
 // applied at that time.
-func (t *Table) Image() *Image {
+func (t *Table) NewView() *TableView {
 	t.imageMu.Lock()
 	defer t.imageMu.Unlock()
 	t.LockMask(t.AllStripes())
@@ -77,7 +77,7 @@ func (t *Table) Image() *Image {
 		t.renumber()
 	}
 	t.images++
-	i := &Image{table: t, views: make([]view, len(t.stripes))}
+	i := &TableView{table: t, views: make([]view, len(t.stripes))}
 	for n := range i.views {
 		s := &t.stripes[n]
 		unit := uint64(1) << (cellBits - s.shard.bits)
@@ -102,11 +102,11 @@ func (t *Table) Image() *Image {
 
 // Len returns the number of entries in the image. Next returns exactly as many, where the parts of a large
 // collection count as one.
-func (i *Image) Len() int { return i.len }
+func (i *TableView) Len() int { return i.len }
 
 // Next appends more entries to dst[:0]. An empty result means the end of the image. The entries are valid
 // until the next call of Next or Close. A large collection comes in several parts (Entry.Part).
-func (i *Image) Next(dst []Entry) []Entry {
+func (i *TableView) Next(dst []Entry) []Entry {
 	dst = dst[:0]
 	for len(dst) == 0 {
 		if len(i.large.waiting) > 0 {
@@ -131,7 +131,7 @@ func (i *Image) Next(dst []Entry) []Entry {
 }
 
 // Close ends the image and frees its memory. It may be called at any time, and more than once.
-func (i *Image) Close() {
+func (i *TableView) Close() {
 	if i.views == nil {
 		return
 	}
@@ -160,7 +160,7 @@ func (i *Image) Close() {
 }
 
 // settle frees the buffer that Next returned last.
-func (i *Image) settle() {
+func (i *TableView) settle() {
 	b := i.handed
 	if b.p == nil {
 		return
@@ -179,7 +179,7 @@ func (i *Image) settle() {
 
 // fetch fills ready: from the queues if writers have put entries there, otherwise by continuing the walk.
 // It returns false at the end of the image.
-func (i *Image) fetch() bool {
+func (i *TableView) fetch() bool {
 	for len(i.ready) == 0 {
 		n := i.at
 		mask := i.queued.Load()

@@ -8,7 +8,7 @@ func FuzzLoad(f *testing.F) {
 	for _, name := range modelNames {
 		changeSome(tab, name, 1, 30, 0)
 	}
-	img := tab.Image()
+	img := tab.NewView()
 	for got := img.Next(nil); len(got) > 0; got = img.Next(got) {
 		for _, e := range got {
 			f.Add(e.Kind, e.Part, append([]byte(nil), e.Value...))

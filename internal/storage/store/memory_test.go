@@ -39,7 +39,7 @@ func TestData_IsWhatARestartNeeds(t *testing.T) {
 	})
 	want("a copy", 4)
 	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
-	image := tab.Image()
+	image := tab.NewView()
 	deleteKey(tab, "a")
 	want("deleting the original beside an image", 3)
 	deleteKey(tab, "s")
@@ -57,16 +57,16 @@ func TestStrained_WhileImagesOrDeletedTreesTakeTooMuch(t *testing.T) {
 	tab := New(Options{Memory: mem})
 	defer tab.Close()
 	putList(tab, "old", 10_000)
-	image := tab.Image()
+	image := tab.NewView()
 	deleteKey(tab, "old")
 	putList(tab, "new", 10_000)
 	maintain(tab)
-	if mem.Over() || !mem.Strained() {
-		t.Errorf("beside an image: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.Strained())
+	if mem.Over() || !mem.UnderPressure() {
+		t.Errorf("beside an image: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.UnderPressure())
 	}
 	image.Close()
 	maintain(tab)
-	if mem.Strained() {
+	if mem.UnderPressure() {
 		t.Errorf("%d bytes are still in use", mem.Used())
 	}
 }

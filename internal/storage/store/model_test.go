@@ -33,7 +33,7 @@ func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt 
 
 // imageModel is an image with what it has to give.
 type imageModel struct {
-	img  *Image
+	img  *TableView
 	want map[string]modelEntry
 }
 
@@ -277,7 +277,7 @@ func (m *tableModel) image(t *rapid.T) {
 	if len(m.images) == 4 {
 		return
 	}
-	i := &imageModel{img: m.t.Image(), want: map[string]modelEntry{}}
+	i := &imageModel{img: m.t.NewView(), want: map[string]modelEntry{}}
 	for key, e := range m.want {
 		i.want[key] = e
 	}

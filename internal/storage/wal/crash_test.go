@@ -251,7 +251,7 @@ func (r *crashRun) snapshot() {
 	for g, index := range r.next {
 		if r.rng.Intn(3) > 0 {
 			r.model.floors[g] = index
-			r.log.SetFloor(g, index)
+			r.log.SetLowWatermark(g, index)
 		}
 	}
 	r.model.mu.Unlock()

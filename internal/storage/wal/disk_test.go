@@ -163,7 +163,7 @@ func TestDisk_TruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 	fill()
 	mustSync(t, l)
 	first := index
-	l.SetFloor(1, index)
+	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n == 0 || err != nil {
 		t.Fatalf("truncated %d segments, %v", n, err)
 	}

@@ -430,11 +430,11 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 						case 6:
 							_ = l.Sync(t.Context())
 						case 9:
-							l.SetFloor(g, i-5)
+							l.SetLowWatermark(g, i-5)
 							if _, err := l.Truncate(); err != nil {
 								t.Error(err)
 							}
-							_, _ = l.Laggards(), l.Stats()
+							_, _ = l.GroupsBlockingTruncation(), l.Stats()
 						}
 					}
 				}()

@@ -65,10 +65,10 @@ type Options struct {
 	// log calls both, possibly before Open has returned; they must not wait for the log. May be nil.
 	SpareBytes func(appended int64) int64
 	OnNoSpace  func()
-	// MakeRoom is called when a new segment needs so many more free bytes. It may delete files of
+	// FreeDiskSpace is called when a new segment needs so many more free bytes. It may delete files of
 	// less importance before it returns. It runs like OnNoSpace. May be nil.
-	MakeRoom func(bytes int64)
-	Policy   SyncPolicy
+	FreeDiskSpace func(bytes int64)
+	Policy        SyncPolicy
 	// Replicated reports whether the node is in a cluster. With a slow disk, policy Always then waits
 	// longer for more appends. May be nil.
 	Replicated func() bool

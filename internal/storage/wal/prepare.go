@@ -191,8 +191,8 @@ func (l *Log) spare(size int64) error {
 	l.mu.Unlock()
 	spare := l.o.SpareBytes(appended)
 	free, err := l.o.FS.Free(l.o.Dir)
-	if err == nil && free < uint64(size+spare) && l.o.MakeRoom != nil {
-		l.o.MakeRoom(size + spare - int64(free))
+	if err == nil && free < uint64(size+spare) && l.o.FreeDiskSpace != nil {
+		l.o.FreeDiskSpace(size + spare - int64(free))
 		free, err = l.o.FS.Free(l.o.Dir)
 	}
 	if err != nil || free >= uint64(size+spare) {

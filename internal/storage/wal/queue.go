@@ -179,10 +179,10 @@ func (l *Log) room() int64 {
 	return room
 }
 
-// Room returns how many bytes of records fit into the existing segments: free by Append, and
+// FreeBytes returns how many bytes of records fit into the existing segments: free by Append, and
 // reserve in addition by AppendReserved. limited is false while the disk has room for another
 // segment, or while this is unknown.
-func (l *Log) Room() (free, reserve int64, limited bool) {
+func (l *Log) FreeBytes() (free, reserve int64, limited bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	room := l.room()

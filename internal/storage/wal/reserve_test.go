@@ -21,7 +21,7 @@ func TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 		o.ReserveBytes = reserve
 		l, _ := mustOpen(t, o)
 		synctest.Wait()
-		if _, _, limited := l.Room(); limited {
+		if _, _, limited := l.FreeBytes(); limited {
 			t.Fatal("limited on an empty disk")
 		}
 		disk.SetLimit(disk.Used())
@@ -32,7 +32,7 @@ func TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 			l.Kick()
 			synctest.Wait() // the preparer has found out how the disk is
 		}
-		free, left, limited := l.Room()
+		free, left, limited := l.FreeBytes()
 		if !errors.Is(err, ErrNoSpace) || !limited || left != reserve || free > int64(size) {
 			t.Fatalf("%v, with %d bytes free beside a reserve of %d, limited: %v", err, free, left, limited)
 		}
@@ -45,7 +45,7 @@ func TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 				t.Fatalf("an append of the ordinary kind into the reserve: %v", err)
 			}
 		}
-		if _, left, _ := l.Room(); !errors.Is(err, ErrNoSpace) || n < reserve/size || left >= int64(size) {
+		if _, left, _ := l.FreeBytes(); !errors.Is(err, ErrNoSpace) || n < reserve/size || left >= int64(size) {
 			t.Errorf("the reserve took %d records, then %v, with %d bytes left", n, err, left)
 		}
 		disk.SetLimit(math.MaxInt64)

@@ -9,10 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// SetFloor records that a published snapshot contains the records of a group up to index, so the log no
+// SetLowWatermark records that a published snapshot contains the records of a group up to index, so the log no
 // longer needs them. A floor never decreases. Example: after a snapshot of group 7 at index 1000, call
-// SetFloor(7, 1000) and then Truncate.
-func (l *Log) SetFloor(group uint32, index uint64) {
+// SetLowWatermark(7, 1000) and then Truncate.
+func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	l.floors.set(group, max(l.floors.get(group), index))
@@ -33,12 +33,12 @@ func (l *Log) Forget(group uint32) {
 	l.floors.set(group, 0)
 }
 
-// Laggards returns the groups, ascending, that prevent the removal of the oldest segment: their last
+// GroupsBlockingTruncation returns the groups, ascending, that prevent the removal of the oldest segment: their last
 // record in it is above their floor, and has not been replaced. It returns none if there is no full segment.
 //
 // Example: the oldest segment ends with entry 273, and a new leader has replaced the entries from 220 on.
 // A floor of 220 then releases the segment. An idle group might never reach 273 again.
-func (l *Log) Laggards() []uint32 {
+func (l *Log) GroupsBlockingTruncation() []uint32 {
 	s := l.oldest()
 	if s == nil {
 		return nil
@@ -83,7 +83,9 @@ func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math
 func (l *Log) Truncatable() bool { return l.oldest() != nil && !l.pinned() }
 
 // pinned reports whether a group needs the oldest segment because no snapshot covers its records.
-func (l *Log) pinned() bool { return len(l.Laggards()) > 0 && !mutant.On(mutant.LogTruncatedFirst) }
+func (l *Log) pinned() bool {
+	return len(l.GroupsBlockingTruncation()) > 0 && !mutant.On(mutant.LogTruncatedFirst)
+}
 
 // TruncateBefore is Truncate, but keeps every segment that has a record appended after position pos. It
 // protects records of index 0, which no floor covers. Before a truncation their owner appends copies of the

@@ -28,17 +28,17 @@ func TestTruncate_FollowsTheFloors(t *testing.T) {
 	}
 	before := l.Stats().LiveBytes
 	truncate(0)
-	if got := l.Laggards(); !slices.Equal(got, []uint32{1, 2, 1_000_000}) {
+	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1, 2, 1_000_000}) {
 		t.Fatalf("laggards %v", got)
 	}
-	l.SetFloor(1, 60)
+	l.SetLowWatermark(1, 60)
 	truncate(0)
-	l.SetFloor(2, 1)
-	if got := l.Laggards(); !slices.Equal(got, []uint32{1_000_000}) {
+	l.SetLowWatermark(2, 1)
+	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1_000_000}) {
 		t.Fatalf("laggards %v, want the group that wrote little", got)
 	}
-	l.SetFloor(1_000_000, 5)
-	l.SetFloor(1, 40) // a floor never goes down
+	l.SetLowWatermark(1_000_000, 5)
+	l.SetLowWatermark(1, 40) // a floor never goes down
 	n, err := l.Truncate()
 	if n < 3 || err != nil {
 		t.Fatalf("truncated %d segments, %v, want all full ones", n, err)
@@ -46,7 +46,7 @@ func TestTruncate_FollowsTheFloors(t *testing.T) {
 	if s := l.Stats(); s.TruncatedSegments != uint64(n) || s.LiveBytes >= before-int64(n)*(16<<10)+1 {
 		t.Fatalf("after truncating %d segments of %d bytes: %+v", n, before, s)
 	}
-	if got := l.Laggards(); len(got) != 0 {
+	if got := l.GroupsBlockingTruncation(); len(got) != 0 {
 		t.Fatalf("laggards %v of a log without full segments", got)
 	}
 	mustClose(t, l)
@@ -74,7 +74,7 @@ func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l.SetFloor(1, index)
+	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n != 0 || err != nil {
 		t.Fatalf("truncated %d segments, %v, before anything after them was durable", n, err)
 	}
@@ -107,7 +107,7 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 		mustAppend(t, l, rec(2, 0, 1000))
 		mustSync(t, l)
 	}
-	l.SetFloor(1, index)
+	l.SetLowWatermark(1, index)
 	if n, err := l.TruncateBefore(pos); n != 2 || err != nil {
 		t.Errorf("truncated %d segments, %v, want those before the record", n, err)
 	}
@@ -117,7 +117,7 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 		t.Error("the record is gone")
 	}
 	// What was there at the start was appended before anything is now.
-	l.SetFloor(1, index)
+	l.SetLowWatermark(1, index)
 	if n, err := l.TruncateBefore(0); n != 1 || err != nil {
 		t.Errorf("after a start: truncated %d segments, %v, want the full one", n, err)
 	}
@@ -133,28 +133,28 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 			mustAppend(t, l, rec(1, uint64(i+1), 1000))
 			mustSync(t, l)
 		}
-		l.SetFloor(1, 21)
+		l.SetLowWatermark(1, 21)
 		if _, err := l.Truncate(); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.Flush(mustAppend(t, l, rec(1, 20, 10), rec(1, 21, 10))); err != nil {
 			t.Fatal(err)
 		}
-		if got := l.Laggards(); !slices.Equal(got, []uint32{1}) {
+		if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
 			t.Fatalf("laggards %v before the replacement is durable", got)
 		}
 		mustSync(t, l)
 		if restart {
 			mustClose(t, l)
 			l, _ = mustOpen(t, small(m, Never))
-			l.SetFloor(1, 19)
-			if got := l.Laggards(); !slices.Equal(got, []uint32{1}) {
+			l.SetLowWatermark(1, 19)
+			if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
 				t.Fatalf("laggards %v with a floor below the replacement", got)
 			}
-			l.SetFloor(1, 21)
+			l.SetLowWatermark(1, 21)
 		}
-		if n, err := l.Truncate(); n < 2 || err != nil || len(l.Laggards()) > 0 {
-			t.Errorf("restart %v: truncated %d segments, %v; laggards %v", restart, n, err, l.Laggards())
+		if n, err := l.Truncate(); n < 2 || err != nil || len(l.GroupsBlockingTruncation()) > 0 {
+			t.Errorf("restart %v: truncated %d segments, %v; laggards %v", restart, n, err, l.GroupsBlockingTruncation())
 		}
 		mustClose(t, l)
 	}
@@ -201,7 +201,7 @@ func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
 		return err
 	})
 	mustSync(t, l)
-	l.SetFloor(1, 1)
+	l.SetLowWatermark(1, 1)
 	if _, err := l.Truncate(); err != nil || next != 2 || l.FirstSegment() != next {
 		t.Fatalf("the log begins with segment %d, want %d: %v", l.FirstSegment(), next, err)
 	}

@@ -269,12 +269,12 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 	if slices.Contains(led, 0) {
 		led = append(led, jobSurvey)
 	}
-	s.Whole = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].whole })
+	s.Complete = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].whole })
 	now := a.o.Node.Now()
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
 		j, lag := a.jobs[id], time.Duration(0)
 		if j.since != 0 {
-			s.Whole = s.Whole && j.whole
+			s.Complete = s.Complete && j.whole
 			lag = time.Duration(now-j.since) * time.Millisecond
 			s.LagMs = max(s.LagMs, lag.Milliseconds())
 		}

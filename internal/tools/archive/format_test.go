@@ -105,7 +105,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 
 func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 	base := func(index uint64, children []int, needs ...changelog.Cursor) Base {
-		return Base{Base: changelog.Base{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}
+		return Base{BaseSnapshot: changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}
 	}
 	for name, c := range map[string]struct {
 		newer Base

@@ -87,7 +87,7 @@ type snapshotName struct {
 	origin
 }
 
-func snapshotOf(b changelog.Base) snapshotName {
+func snapshotOf(b changelog.BaseSnapshot) snapshotName {
 	return snapshotName{b.Index, origin{b.Timeline, changelog.Timeline(b.Holder)}}
 }
 
@@ -116,7 +116,7 @@ func parseBaseName(name string) (b baseName, ok bool) {
 
 // Base describes a snapshot in the archive. Its Holder is the process that has uploaded it.
 type Base struct {
-	changelog.Base
+	changelog.BaseSnapshot
 	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
 	// with this base is whole if it has reached both Index and Passed of each cursor.
 	Needs changelog.Position
@@ -129,7 +129,7 @@ type Base struct {
 	Entries uint64
 }
 
-func (b *Base) name() baseName { return baseName{snapshotOf(b.Base), b.At, b.Bytes} }
+func (b *Base) name() baseName { return baseName{snapshotOf(b.BaseSnapshot), b.At, b.Bytes} }
 
 // Reaches reports whether a cursor is at one of Base.Needs, or after it.
 func Reaches(c, need changelog.Cursor) bool {

@@ -93,7 +93,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 			r.Spans = append(r.Spans, s.Span)
 		}
 		for _, b := range t.bases {
-			r.Bases = append(r.Bases, b.Base)
+			r.Bases = append(r.Bases, b.BaseSnapshot)
 		}
 	}
 	return r, r.readRequests()
@@ -294,7 +294,7 @@ func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error)
 }
 
 // Base returns the whole description of one of Inventory.Bases. It is zero for any other base.
-func (r *Reader) Base(b changelog.Base) Base {
+func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	if b.Partition < len(r.tracks) {
 		for _, whole := range r.tracks[b.Partition].bases {
 			if whole.Index == b.Index && whole.Holder == b.Holder {
@@ -306,7 +306,7 @@ func (r *Reader) Base(b changelog.Base) Base {
 }
 
 // OpenBase opens the snapshot of a base.
-func (r *Reader) OpenBase(_ context.Context, b changelog.Base) (snapshot.File, error) {
+func (r *Reader) OpenBase(_ context.Context, b changelog.BaseSnapshot) (snapshot.File, error) {
 	return r.open(basePath(b.Partition, snapshotOf(b)))
 }
 

@@ -51,8 +51,8 @@ func (*idleNode) ReadHistory(_ int, after uint64) (changelog.Page, bool, error) 
 
 func (n *idleNode) OpenBase(context.Context, int, uint64) (Base, snapshot.File, error) {
 	n.bases.Add(1)
-	base := changelog.Base{Cursor: changelog.Cursor{Index: n.end, Timeline: changelog.FirstTimeline}}
-	return Base{Base: base}, backup.Pieces("empty", 0, nil), nil
+	base := changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: n.end, Timeline: changelog.FirstTimeline}}
+	return Base{BaseSnapshot: base}, backup.Pieces("empty", 0, nil), nil
 }
 
 func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
@@ -131,7 +131,7 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			requests.Store(0)
 			const checks = 4
 			time.Sleep(checks * checkEvery)
-			if got, s := requests.Load(), a.Status(); got > checks*c.requests || node.bases.Load() != c.newBases || !s.Whole {
+			if got, s := requests.Load(), a.Status(); got > checks*c.requests || node.bases.Load() != c.newBases || !s.Complete {
 				t.Errorf("%+v: %d requests in %d checks, %d bases, %+v", c, got, checks, node.bases.Load(), s)
 			}
 		})

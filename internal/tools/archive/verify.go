@@ -24,7 +24,7 @@ type span struct {
 func (t *track) spans(partition int) (joined []span) {
 	var all []span
 	for _, o := range t.objects {
-		s := span{changelog.Span{Partition: partition, After: o.after, Last: o.last, Since: changelog.NoBase}, o.complete}
+		s := span{changelog.Span{Partition: partition, After: o.after, Last: o.last, Since: changelog.NoBaseSnapshot}, o.complete}
 		if o.beginsPartition() {
 			s.Since = 0
 		}
@@ -41,7 +41,7 @@ func (t *track) spans(partition int) (joined []span) {
 		}
 		last := &joined[len(joined)-1]
 		last.Last, last.until = max(last.Last, s.Last), max(last.until, s.until)
-		if last.Since == changelog.NoBase {
+		if last.Since == changelog.NoBaseSnapshot {
 			last.Since = s.Since
 		}
 	}
@@ -57,7 +57,7 @@ func (r *Reader) Gaps() (gaps []error) {
 		var before *span // the last one with a base
 		open := false    // a later one has none
 		for _, s := range t.spans(partition) {
-			open = s.Since == changelog.NoBase
+			open = s.Since == changelog.NoBaseSnapshot
 			if open {
 				continue
 			}
@@ -140,7 +140,7 @@ func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 }
 
 func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
-	f, err := r.OpenBase(ctx, b.Base)
+	f, err := r.OpenBase(ctx, b.BaseSnapshot)
 	if err != nil {
 		return err
 	}

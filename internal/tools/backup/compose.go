@@ -33,7 +33,7 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 // Add writes the file of a partition, whose entries have no version above index. entries may be nil.
 func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error {
 	t := c.t
-	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Stamp: t.m.Moment.UnixMilli(), Partitions: 1}
+	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Timestamp: t.m.Moment.UnixMilli(), Partitions: 1}
 	if _, err := hex.Decode(meta.Cluster[:], []byte(fmt.Sprintf("%.32s", t.m.ClusterID))); err != nil {
 		return fmt.Errorf("the id of the cluster: %w", err)
 	}

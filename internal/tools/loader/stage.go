@@ -29,7 +29,7 @@ func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64,
 	if err != nil {
 		return 0, resp.ServerError("ERR " + err.Error())
 	}
-	image := table.Image()
+	image := table.NewView()
 	defer image.Close()
 	var unsent []byte
 	for more := true; more; {

@@ -154,7 +154,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	for _, name := range []string{"shop", "quoted"} {
 		for command, want := range map[string]bool{"flushall": false, "keys": false, "get": true} {
 			args := [][]byte{[]byte(command), []byte("x")}
-			if err := users.Find(name).Permit(types.Table().Find(command), args, 0); (err == nil) != want {
+			if err := users.Find(name).Authorize(types.Table().Find(command), args, 0); (err == nil) != want {
 				t.Errorf("%s, %s: %v", name, command, err)
 			}
 		}

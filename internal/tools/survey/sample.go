@@ -108,7 +108,7 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 		[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload,
 	})
 	m.index++
-	command.SetStamp(entry, time.Now().UnixMilli())
+	command.SetTimestamp(entry, time.Now().UnixMilli())
 	// The value of an unknown module has no place in the table; the report names the module.
 	_ = m.applier.Apply(m.table, m.index, entry, command.SinkFunc(func(int, *command.Result) {}))
 }

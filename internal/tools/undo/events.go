@@ -66,7 +66,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 // one. The hold itself may have caused a gap after it, which must not stop the same command.
 func (p *Past) isRepeated(e *Event) bool {
 	at := e.Time.UnixMilli()
-	return slices.ContainsFunc(p.Holds, func(h changelog.Hold) bool { return h.Time == at }) &&
+	return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool { return h.Time == at }) &&
 		!slices.ContainsFunc(p.Requests, func(r changelog.Request) bool { return r.Time > at })
 }
 

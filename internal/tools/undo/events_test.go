@@ -32,7 +32,7 @@ func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}
 	before := p.isRepeated(event)
-	p.Holds = []changelog.Hold{{Time: 1000}}
+	p.Holds = []changelog.RetentionHold{{Time: 1000}}
 	held := p.isRepeated(event)
 	p.Requests = []changelog.Request{{Time: 2000}}
 	if flushedAgain := p.isRepeated(event); before || !held || flushedAgain {

@@ -24,7 +24,7 @@ const askWithin = 10 * time.Second
 // Source has the records and the bases of a cluster.
 type Source interface {
 	changelog.Source
-	OpenBase(ctx context.Context, base changelog.Base) (snapshot.File, error)
+	OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error)
 	// Functions returns the payload of FUNCTION DUMP; nil: there are no libraries.
 	Functions(ctx context.Context) ([]byte, error)
 }
@@ -131,7 +131,7 @@ func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody)
 	return pieces, err
 }
 
-func (r *running) OpenBase(ctx context.Context, base changelog.Base) (snapshot.File, error) {
+func (r *running) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
 	name := fmt.Sprintf("the base of partition %d at index %d on node %08x", base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
 		pieces, err := r.askAll(ctx, wire.HistoryBase, wire.HistoryBody{

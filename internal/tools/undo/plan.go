@@ -31,7 +31,7 @@ func (t Target) excludes(partition int, r *changelog.Record) bool {
 }
 
 // allows reports whether a base seems to be before the target.
-func (t Target) allows(b *changelog.Base) bool {
+func (t Target) allows(b *changelog.BaseSnapshot) bool {
 	// The time cannot tell this for a base that was written right after the event.
 	hasEvent := func(m changelog.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
@@ -52,8 +52,8 @@ type Plan struct {
 
 	past    *Past
 	target  Target
-	bases   map[int]changelog.Base // the other partitions begin with a split
-	splitAt map[int]int64          // the time of each split in the records, by the new partition; unix ms
+	bases   map[int]changelog.BaseSnapshot // the other partitions begin with a split
+	splitAt map[int]int64                  // the time of each split in the records, by the new partition; unix ms
 }
 
 // Plan finds the cut for a target. If the history does not reach it, the error is a *changelog.GapError.
@@ -77,7 +77,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 }
 
 // candidates are the bases of each partition that may serve, newest first.
-type candidates map[int][]changelog.Base
+type candidates map[int][]changelog.BaseSnapshot
 
 func (p *Past) candidates(target Target) candidates {
 	c := candidates{}
@@ -87,10 +87,10 @@ func (p *Past) candidates(target Target) candidates {
 		}
 	}
 	for _, bases := range c {
-		slices.SortStableFunc(bases, func(a, b changelog.Base) int { return cmp.Compare(b.Index, a.Index) })
+		slices.SortStableFunc(bases, func(a, b changelog.BaseSnapshot) int { return cmp.Compare(b.Index, a.Index) })
 	}
 	for root := range p.Roots {
-		c[root] = append(c[root], changelog.Base{Cursor: changelog.Cursor{Partition: root}})
+		c[root] = append(c[root], changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: root}})
 	}
 	return c
 }
@@ -106,10 +106,10 @@ func (c candidates) drop(partition int) error {
 
 // newest returns the newest base of each partition. It first drops the bases that lack the keys of a child,
 // if that has no base of its own.
-func (c candidates) newest() map[int]changelog.Base {
+func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	lacksBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
-		chosen, dropped := map[int]changelog.Base{}, false
+		chosen, dropped := map[int]changelog.BaseSnapshot{}, false
 		for partition, bases := range c {
 			switch {
 			case len(bases) == 0:

@@ -39,9 +39,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	part := func(at int64, b changelog.Batch) *changelog.Record {
 		return &changelog.Record{Time: at * second, Batch: b}
 	}
-	base := func(partition int, index uint64, at int64, passed changelog.BatchID, children ...int) changelog.Base {
+	base := func(partition int, index uint64, at int64, passed changelog.BatchID, children ...int) changelog.BaseSnapshot {
 		cursor := changelog.Cursor{Partition: partition, Index: index, Passed: passed}
-		return changelog.Base{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
+		return changelog.BaseSnapshot{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
 	}
 	id, none := changelog.BatchID{Epoch: 1, Counter: 5}, changelog.BatchID{}
 	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
@@ -51,40 +51,40 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	for name, c := range map[string]struct {
 		roots   int
 		records [][]*changelog.Record
-		bases   []changelog.Base
+		bases   []changelog.BaseSnapshot
 		passed  changelog.BatchID
 		want    string // the cut at second 20; "": a gap
 	}{
 		"a base has a part of a batch that ends much later": {2,
 			[][]*changelog.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
-			[]changelog.Base{base(0, 2, 2, id)}, id, "0:1,1:1"},
+			[]changelog.BaseSnapshot{base(0, 2, 2, id)}, id, "0:1,1:1"},
 		"the same on a single node": {2,
 			[][]*changelog.Record{{write(1), part(20, ofNode)}, {write(16), write(21), part(21, ofNode)}},
-			[]changelog.Base{base(0, 2, 20, none)}, none, "0:1,1:1"},
+			[]changelog.BaseSnapshot{base(0, 2, 20, none)}, none, "0:1,1:1"},
 		"the same after the clock was set back": {2,
 			[][]*changelog.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
-			[]changelog.Base{base(0, 3, 19, none)}, none, "0:0,1:0"},
+			[]changelog.BaseSnapshot{base(0, 3, 19, none)}, none, "0:0,1:0"},
 		"a partition without a base has only read in a later batch": {2,
 			[][]*changelog.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, changelog.Batch{ID: id})}},
-			[]changelog.Base{base(0, 1, 1, none)}, id, "0:1,1:1"},
+			[]changelog.BaseSnapshot{base(0, 1, 1, none)}, id, "0:1,1:1"},
 		"a gap long after the target": {2,
 			[][]*changelog.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
-			[]changelog.Base{base(0, 1, 1, none)}, none, "0:1,1:1"},
+			[]changelog.BaseSnapshot{base(0, 1, 1, none)}, none, "0:1,1:1"},
 		"a flush, a gap and a split after the target": {2,
 			[][]*changelog.Record{{part(1, ofCluster), part(30, flush), nil}, {part(1, ofCluster), part(30, flush)}, {nil}},
-			[]changelog.Base{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
+			[]changelog.BaseSnapshot{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
 		"a child's clock is behind its split": {1,
 			[][]*changelog.Record{{write(1), split}, {nil, nil, write(19)}},
-			[]changelog.Base{base(1, 3, 19, none)}, none, "0:1"},
+			[]changelog.BaseSnapshot{base(1, 3, 19, none)}, none, "0:1"},
 		"a child has no base": {1,
 			[][]*changelog.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
-			[]changelog.Base{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
+			[]changelog.BaseSnapshot{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
 		"a base is after the target": {1,
-			[][]*changelog.Record{{write(1), write(30)}}, []changelog.Base{base(0, 2, 30, none)}, none, "0:1"},
+			[][]*changelog.Record{{write(1), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 30, none)}, none, "0:1"},
 		"a gap before the base": {1,
-			[][]*changelog.Record{{nil, write(2), write(3), write(30)}}, []changelog.Base{base(0, 2, 2, none)}, none, "0:3"},
+			[][]*changelog.Record{{nil, write(2), write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 2, none)}, none, "0:3"},
 		"a gap after the base": {1,
-			[][]*changelog.Record{{write(1), nil, write(3), write(30)}}, []changelog.Base{base(0, 1, 1, none)}, none, ""},
+			[][]*changelog.Record{{write(1), nil, write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 1, 1, none)}, none, ""},
 	} {
 		past := &Past{Source: records{all: c.records}, Inventory: changelog.Inventory{Roots: c.roots, Bases: c.bases}}
 		for partition, all := range c.records {
@@ -111,7 +111,7 @@ func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 			Ends:   changelog.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},
 		}
 		past.Roots = 2
-		past.Bases = []changelog.Base{{Cursor: changelog.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
+		past.Bases = []changelog.BaseSnapshot{{Cursor: changelog.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
 		events, _ := appendEvent(nil, &changelog.Record{Index: 2, Time: 2, Batch: batch})
 		plan, err := past.Plan(t.Context(), events[0].Before())
 		if err != nil || plan.Cut.Text("") != "/0:1,1:1" {

@@ -52,7 +52,7 @@ func (p *Plan) Write(
 			return m, err
 		}
 		past := *p.past
-		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b changelog.Base) bool {
+		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b changelog.BaseSnapshot) bool {
 			return b.Cursor == bad.base.Cursor && b.Holder == bad.base.Holder
 		})
 		next, noOther := past.Plan(ctx, p.target)
@@ -66,7 +66,7 @@ func (p *Plan) Write(
 
 // baseError says that a base cannot be read.
 type baseError struct {
-	base changelog.Base
+	base changelog.BaseSnapshot
 	error
 }
 
@@ -116,7 +116,7 @@ type writer struct {
 	applier *redo.Applier
 }
 
-func (w *writer) fromBase(ctx context.Context, base changelog.Base) error {
+func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
 	table := store.New(store.Options{})
 	defer func() { table.Close() }()
 	if base.Index > 0 {
@@ -130,7 +130,7 @@ func (w *writer) fromBase(ctx context.Context, base changelog.Base) error {
 			}
 			table.Close()
 			table = store.New(store.Options{SizeHint: int(m.Entries)})
-			table.SetTime(m.Stamp)
+			table.SetTime(m.Timestamp)
 			return table.LoadAll, nil
 		})
 		if err != nil {
@@ -171,7 +171,7 @@ func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cu
 	if err := w.checkStandby(table); err != nil {
 		return err
 	}
-	entries := filtered{table.Image(), func(key []byte) bool { return ring.Slot(key) < end && w.only.Has(key) }}
+	entries := filtered{table.NewView(), func(key []byte) bool { return ring.Slot(key) < end && w.only.Has(key) }}
 	defer entries.Close()
 	return w.out.Add(ctx, at.Partition, at.Index, entries)
 }
@@ -204,7 +204,7 @@ func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Re
 	}
 	child := store.New(store.Options{})
 	defer child.Close()
-	moved := filtered{parent.Image(), func(key []byte) bool {
+	moved := filtered{parent.NewView(), func(key []byte) bool {
 		slot := ring.Slot(key)
 		return slot >= r.Split.At && slot < end
 	}}
@@ -220,13 +220,13 @@ func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Re
 
 // filtered is an image with only some keys.
 type filtered struct {
-	*store.Image
+	*store.TableView
 	keeps func(key []byte) bool
 }
 
 func (f filtered) Next(dst []store.Entry) []store.Entry {
 	for {
-		dst = f.Image.Next(dst)
+		dst = f.TableView.Next(dst)
 		if len(dst) == 0 {
 			return dst
 		}

@@ -130,7 +130,7 @@ func TestBFAdd_IsInvisibleToAnEarlierImage(t *testing.T) {
 	x := start(t)
 	x.Line("BF.RESERVE k 0.01 1000000")
 	before := x.dump("k")
-	image := x.Data.Image()
+	image := x.Data.NewView()
 	defer image.Close()
 	x.Line("BF.ADD k item")
 	entries := image.Next(nil)

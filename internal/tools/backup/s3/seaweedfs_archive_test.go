@@ -70,7 +70,7 @@ func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, wa
 }
 
 func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
-	return s.Whole && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
+	return s.Complete && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
 }
 
 func (w *world) archiveProblems(t *testing.T) error {
