@@ -52,7 +52,7 @@ func (a *absences) init(o *store.Observation) {
 	a.observation = o
 	a.seed = maphash.MakeSeed()
 	for i := range a.shards {
-		a.shards[i].last = request.FirstTicket + rand.Uint64N(request.FirstTicket/2)
+		a.shards[i].last = request.FirstAbsenceToken + rand.Uint64N(request.FirstAbsenceToken/2)
 		a.shards[i].forget()
 	}
 }
@@ -71,7 +71,7 @@ func (s *absenceShard) forget() {
 }
 
 // issue returns the ticket of an absent key. The key's stripe is locked.
-func (a *absences) issue(key []byte) (ticket uint64) {
+func (a *absences) issue(key []byte) (token uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.active.Load() {
@@ -83,8 +83,8 @@ func (a *absences) issue(key []byte) (ticket uint64) {
 	}
 	s, hash := a.lock(key)
 	defer s.mu.Unlock()
-	if ticket, ok := s.valid[hash]; ok {
-		return ticket
+	if token, ok := s.valid[hash]; ok {
+		return token
 	}
 	if len(s.valid) == absencesPerShard {
 		s.forget()
@@ -107,16 +107,16 @@ func (a *absences) revoke(c *store.Change) {
 	}
 }
 
-// redeem replaces the tickets in checks by the version 0, unless they were revoked.
-func (a *absences) redeem(checks []request.Check) {
+// resolve replaces the tickets in checks by the version 0, unless they were revoked.
+func (a *absences) resolve(checks []request.Check) {
 	for i := range checks {
-		ticket := checks[i].Version
-		if ticket < request.FirstTicket {
+		token := checks[i].Version
+		if token < request.FirstAbsenceToken {
 			continue
 		}
 		s, hash := a.lock(checks[i].Key)
-		known := s.forgotten < ticket && ticket <= s.last
-		if !known || s.valid[hash] == ticket {
+		known := s.forgotten < token && token <= s.last
+		if !known || s.valid[hash] == token {
 			checks[i].Version = 0
 		}
 		s.mu.Unlock()

@@ -16,7 +16,7 @@ func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
 	expect := func(what string, ticket uint64, passes bool) {
 		t.Helper()
 		checks := []request.Check{{Key: key, Version: ticket}}
-		a.redeem(checks)
+		a.resolve(checks)
 		if (checks[0].Version == 0) != passes {
 			t.Errorf("%s: the version is %d", what, checks[0].Version)
 		}

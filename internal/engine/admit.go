@@ -27,8 +27,8 @@ var (
 		"the sequence numbers of a session start at 1 and must be above the acknowledged ones")
 	errPredecessor = wire.NewError(wire.InvalidArgument,
 		"only a COMMAND with keys and a session can have a predecessor, which must be an earlier write")
-	errOrphan       = wire.NewError(wire.Busy, "the predecessor was not executed, so this write was not either")
-	errSessionAhead = wire.NewError(wire.SessionExpired,
+	errPredecessorMissing = wire.NewError(wire.Busy, "the predecessor was not executed, so this write was not either")
+	errSessionAhead       = wire.NewError(wire.SessionExpired,
 		"the session's start time is in the future: use the time in the server's hello")
 )
 
@@ -48,7 +48,7 @@ func (c *Conn) Admit(r *request.Request) error {
 	case spec.Kind == command.KindRead:
 		c.plan.strategy = strategyRead
 		if r.Clustered {
-			c.plan.Home = e.Partitions[c.plan.Slots.Of(cmd.Args[1])]
+			c.plan.Partition = e.Partitions[c.plan.Slots.Of(cmd.Args[1])]
 		}
 	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.Node.OverMemoryLimit():
 		return c.admit(r)
@@ -103,7 +103,7 @@ func (c *Conn) checkMemory(r *request.Request) error {
 	switch {
 	case !whole && !n.OverMemoryLimit():
 		return nil // the node also asks the followers when it gets the entry
-	case whole && !n.OverMemoryLimitIn(c.plan.Home):
+	case whole && !n.OverMemoryLimitIn(c.plan.Partition):
 		return nil
 	case r.Frame == nil || r.Form == request.AllOrNothing:
 		return request.ErrOutOfMemory
@@ -151,13 +151,13 @@ func (c *Conn) admitToStream(r *request.Request) error {
 	case after >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
 	case partition >= c.plan.Slots.Len(): // this node learns of a split in a moment
-		return errOrphan
+		return errPredecessorMissing
 	case r.Clustered || after == 0:
 		return nil
 	}
 	key.After = after
 	if result, isNew := e.Node.Outcome(e.Partitions[partition], key); !isNew && result.Status == wire.Busy {
-		return errOrphan
+		return errPredecessorMissing
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 			return err
 		}
 	}
-	c.plan.Home = nil
+	c.plan.Partition = nil
 	c.plan.Slot = request.NoSlot
 	switch {
 	case !forCoordinator && r.OnlyReads():
@@ -232,17 +232,17 @@ func (c *Conn) locate(r *request.Request) error {
 			return err
 		}
 	}
-	if c.plan.Home == nil {
+	if c.plan.Partition == nil {
 		return nil
 	}
 	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads()
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
 		return nil
 	}
-	if n := c.engine.Node; isRead && n.Holds(c.plan.Home) && !n.Leads(c.plan.Home) && !r.AtLeader {
+	if n := c.engine.Node; isRead && n.Holds(c.plan.Partition) && !n.Leads(c.plan.Partition) && !r.AtLeader {
 		return request.ErrOnePartition // it is a job, which a follower can run only in two steps
 	}
-	if err := c.engine.Node.Leader(c.plan.Home); err != node.ErrTransferring {
+	if err := c.engine.Node.Leader(c.plan.Partition); err != node.ErrTransferring {
 		return err
 	}
 	return nil // a write waits for the next leader, because cluster clients do not repeat all refused writes
@@ -271,11 +271,11 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 // addKey makes the partition of a key the request's home. It returns false if it has another one.
 func (c *Conn) addKey(key []byte) bool {
 	p := c.engine.Partitions[c.plan.Slots.Of(key)]
-	if c.plan.Home == nil {
-		c.plan.Home = p
+	if c.plan.Partition == nil {
+		c.plan.Partition = p
 		c.plan.Slot = ring.Slot(key)
 	}
-	return p == c.plan.Home
+	return p == c.plan.Partition
 }
 
 // unknownPartition returns the error for a partition that this node does not know. In a cluster, a

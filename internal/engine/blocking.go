@@ -23,10 +23,10 @@ import (
 // change of a key wakes the first place, and the command looks again. If it finds something, it is
 // executed like any other write. So an element is acknowledged in the same way as that of an LPOP.
 
-// waiter is a blocking command on this node. It implements request.Waiter.
-type waiter struct {
+// blockedCommand is a blocking command on this node. It implements request.Waiter.
+type blockedCommand struct {
 	conn   *Conn
-	ticket keyqueue.Ticket
+	queued keyqueue.Waiter
 	cmd    request.Command
 	// observes is set once the node reports changes of keys, so that the waiter may enter the queues.
 	observes bool
@@ -39,27 +39,27 @@ type waiter struct {
 
 // Await implements request.Backend.
 func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
-	w := new(waiter)
+	w := new(blockedCommand)
 	w.init(c, &r.Commands[0], wake)
-	w.ticket.KeepsOrder = c.engine.Node.Clustered() && w.cmd.Spec.Kind == command.KindWrite
+	w.queued.KeepsOrder = c.engine.Node.Clustered() && w.cmd.Spec.Kind == command.KindWrite
 	return w
 }
 
-func (w *waiter) init(c *Conn, cmd *request.Command, wake func()) {
+func (w *blockedCommand) init(c *Conn, cmd *request.Command, wake func()) {
 	w.conn = c
 	w.cmd = request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}
-	w.ticket.Wake = wake
+	w.queued.Wake = wake
 	// A command that Wait.Narrow has made names its source as the destination.
 	keys, sources := cmd.Spec.KeysOf(w.cmd.Args), cmd.Spec.Wait.Sources
 	if sources > 0 && keys.Len() > sources && !bytes.Equal(keys.At(sources), keys.At(0)) {
-		w.ticket.Target = keys.At(sources)
+		w.queued.Target = keys.At(sources)
 	}
 }
 
 // failChecksOfTargets lets the checks of the keys fail to which a woken BLMOVE is about to move an element.
 // Redis serves that command before any other, so an EXEC after the push must not overtake it.
 func (e *Engine) failChecksOfTargets(checks []request.Check) {
-	const noVersion = request.FirstTicket - 1
+	const noVersion = request.FirstAbsenceToken - 1
 	for i := range checks {
 		if e.queues.IsTarget(checks[i].Key) {
 			checks[i].Version = noVersion
@@ -68,7 +68,7 @@ func (e *Engine) failChecksOfTargets(checks []request.Check) {
 }
 
 // Next implements request.Waiter.
-func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
+func (w *blockedCommand) Next(now int64) (args [][]byte, refusal []byte) {
 	if waits, refusal := w.awaitsBatch(); waits {
 		return nil, refusal
 	}
@@ -81,13 +81,13 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 	return args, refusal
 }
 
-func (w *waiter) observe() {
+func (w *blockedCommand) observe() {
 	w.observes = true
 	w.conn.engine.Node.Observation().Interest(1)
 }
 
 // look returns the command that would find something now. Otherwise the waiter enters the queues.
-func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
+func (w *blockedCommand) look(now int64) (args [][]byte, refusal []byte) {
 	e := w.conn.engine
 	rd := &w.conn.reader
 	spec := w.cmd.Spec
@@ -98,7 +98,7 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	rd.now = now
 	rd.slots = e.Slots.Load()
 	rd.counts = false
-	rd.only = dataset.Place{}
+	rd.only = dataset.KeyLocation{}
 	rd.addLocks(&w.cmd)
 	rd.locks.Lock()
 	defer rd.unlock()
@@ -106,7 +106,7 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 
 	w.stopTimer()
 	found, refusal := rd.commandCall().Ready(spec, w.cmd.Args, rd, now, w.observes || w.tried)
-	if found.Args != nil && e.queues.Take(&w.ticket, spec.Wait.Kind, found.Key, found.N) {
+	if found.Args != nil && e.queues.Take(&w.queued, spec.Wait.Kind, found.Key, found.N) {
 		return found.Args, nil
 	}
 	if found.Later != nil {
@@ -115,18 +115,18 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	if refusal != nil || !w.observes {
 		return nil, refusal
 	}
-	e.queues.Wait(&w.ticket, spec.Wait.Kind, spec.Wait.SourcesOf(spec, w.cmd.Args))
+	e.queues.Wait(&w.queued, spec.Wait.Kind, spec.Wait.SourcesOf(spec, w.cmd.Args))
 	if found.Args == nil && found.N > 0 {
-		e.queues.Decline(&w.ticket, found.N)
+		e.queues.Decline(&w.queued, found.N)
 	}
 	if found.At != 0 {
 		const longest = int64(time.Hour / time.Millisecond) // more could overflow a Duration
-		w.due = time.AfterFunc(time.Duration(min(found.At-now, longest))*time.Millisecond, w.ticket.Wake)
+		w.due = time.AfterFunc(time.Duration(min(found.At-now, longest))*time.Millisecond, w.queued.Wake)
 	}
 	return nil, nil
 }
 
-func (w *waiter) stopTimer() {
+func (w *blockedCommand) stopTimer() {
 	if w.due != nil {
 		w.due.Stop()
 		w.due = nil
@@ -134,21 +134,21 @@ func (w *waiter) stopTimer() {
 }
 
 // Attempted implements request.Waiter.
-func (w *waiter) Attempted() { w.conn.engine.queues.EndTurn(&w.ticket) }
+func (w *blockedCommand) Attempted() { w.conn.engine.queues.WakeNext(&w.queued) }
 
 // Args implements request.Waiter.
-func (w *waiter) Args() [][]byte { return w.cmd.Args }
+func (w *blockedCommand) Args() [][]byte { return w.cmd.Args }
 
 // Waits implements request.Waiter.
-func (w *waiter) Waits() bool { return w.observes }
+func (w *blockedCommand) Waits() bool { return w.observes }
 
 // Leave implements request.Waiter.
-func (w *waiter) Leave(served bool) {
-	w.conn.engine.queues.Leave(&w.ticket, !served)
+func (w *blockedCommand) Leave(served bool) {
+	w.conn.engine.queues.Leave(&w.queued, !served)
 	w.stopObserving()
 }
 
-func (w *waiter) stopObserving() {
+func (w *blockedCommand) stopObserving() {
 	w.stopTimer()
 	if w.observes {
 		w.observes = false
@@ -160,7 +160,7 @@ func (w *waiter) stopObserving() {
 // blocking command would find something. The reply is 1, or 0 when the deadline is near. The request
 // changes nothing, so it can be repeated after any failure. It implements request.Step.
 type await struct {
-	waiter
+	blockedCommand
 	later *request.Reply
 	timer *time.Timer
 	name  awaitName // zero: it has none
@@ -209,7 +209,7 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 	}
 	a := &await{later: c.client.Defer()}
 	a.init(c, cmd, a.deliver)
-	a.ticket.KeepsOrder = cmd.Spec.Kind == command.KindWrite
+	a.queued.KeepsOrder = cmd.Spec.Kind == command.KindWrite
 	a.later.Step = a
 	a.later.Waited = true
 	a.observe()
@@ -268,7 +268,7 @@ func (a *await) withdraw() {
 func (a *await) release() {
 	e := a.conn.engine
 	e.namedAwaits.CompareAndDelete(a.name, a)
-	e.queues.Leave(&a.ticket, true)
+	e.queues.Leave(&a.queued, true)
 }
 
 // Resume implements request.Step.
@@ -302,7 +302,7 @@ func (a *await) poll(now int64) (ended bool) {
 	}
 	a.later.W.Int(1)
 	// The client will send the command. If it does not, the next one gets its chance.
-	if e.queues.Keep(&a.ticket) {
+	if e.queues.Keep(&a.queued) {
 		a.keeps.Store(true)
 		time.AfterFunc(a.keepTime(), a.release)
 		if a.stopped.Load() {
@@ -318,12 +318,12 @@ func (a *await) check() error {
 	e := a.conn.engine
 	if e.Node.Clustered() {
 		keys := a.cmd.Spec.KeysOf(a.cmd.Args)
-		home := e.Partition(keys.At(0))
-		if err := e.Node.Leader(home); err != nil {
+		partition := e.Partition(keys.At(0))
+		if err := e.Node.Leader(partition); err != nil {
 			return err
 		}
 		for i := 1; i < keys.Len(); i++ {
-			if e.Partition(keys.At(i)) != home { // after a split
+			if e.Partition(keys.At(i)) != partition { // after a split
 				return request.ErrOnePartition
 			}
 		}
@@ -349,10 +349,10 @@ func (a *await) end(keepsTicket bool) {
 // attemptArrived is called when a blocking command of a native client has its place in the log. It
 // wakes the next remote waiter of the key, whose command therefore comes after this one. It returns
 // the ticket that has kept the element, or nil.
-func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Ticket {
+func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Waiter {
 	for _, key := range cmd.Spec.Wait.SourcesOf(cmd.Spec, cmd.Args) {
-		if ticket := e.queues.Arrived(cmd.Spec.Wait.Kind, key); ticket != nil {
-			return ticket
+		if token := e.queues.Arrived(cmd.Spec.Wait.Kind, key); token != nil {
+			return token
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func (w *write) encode(r *request.Request) ([]node.Part, error) {
 	e, slots := w.conn.engine, w.conn.plan.Slots
 	w.replies.Proto = w.out.W.Proto
 	for _, check := range r.Checks {
-		n := w.partOf(r, e.Partitions[slots.Of(check.Key)])
+		n := w.entryIndex(r, e.Partitions[slots.Of(check.Key)])
 		part := &w.encoder.parts[n]
 		part.Entry = command.AppendCheck(part.Entry, check.Key, e.Node.VersionOffset().Index(check.Version))
 		w.sinks[n].items = append(w.sinks[n].items, noItem)
@@ -59,8 +59,8 @@ func (w *write) encode(r *request.Request) ([]node.Part, error) {
 	return w.finishEntries(), nil
 }
 
-// partOf returns the index of a partition's entry. It begins the entry if there is none yet.
-func (w *write) partOf(r *request.Request, p *node.Partition) int {
+// entryIndex returns the index of a partition's entry. It begins the entry if there is none yet.
+func (w *write) entryIndex(r *request.Request, p *node.Partition) int {
 	parts := w.encoder.parts
 	for i := range parts {
 		if parts[i].Partition == p {
@@ -115,7 +115,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 		return w.encodeEachKey(r, cmd, index)
 	}
 
-	p := plan.Home
+	p := plan.Partition
 	switch {
 	case p != nil:
 	case cmd.Hint.Valid:
@@ -126,7 +126,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 		keys := spec.KeysOf(cmd.Args)
 		p = e.Partitions[plan.Slots.Of(keys.At(0))]
 	}
-	return w.encodeInto(w.partOf(r, p), index, spec, cmd.Args, r.Now)
+	return w.encodeInto(w.entryIndex(r, p), index, spec, cmd.Args, r.Now)
 }
 
 // encodeEachKey appends the ops of a command that has one for each key, such as MSET.
@@ -140,7 +140,7 @@ func (w *write) encodeEachKey(r *request.Request, cmd *request.Command, index in
 		if prefetch {
 			loads.Add(p.Table, p.Table.Hash(key))
 		}
-		if err := w.encodeInto(w.partOf(r, p), index, spec, cmd.Args[at:at+spec.KeyStep], r.Now); err != nil {
+		if err := w.encodeInto(w.entryIndex(r, p), index, spec, cmd.Args[at:at+spec.KeyStep], r.Now); err != nil {
 			return err
 		}
 	}
@@ -200,7 +200,7 @@ func (w *write) finishEntries() []node.Part {
 func (w *write) limitsOf(s *sink) command.Limits {
 	limits := w.conn.engine.WriteLimits()
 	if w.frame.Op != 0 {
-		limits.Reply = min(limits.Reply, w.conn.engine.FrameRoom())
+		limits.Reply = min(limits.Reply, w.conn.engine.MaxNativeReplyBytes())
 	}
 	if !s.mayGrow {
 		return limits
@@ -250,7 +250,7 @@ func (w *write) encodeOps(r *request.Request) error {
 		if prefetch {
 			loads.Add(p.Table, p.Table.Hash(op.Key))
 		}
-		n := w.partOf(r, p)
+		n := w.entryIndex(r, p)
 		part := &w.encoder.parts[n]
 		part.Entry = e.appendOp(part.Entry, op, r.Now)
 		w.sinks[n].items = append(w.sinks[n].items, int32(i))

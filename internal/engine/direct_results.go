@@ -76,7 +76,7 @@ func (s *sink) Done() { s.write.partDone() }
 // Failed implements node.Waiter.
 func (s *sink) Failed(err error) {
 	w := s.write
-	if w.form == request.Batch {
+	if w.form == request.MultiOp {
 		status := dataset.StatusOf(err)
 		for _, at := range s.items {
 			w.items[at].status = status
@@ -91,7 +91,7 @@ func (s *sink) Failed(err error) {
 func (s *sink) LeaderAcks() bool {
 	w := s.write
 	return w != nil && w.frame.Flags&wire.FlagDurability != 0 &&
-		w.frame.Acks == wire.AcksLeader && w.form != request.Batch
+		w.frame.Acks == wire.AcksLeader && w.form != request.MultiOp
 }
 
 // Stream implements node.StreamWaiter: the writes of a RESP connection do not overtake one that waits for a lock.
@@ -144,7 +144,7 @@ func (w *write) appendReply(it *item, r *command.Result) {
 	// A write with a ResultReply has counted it before it changed anything: see command.Limits.
 	counted := !isRead && r.Kind == command.ResultReply
 	switch {
-	case counted || len(r.Bytes) <= minReplyRoom || len(r.Bytes) <= w.replyRoom():
+	case counted || len(r.Bytes) <= minReplyBytes || len(r.Bytes) <= w.maxReplyBytes():
 	case isRead:
 		w.replies.Error(command.ErrReplyLimit)
 		return
@@ -175,9 +175,9 @@ func (w *write) appendVersions(reply []byte) bool {
 	return true
 }
 
-// replyRoom returns the size that the next reply of a transaction may have. finish copies all
+// maxReplyBytes returns the size that the next reply of a transaction may have. finish copies all
 // replies once more.
-func (w *write) replyRoom() int {
+func (w *write) maxReplyBytes() int {
 	e := w.conn.engine
 	return int(min(e.Live.Current().OutputLimit, e.Buffers.Available()/2)) - len(w.replies.Buf)
 }
@@ -187,7 +187,7 @@ func (w *write) takeOpResult(it *item, r *command.Result) {
 	if restores(it.code, it.flag) {
 		it.status = restoreStatus(r)
 	}
-	if w.form != request.Batch {
+	if w.form != request.MultiOp {
 		out := w.out
 		out.Head.Status, out.Head.Version = it.status, it.version
 		out.W.Buf = it.appendBody(out.W.Buf, r)
@@ -251,7 +251,7 @@ func (w *write) finish() {
 		out.W.NullArray()
 	case w.form == request.Transaction:
 		w.writeTransaction()
-	case w.form == request.Batch:
+	case w.form == request.MultiOp:
 		w.writeBatch()
 	case w.form == request.Single && w.items[0].spec.Merge != command.MergeNone:
 		w.items[0].merged.Write(out.W, w.items[0].spec)
@@ -294,10 +294,10 @@ func (w *write) writeTransaction() {
 // all replies. Otherwise the client would not get those of the writes.
 func (w *write) fitIntoFrame() {
 	const mergedBytes = 24 // of a reply that is not in w.replies
-	excess := len(w.replies.Buf) + mergedBytes*len(w.items) - int(w.conn.engine.FrameRoom())
+	excess := len(w.replies.Buf) + mergedBytes*len(w.items) - int(w.conn.engine.MaxNativeReplyBytes())
 	for i := len(w.items) - 1; i >= 0 && excess > 0; i-- {
 		it := &w.items[i]
-		if it.spec.Kind != command.KindRead || it.to-it.from <= minReplyRoom {
+		if it.spec.Kind != command.KindRead || it.to-it.from <= minReplyBytes {
 			continue
 		}
 		excess -= it.to - it.from

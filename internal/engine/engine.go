@@ -28,11 +28,11 @@ type Engine struct {
 	absences absences
 	// namedAwaits has the *await for each awaitName. It may be withdrawn over any connection.
 	namedAwaits sync.Map
-	// longReads has one element for each long read that has its turn: see read_long.go.
-	longReads chan struct{}
-	// longTurns replaces longReads for work that is counted in advance and exceeds a turn, such as one
+	// longReadSemaphore has one element for each long read that has its turn: see read_long.go.
+	longReadSemaphore chan struct{}
+	// longStepSemaphore replaces longReads for work that is counted in advance and exceeds a turn, such as one
 	// match of a regular expression. Nothing can interrupt it, so ordinary turns must not wait for it.
-	longTurns chan struct{}
+	longStepSemaphore chan struct{}
 
 	cancel   context.CancelFunc
 	draining context.Context // ends with Drain
@@ -57,12 +57,12 @@ func New(n dataset.Node, env request.Environment) *Engine {
 			swap:    find("swapdb"),
 			version: find("vega|version"),
 		},
-		longReads: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
-		longTurns: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
-		cancel:    cancel,
+		longReadSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
+		longStepSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
+		cancel:            cancel,
 	}
 	e.absences.init(n.Observation())
-	e.runner = optimistic.New(e.Dataset, e.absences.redeem)
+	e.runner = optimistic.New(e.Dataset, e.absences.resolve)
 	e.draining, e.drain = context.WithCancel(ctx)
 	return e
 }

@@ -36,7 +36,7 @@ var (
 	errCompacted = wire.NewError(wire.Compacted,
 		"the changes since this place are not known any more, or were never watched: "+
 			"read the keys again, and begin a new watch")
-	errFeedRoom = wire.NewError(wire.Busy, "buffer-limit has no room for another watch")
+	errFeedMemory = wire.NewError(wire.Busy, "buffer-limit has no room for another watch")
 )
 
 type feedCounters struct {
@@ -92,7 +92,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 	limit := min(time.Duration(body.WaitMs)*time.Millisecond, feedMaxWait)
 	size := feedRequestBytes + len(f.key)
 	if !c.client.Take(size) {
-		return false, errFeedRoom
+		return false, errFeedMemory
 	}
 	read := f.read
 	if r.Frame.OpFlags&wire.WatchEvents != 0 {
@@ -201,7 +201,7 @@ func (f *feedReader) changes() (node.Changes, error) {
 	if ok && f.checkTimeline() == nil {
 		return changes, nil
 	}
-	if _, err := e.AwaitPermit(f.partition); err != nil {
+	if _, err := e.AwaitReadBarrier(f.partition); err != nil {
 		return changes, err
 	}
 	changes, ok = e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)

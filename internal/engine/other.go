@@ -36,7 +36,7 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 		return c.readFeed(r, out)
 	}
 	if r.Frame.Op == wire.OpHistory {
-		return c.readHistory(r)
+		return c.readChangeLog(r)
 	}
 	if r.Frame.Op == wire.OpCount {
 		return c.afterBatches(r, out, c.count)
@@ -215,7 +215,7 @@ func (c *Conn) manageFunctions(r *request.Request) {
 
 // migrate executes MIGRATE.
 func (c *Conn) migrate(r *request.Request) (pending bool, err error) {
-	run, err := c.connectJobs().Migrate(r, c.plan.Location)
+	run, err := c.connectJobs().Migrate(r, c.plan.Target)
 	if err != nil {
 		return false, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // The strategy "read": lock the stripes of all keys, and run the commands on the tables. Nothing is
-// written to the log. In a cluster, permit.go comes first. A read that takes long is stopped, and begins
+// written to the log. In a cluster, read_barrier.go comes first. A read that takes long is stopped, and begins
 // again without locks: see read_long.go.
 
 // reader runs the reads of one connection. It implements command.Data and command.Checkpoint.
@@ -31,7 +31,7 @@ type reader struct {
 	slots   *ring.Table
 	pending *pendingRead // has the permits; nil on a single node
 	// only is the place of the key if there is only one. Otherwise locks has the stripes.
-	only  dataset.Place
+	only  dataset.KeyLocation
 	locks dataset.StripeLocks
 	// located are the keys of locks. Commands mostly look them up in this order, and next follows them.
 	located []locatedKey
@@ -50,7 +50,7 @@ type reader struct {
 
 type locatedKey struct {
 	key []byte
-	dataset.Place
+	dataset.KeyLocation
 }
 
 // maxLocated limits reader.located. The places of further keys are computed twice.
@@ -58,12 +58,12 @@ const maxLocated = 128
 
 // read executes a request that changes nothing.
 func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
-	if r.Clustered && (c.plan.Home != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
-		return c.readWithPermit(r, out)
+	if r.Clustered && (c.plan.Partition != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
+		return c.readAfterBarrier(r, out)
 	}
 	began := timingStart(r.Frame)
 	c.reader.begin(r, &c.plan, nil, out)
-	p := c.runRead(r, c.plan.Home)
+	p := c.runRead(r, c.plan.Partition)
 	if c.reader.stopped {
 		rd := c.newPendingRead(r)
 		rd.isLong = true
@@ -87,17 +87,17 @@ func (rd *reader) begin(r *request.Request, p *plan, pending *pendingRead, out *
 }
 
 // runRead reads the tables. It returns the partition of the keys; nil if there were several.
-func (c *Conn) runRead(r *request.Request, home *node.Partition) *node.Partition {
+func (c *Conn) runRead(r *request.Request, partition *node.Partition) *node.Partition {
 	rd := &c.reader
 	switch r.Form {
 	case request.SingleOp:
-		home = rd.get(r, c.client)
-	case request.Batch:
-		home = rd.getBatch(r, c.client)
+		partition = rd.get(r, c.client)
+	case request.MultiOp:
+		partition = rd.getBatch(r, c.client)
 	case request.FrameOnly:
 		return c.scanPage(r, rd.out)
 	default:
-		home = rd.lock(r, home)
+		partition = rd.lock(r, partition)
 		if rd.pending == nil || !rd.meetsLock(r) {
 			rd.runCommands(r)
 		}
@@ -106,27 +106,27 @@ func (c *Conn) runRead(r *request.Request, home *node.Partition) *node.Partition
 	if rd.missed != nil {
 		rd.reportMisses()
 	}
-	return home
+	return partition
 }
 
 // lock locks the stripes of a command or transaction, and returns their partition, like runRead.
-func (rd *reader) lock(r *request.Request, home *node.Partition) *node.Partition {
+func (rd *reader) lock(r *request.Request, partition *node.Partition) *node.Partition {
 	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
 		cmd := &r.Commands[0]
-		rd.only = rd.engine.PlaceOf(rd.slots, home, cmd.Args[1], cmd.Hint)
+		rd.only = rd.engine.LocateWithHint(rd.slots, partition, cmd.Args[1], cmd.Hint)
 		rd.only.Stripe().Lock()
 		return rd.only.Partition
 	}
-	rd.only = dataset.Place{}
+	rd.only = dataset.KeyLocation{}
 	for _, check := range r.Checks {
-		rd.locks.Add(rd.engine.PlaceIn(rd.slots, check.Key))
+		rd.locks.Add(rd.engine.Locate(rd.slots, check.Key))
 	}
 	for i := range r.Commands {
 		rd.addLocks(&r.Commands[i])
 	}
 	rd.locks.Lock()
 	rd.prefetch()
-	return cmp.Or(rd.locks.Only(), home)
+	return cmp.Or(rd.locks.Only(), partition)
 }
 
 // runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
@@ -206,7 +206,7 @@ func (rd *reader) runTransaction(r *request.Request) {
 			return
 		}
 		used := rd.call.Used()
-		limits.Reply = max(limits.Reply-used.Reply, minReplyRoom)
+		limits.Reply = max(limits.Reply-used.Reply, minReplyBytes)
 		limits.Work = max(limits.Work-used.Work, 1)
 		failed = append(failed, uint8(request.CountError(w.Buf[start:])))
 	}
@@ -223,14 +223,14 @@ func (rd *reader) reportMisses() {
 	rd.missed = nil
 }
 
-// minReplyRoom is the size up to which a reply in a transaction is never refused, in bytes.
-const minReplyRoom = 128
+// minReplyBytes is the size up to which a reply in a transaction is never refused, in bytes.
+const minReplyBytes = 128
 
 // addLocks adds the stripes that a command needs.
 func (rd *reader) addLocks(cmd *request.Command) {
 	keys := cmd.Spec.KeysOf(cmd.Args)
 	for i := range keys.Len() {
-		at := rd.engine.PlaceIn(rd.slots, keys.At(i))
+		at := rd.engine.Locate(rd.slots, keys.At(i))
 		rd.locks.Add(at)
 		if len(rd.located) < maxLocated {
 			rd.located = append(rd.located, locatedKey{keys.At(i), at})
@@ -258,17 +258,17 @@ func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, f
 	case rd.long != nil:
 		return nil, 0, rd.count(key, e, rd.long.find(key, e))
 	case rd.next < len(rd.located) && bytes.Equal(key, rd.located[rd.next].key):
-		at = rd.located[rd.next].Place
+		at = rd.located[rd.next].KeyLocation
 		rd.next++
 	default:
-		at = rd.engine.PlaceIn(rd.slots, key)
+		at = rd.engine.Locate(rd.slots, key)
 	}
 	return at.Stripe(), at.Hash, rd.lookUp(at, key, e)
 }
 
 // lookUp finds the live entry of a key whose stripe is locked. The reply then depends on the write
 // that has set the entry, also if it has expired, or on the last write that may have removed it.
-func (rd *reader) lookUp(at dataset.Place, key []byte, e *store.Entry) (found bool) {
+func (rd *reader) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
 	out := rd.out
 	e.ExpireAt = 0
 	found = at.Stripe().Find(at.Hash, key, e)

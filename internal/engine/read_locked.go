@@ -19,7 +19,7 @@ import (
 
 // isLocked reports whether a read must wait for the pending batch of a partition. Without a batch, that
 // costs one atomic load.
-func (p *permit) isLocked(r *request.Request) bool {
+func (p *readBarrier) isLocked(r *request.Request) bool {
 	l := p.partition.Locks()
 	obeysLocks := p.level != wire.Local || r.AtLeader
 	return l != nil && obeysLocks && p.err == nil && readsWrittenKey(r, l)
@@ -39,7 +39,7 @@ func readsWrittenKey(r *request.Request, l *node.Locks) bool {
 
 // meetsLock reports whether the present read must wait. The reader holds all its stripes.
 func (rd *reader) meetsLock(r *request.Request) bool {
-	for _, p := range rd.pending.permits {
+	for _, p := range rd.pending.barriers {
 		if p.isLocked(r) && !mutant.On(mutant.CheckBeforeRead) {
 			rd.pending.batches = append(rd.pending.batches, p.partition.Pending())
 			return true
@@ -51,11 +51,11 @@ func (rd *reader) meetsLock(r *request.Request) bool {
 // findEarlierBatches finds the batches that a scan or a GETBATCH must wait for. Such a read does not show
 // one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
-	once := r.Form == request.Batch || r.Form == request.FrameOnly
+	once := r.Form == request.MultiOp || r.Form == request.FrameOnly
 	if once && rd.waited || !once && !mutant.On(mutant.CheckBeforeRead) {
 		return
 	}
-	for _, p := range rd.permits {
+	for _, p := range rd.barriers {
 		if p.isLocked(r) {
 			rd.batches = append(rd.batches, p.partition.Pending())
 		}
@@ -126,7 +126,7 @@ func (e *Engine) lockedSource(spec *command.Spec, args [][]byte) (batch node.Pen
 
 // awaitsBatch reports whether a blocking command must look at its keys later. It is woken then. refusal is
 // its error if the last wait was in vain.
-func (w *waiter) awaitsBatch() (waits bool, refusal []byte) {
+func (w *blockedCommand) awaitsBatch() (waits bool, refusal []byte) {
 	e := w.conn.engine
 	if err := w.lockErr.Load(); err != nil {
 		return true, errorReply(dataset.ClientError(*err, request.NoSlot))
@@ -140,7 +140,7 @@ func (w *waiter) awaitsBatch() (waits bool, refusal []byte) {
 			if err := e.AwaitBatches(batch); err != nil {
 				w.lockErr.Store(&err)
 			}
-			w.ticket.Wake()
+			w.queued.Wake()
 		})
 	}
 	return locked, nil

@@ -26,10 +26,10 @@ const (
 	shortReplyBytes = 4 << 20
 	// maxLongReads limits those of one connection, because their replies are in memory at the same time.
 	maxLongReads = 8
-	// After freeSteps, long reads take turns of turnSteps. Many of them at once would leave no processor
+	// After freeSteps, long reads take turns of timeSliceSteps. Many of them at once would leave no processor
 	// for Raft and for short requests.
-	freeSteps = 50_000
-	turnSteps = 1_000_000
+	freeSteps      = 50_000
+	timeSliceSteps = 1_000_000
 	// hangUpTimeout limits a read whose client has closed its side, and may still wait for the reply.
 	hangUpTimeout = 5 * time.Second
 	// pinnedKeyBytes is the memory of a pinned key, beside store.Pinned.Copied.
@@ -46,24 +46,24 @@ type longRead struct {
 	charged    int                      // bytes for the entries, the copies of their blobs, and the replies
 	replyBytes int                      // the part of charged for the replies
 	stepsLeft  int                      // until it waits for its next turn
-	turn       chan struct{}            // where it has a place: Engine.longReads, Engine.longTurns or nil
+	semaphore  chan struct{}            // where it has a place: Engine.longReads, Engine.longStepSemaphore or nil
 	began      time.Time
 }
 
 // pin is runRead for the first step of a long read. Call start or release next.
-func (c *Conn) pin(r *request.Request, home *node.Partition) (*longRead, *node.Partition) {
+func (c *Conn) pin(r *request.Request, partition *node.Partition) (*longRead, *node.Partition) {
 	rd, e := &c.reader, &c.reader.entry
 	l := &longRead{conn: c, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
 	l.reader = reader{engine: c.engine, account: c.client, out: rd.out, now: rd.now, long: l}
-	home = rd.lock(r, home)
+	partition = rd.lock(r, partition)
 	defer rd.unlock()
 	if rd.meetsLock(r) {
-		return l, home
+		return l, partition
 	}
 	rd.counts = false
 	bytes := 0
 	for key := range r.Keys() {
-		at := c.engine.PlaceIn(rd.slots, key)
+		at := c.engine.Locate(rd.slots, key)
 		if l.entries[string(key)] != nil || !rd.lookUp(at, key, e) {
 			continue
 		}
@@ -79,7 +79,7 @@ func (c *Conn) pin(r *request.Request, home *node.Partition) (*longRead, *node.P
 		}
 		l.charged = bytes
 	}
-	return l, home
+	return l, partition
 }
 
 func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
@@ -93,7 +93,7 @@ func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 // start is the second step. The reply goes to w, because the output belongs to the connection's goroutine.
 func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 	out := l.out
-	out.W, out.InTurn = w, false
+	out.W, out.InOrder = w, false
 	out.Step = l
 	l.conn.longReads++
 	l.began = time.Now()
@@ -140,13 +140,13 @@ func (rd *reader) MayContinue(steps int) bool {
 	}
 	l.stepsLeft -= steps
 	if l.stepsLeft < 0 {
-		l.endTurn()
-		l.stepsLeft = turnSteps - steps
-		l.turn = rd.engine.longReads
+		l.releaseSemaphore()
+		l.stepsLeft = timeSliceSteps - steps
+		l.semaphore = rd.engine.longReadSemaphore
 		if l.stepsLeft <= 0 {
-			l.turn = rd.engine.longTurns
+			l.semaphore = rd.engine.longStepSemaphore
 		}
-		l.turn <- struct{}{}
+		l.semaphore <- struct{}{}
 	}
 	return true
 }
@@ -163,15 +163,15 @@ func (l *longRead) whyStop() error {
 	return nil
 }
 
-func (l *longRead) endTurn() {
-	if l.turn != nil {
-		<-l.turn
-		l.turn = nil
+func (l *longRead) releaseSemaphore() {
+	if l.semaphore != nil {
+		<-l.semaphore
+		l.semaphore = nil
 	}
 }
 
 func (l *longRead) release() {
-	l.endTurn()
+	l.releaseSemaphore()
 	for _, pinned := range l.entries {
 		pinned.Release()
 	}

@@ -23,7 +23,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 		out.Err = request.ErrKeyDenied
 		return nil
 	}
-	at := rd.engine.PlaceOf(rd.slots, nil, op.Key, op.Hint)
+	at := rd.engine.LocateWithHint(rd.slots, nil, op.Key, op.Hint)
 	stripe := at.Stripe()
 	stripe.Lock()
 	defer stripe.Unlock()
@@ -73,11 +73,11 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *node.Part
 	const distance = 2 * store.StepLookups
 	prefetch := e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
-	var places [2 * distance]dataset.Place
+	var places [2 * distance]dataset.KeyLocation
 	var only *node.Partition
 	for i := range len(r.Ops) + distance {
 		if i < len(r.Ops) {
-			at := e.PlaceIn(rd.slots, r.Ops[i].Key)
+			at := e.Locate(rd.slots, r.Ops[i].Key)
 			places[i%len(places)] = at
 			if prefetch {
 				loads.Add(at.Partition.Table, at.Hash)
@@ -118,7 +118,7 @@ func (rd *reader) refusals() (refused map[*node.Partition]wire.Status) {
 	if rd.pending == nil {
 		return nil
 	}
-	for _, p := range rd.pending.permits {
+	for _, p := range rd.pending.barriers {
 		if p.err != nil {
 			if refused == nil {
 				refused = map[*node.Partition]wire.Status{}
@@ -130,7 +130,7 @@ func (rd *reader) refusals() (refused map[*node.Partition]wire.Status) {
 }
 
 // appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
-func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at dataset.Place,
+func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
 	refused map[*node.Partition]wire.Status, end int,
 ) []byte {
 	const head = 16

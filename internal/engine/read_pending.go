@@ -18,10 +18,10 @@ import (
 
 // pendingRead is a read in a cluster, or a long read that has not begun. It implements request.Step.
 type pendingRead struct {
-	conn    *Conn
-	plan    plan
-	permits []*permit
-	permitWait
+	conn     *Conn
+	plan     plan
+	barriers []*readBarrier
+	barrierWait
 	ownW    *resp.Writer // later.W before the read's turn
 	request request.Copy
 	began   time.Time // zero unless the client wants timing
@@ -48,18 +48,18 @@ func (c *Conn) newPendingRead(r *request.Request) *pendingRead {
 	return rd
 }
 
-// readWithPermit is read for a node in a cluster.
-func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending bool) {
+// readAfterBarrier is read for a node in a cluster.
+func (c *Conn) readAfterBarrier(r *request.Request, out *request.Reply) (pending bool) {
 	if c.plan.oneKey && !c.plan.forProxy {
 		c.plan.Slot = ring.Slot(r.FirstKey()) // for MOVED; the short form of Admit leaves it out
 	}
 	rd := c.newPendingRead(r)
-	out.Err = rd.requestPermits(r)
+	out.Err = rd.requestBarriers(r)
 	switch {
 	case out.Err != nil:
-	case waitsInInput(r) && !rd.permits[0].arrived.Load():
-		out.Err = request.ErrNoPermit
-	case slices.ContainsFunc(rd.permits, (*permit).mustWait):
+	case waitsInInput(r) && !rd.barriers[0].arrived.Load():
+		out.Err = request.ErrReadBarrierPending
+	case slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait):
 		pending = true
 	default:
 		rd.run(r, out)
@@ -77,7 +77,7 @@ func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending b
 	return false
 }
 
-// waitsInInput reports whether the front end can repeat a read after request.ErrNoPermit.
+// waitsInInput reports whether the front end can repeat a read after request.ErrReadBarrierPending.
 func waitsInInput(r *request.Request) bool {
 	return r.Ordered() && r.Form == request.Single && r.Commands[0].Spec.Wait == nil
 }
@@ -90,28 +90,28 @@ func (rd *pendingRead) postpone(r *request.Request) {
 	later := c.client.Defer()
 	rd.ownW = later.W
 	later.Step = rd
-	later.InTurn = true
-	rd.await(rd.permits, later)
+	later.InOrder = true
+	rd.await(rd.barriers, later)
 }
 
 // errCursor refuses an invalid scan cursor. Never change it.
 var errCursor = wire.NewError(wire.InvalidArgument, "the cursor names a partition that does not exist")
 
-// requestPermits adds a permit for each partition that the request reads.
-func (rd *pendingRead) requestPermits(r *request.Request) error {
+// requestBarriers adds a permit for each partition that the request reads.
+func (rd *pendingRead) requestBarriers(r *request.Request) error {
 	e, slots := rd.conn.engine, rd.plan.Slots
 	add := func(partition *node.Partition) {
-		p := rd.conn.permitFor(r, partition)
+		p := rd.conn.barrierFor(r, partition)
 		p.holders++
-		rd.permits = append(rd.permits, p)
+		rd.barriers = append(rd.barriers, p)
 	}
 	switch r.Form {
 	case request.SingleOp:
 		op := &r.Ops[0]
-		at := e.PlaceOf(slots, e.Partitions[slots.Of(op.Key)], op.Key, op.Hint)
+		at := e.LocateWithHint(slots, e.Partitions[slots.Of(op.Key)], op.Key, op.Hint)
 		op.Hint = at.Hint() // a split may have come since Prefetch
 		add(at.Partition)
-	case request.Batch:
+	case request.MultiOp:
 		var added [ring.Slots / 64]uint64 // one bit for each partition
 		for i := range r.Ops {
 			n := slots.Of(r.Ops[i].Key)
@@ -131,7 +131,7 @@ func (rd *pendingRead) requestPermits(r *request.Request) error {
 		}
 		add(e.Partitions[n])
 	default:
-		add(rd.plan.Home)
+		add(rd.plan.Partition)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (rd *pendingRead) requestPermits(r *request.Request) error {
 // Resume implements request.Step.
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	c := rd.conn
-	if slices.ContainsFunc(rd.permits, (*permit).mustWait) {
+	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) {
 		time.AfterFunc(dataset.RetryDelay, rd.later.Done)
 		return false
 	}
@@ -187,7 +187,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	c.reader.begin(r, &rd.plan, rd, out)
 	if rd.isLong {
 		var long *longRead
-		long, info.partition = c.pin(r, rd.plan.Home)
+		long, info.partition = c.pin(r, rd.plan.Partition)
 		if !rd.confirm(r, out, &info) {
 			long.release()
 			return false
@@ -195,7 +195,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 		long.start(r, rd.ownW, info)
 		return true
 	}
-	c.runRead(r, rd.plan.Home)
+	c.runRead(r, rd.plan.Partition)
 	rd.isLong = c.reader.stopped
 	if rd.isLong || !rd.confirm(r, out, &info) {
 		out.W.Buf = out.W.Buf[:start]
@@ -212,17 +212,17 @@ func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *rec
 		return false
 	}
 	if !r.Clustered && c.engine.Node.Clustered() { // the node has joined a cluster while a long read waited
-		out.Err = dataset.ErrPermitEnded
+		out.Err = dataset.ErrReadBarrierExpired
 	}
-	for _, p := range rd.permits {
+	for _, p := range rd.barriers {
 		if err := c.engine.endRead(p, rd.plan.Slots); err != nil {
 			out.Err = err
 			return false
 		}
 		info.level = max(info.level, p.grant.Level) // levels are numbered from strong to weak
 	}
-	if len(rd.permits) == 1 {
-		info.partition = rd.permits[0].partition
+	if len(rd.barriers) == 1 {
+		info.partition = rd.barriers[0].partition
 	}
 	c.noteSeen(info.partition)
 	return out.Err == nil
@@ -230,12 +230,12 @@ func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *rec
 
 // refusal renews the permits. It returns an error if no partition may be read, or the client no longer waits.
 func (rd *pendingRead) refusal(r *request.Request) error {
-	permitted := len(rd.permits) == 0
-	for _, p := range rd.permits {
-		permitted = rd.conn.renew(p, r) == nil || permitted
+	readable := len(rd.barriers) == 0
+	for _, p := range rd.barriers {
+		readable = rd.conn.renew(p, r) == nil || readable
 	}
-	if !permitted {
-		return rd.permits[0].err
+	if !readable {
+		return rd.barriers[0].err
 	}
 	if rd.lockErr != nil {
 		return rd.lockErr
@@ -248,7 +248,7 @@ func (rd *pendingRead) refusal(r *request.Request) error {
 }
 
 func (rd *pendingRead) recycle() {
-	for _, p := range rd.permits {
+	for _, p := range rd.barriers {
 		p.holders--
 	}
 	const keepBytes, keepItems = 4 << 10, 64
@@ -258,7 +258,7 @@ func (rd *pendingRead) recycle() {
 	rd.request.Caller = request.Caller{}
 	rd.conn, rd.later = nil, nil
 	rd.ownW = nil
-	rd.permits = rd.permits[:0]
+	rd.barriers = rd.barriers[:0]
 	rd.began = time.Time{}
 	rd.waited, rd.lockErr = false, nil
 	pendingReads.Put(rd)

@@ -53,10 +53,10 @@ func (c *Conn) scanPage(r *request.Request, out *request.Reply) *node.Partition 
 	if r.Frame.OpFlags&wire.ScanOneDatabase != 0 {
 		only.Database, _ = database.Split(scan.Prefix)
 	}
-	start, frameRoom := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
+	start, frameBytes := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
 	p := page{table: e.Commands, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
 	p.offset = e.Node.VersionOffset()
-	p.end = start + min(request.ScanPageBytes, frameRoom)
+	p.end = start + min(request.ScanPageBytes, frameBytes)
 
 	// The scan takes small steps. A step that does not fit into the page is undone.
 	cursor := scan.Cursor
@@ -94,8 +94,8 @@ func (c *Conn) scanPage(r *request.Request, out *request.Reply) *node.Partition 
 			done = true
 		case step > 1:
 			step = 1
-		case p.end < start+frameRoom:
-			p.end = start + frameRoom // the result of one step may fill a whole frame
+		case p.end < start+frameBytes:
+			p.end = start + frameBytes // the result of one step may fill a whole frame
 		default:
 			out.Err = errScanFrame
 			return nil
@@ -159,10 +159,10 @@ func (p *page) add(e *store.Entry) {
 func isLarge(e *store.Entry) bool {
 	var c store.Collection
 	c.View(e)
-	room := 64<<20 - 64*int64(c.Len())
+	maxBytes := 64<<20 - 64*int64(c.Len())
 	for _, element := range c.From(0) {
-		room -= int64(len(element.Key) + len(element.Value))
-		if room < 0 {
+		maxBytes -= int64(len(element.Key) + len(element.Value))
+		if maxBytes < 0 {
 			return true
 		}
 	}

@@ -67,9 +67,9 @@ const arenaBytes = 1 << 10
 
 // CopyBytes returns a copy of b that is valid until Reset.
 func (a *Arena) CopyBytes(b []byte) []byte {
-	room := a.allocate(len(b))
-	copy(room, b)
-	return room
+	buffer := a.allocate(len(b))
+	copy(buffer, b)
+	return buffer
 }
 
 // CopyArgs returns a copy of a command's arguments that is valid until Reset.

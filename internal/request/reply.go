@@ -27,9 +27,9 @@ type Reply struct {
 
 	// Step completes the reply on the connection's goroutine, after Done. It may be nil.
 	Step Step
-	// InTurn delays Step until the earlier replies are in the output, and there is room. W is the
+	// InOrder delays Step until the earlier replies are in the output, and there is room. W is the
 	// output then. So waiting reads take no memory for their values.
-	InTurn bool
+	InOrder bool
 	// Memory is charged to the connection until the reply is in the output, beside the request's own
 	// bytes. It must be set before Execute returns.
 	Memory int

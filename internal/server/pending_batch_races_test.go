@@ -127,7 +127,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
 		defer view.End() // only then, as for an endless script
 		view.Begin()
-		view.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
+		view.Reserve(&remote.LockRequest{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
 		before := n.Transactions().Coordinator.Stats()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
@@ -152,11 +152,11 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 			defer views[i].End()
 		}
 		earlier, listing := views[0], views[1]
-		earlier.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
+		earlier.Reserve(&remote.LockRequest{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
 		began := time.Now()
 		var reserved atomic.Bool
 		go func() {
-			listing.Reserve(&remote.Wish{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
+			listing.Reserve(&remote.LockRequest{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
 			reserved.Store(true)
 		}()
 
@@ -197,7 +197,7 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		view.Begin()
 		defer view.End()
 		began := time.Now()
-		view.Reserve(&remote.Wish{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
+		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
 		if !other.Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
 			t.Fatal("the partition is not reserved")
 		}

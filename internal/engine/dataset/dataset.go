@@ -81,16 +81,16 @@ func (d *Dataset) WriteLimits() command.Limits {
 	return l
 }
 
-// FrameRoom returns the size that the reply to a native COMMAND may have, in bytes. It leaves room for
+// MaxNativeReplyBytes returns the size that the reply to a native COMMAND may have, in bytes. It leaves room for
 // the rounding of command.AppendLimits.
-func (d *Dataset) FrameRoom() int64 {
+func (d *Dataset) MaxNativeReplyBytes() int64 {
 	frame := int64(d.Limits.MaxFrame)
 	return frame - frame/1000 - wire.MaxReplyHeader
 }
 
-// AwaitPermit blocks until a linearizable read of p is permitted.
-func (d *Dataset) AwaitPermit(p *node.Partition) (node.ReadGrant, error) {
-	answer := make(permitChannel, 1)
+// AwaitReadBarrier blocks until a linearizable read of p is permitted.
+func (d *Dataset) AwaitReadBarrier(p *node.Partition) (node.ReadGrant, error) {
+	answer := make(readWaiter, 1)
 	grant, err := d.Node.BeginRead(p, wire.Linearizable, 0, answer)
 	if err == nil && grant.Wait {
 		err = <-answer // the node always answers, also when it stops
@@ -116,7 +116,7 @@ func (d *Dataset) AwaitBatches(batches ...node.PendingBatch) error {
 
 // AwaitIndex blocks until this node's replica of p has applied an index, or until ctx ends.
 func (d *Dataset) AwaitIndex(ctx context.Context, p *node.Partition, index uint64) error {
-	answer := make(permitChannel, 1)
+	answer := make(readWaiter, 1)
 	grant, err := d.Node.BeginRead(p, wire.SessionReads, index, answer)
 	if err != nil || !grant.Wait {
 		return err
@@ -129,15 +129,15 @@ func (d *Dataset) AwaitIndex(ctx context.Context, p *node.Partition, index uint6
 	}
 }
 
-// permitChannel implements node.ReadWaiter.
-type permitChannel chan error
+// readWaiter implements node.ReadWaiter.
+type readWaiter chan error
 
-func (c permitChannel) Done()            { c <- nil }
-func (c permitChannel) Failed(err error) { c <- err }
+func (c readWaiter) Done()            { c <- nil }
+func (c readWaiter) Failed(err error) { c <- err }
 
 // RetryDelay is how long a request waits for a partition that is busy for a moment.
 const RetryDelay = time.Millisecond
 
-// ErrPermitEnded is the error if a permit has ended before the value could be returned, and the node
+// ErrReadBarrierExpired is the error if a permit has ended before the value could be returned, and the node
 // knows no other leader. Never change it.
-var ErrPermitEnded = wire.NewError(wire.Unavailable, "the read could not be confirmed in time; try again")
+var ErrReadBarrierExpired = wire.NewError(wire.Unavailable, "the read could not be confirmed in time; try again")

@@ -90,7 +90,7 @@ func (l *Listing) RandomCursor(db int) uint64 {
 	for _, p := range d.Present() {
 		at -= d.CountKeys(db, func(other *node.Partition) bool { return other == p && l.Includes(p) })
 		if at < 0 {
-			return cursorAt(p, rand.Uint64N(1<<placeBits))
+			return cursorAt(p, rand.Uint64N(1<<offsetBits))
 		}
 	}
 	return 0

@@ -8,35 +8,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Place is the location of a key: its partition, and its hash in the partition's table.
-type Place struct {
+// KeyLocation is the location of a key: its partition, and its hash in the partition's table.
+type KeyLocation struct {
 	Partition *node.Partition
 	Hash      uint64
 }
 
 // Stripe returns the part of the table that has the key.
-func (at Place) Stripe() *store.Stripe { return at.Partition.Table.Stripe(at.Hash) }
+func (at KeyLocation) Stripe() *store.Stripe { return at.Partition.Table.Stripe(at.Hash) }
 
 // Hint returns the place in the form of package request.
-func (at Place) Hint() request.Hint {
+func (at KeyLocation) Hint() request.Hint {
 	return request.Hint{Hash: at.Hash, Partition: int32(at.Partition.Number), Valid: true}
 }
 
-// PlaceIn returns the location that a key has by a table of slots.
-func (d *Dataset) PlaceIn(slots *ring.Table, key []byte) Place {
+// Locate returns the location that a key has by a table of slots.
+func (d *Dataset) Locate(slots *ring.Table, key []byte) KeyLocation {
 	p := d.Partitions[slots.Of(key)]
-	return Place{p, p.Table.Hash(key)}
+	return KeyLocation{p, p.Table.Hash(key)}
 }
 
-// PlaceOf is PlaceIn for a key that Prefetch may have located. home is its partition, if that is known.
-func (d *Dataset) PlaceOf(slots *ring.Table, home *node.Partition, key []byte, hint request.Hint) Place {
+// LocateWithHint is Locate for a key that Prefetch may have located. home is its partition, if that is known.
+func (d *Dataset) LocateWithHint(
+	slots *ring.Table, partition *node.Partition, key []byte, hint request.Hint,
+) KeyLocation {
 	switch {
-	case hint.Valid && (home == nil || home.Number == int(hint.Partition)):
-		return Place{d.Partitions[hint.Partition], hint.Hash}
-	case home != nil:
-		return Place{home, home.Table.Hash(key)}
+	case hint.Valid && (partition == nil || partition.Number == int(hint.Partition)):
+		return KeyLocation{d.Partitions[hint.Partition], hint.Hash}
+	case partition != nil:
+		return KeyLocation{partition, partition.Table.Hash(key)}
 	}
-	return d.PlaceIn(slots, key)
+	return d.Locate(slots, key)
 }
 
 // StripeLocks is a set of stripes in several partitions. All are locked in the order in which
@@ -51,7 +53,7 @@ type partitionLock struct {
 }
 
 // Add adds the stripe of a key.
-func (l *StripeLocks) Add(at Place) {
+func (l *StripeLocks) Add(at KeyLocation) {
 	p := at.Partition
 	i := 0
 	for i < len(l.partitions) && l.partitions[i].partition.Number < p.Number {
@@ -92,7 +94,7 @@ func (l *StripeLocks) Unlock() {
 
 // LiveVersion returns the version of a key, or 0 if it is absent or expired at now. The caller has
 // locked its stripe. e receives the entry.
-func LiveVersion(at Place, key []byte, e *store.Entry, now int64) uint64 {
+func LiveVersion(at KeyLocation, key []byte, e *store.Entry, now int64) uint64 {
 	if !at.Stripe().Find(at.Hash, key, e) || command.Expired(e.ExpireAt, now) {
 		return 0
 	}

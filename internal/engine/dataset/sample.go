@@ -37,7 +37,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	bundled := r.Form == request.Transaction && r.Frame != nil && r.Bundled
 	keys := 0
 	for key := range r.Keys() {
-		if keys == 0 || !bundled && r.Form != request.Batch {
+		if keys == 0 || !bundled && r.Form != request.MultiOp {
 			s.Use(key)
 		}
 		keys++

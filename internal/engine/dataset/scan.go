@@ -21,10 +21,10 @@ import (
 // At the start of a partition, tag and place are 0. Cursor 0 starts a scan, and as a result it means
 // the end. From partition 32 on, the last bits of a place are 0: see request.CursorSpare.
 const (
-	placeBits = 34
-	placeMask = 1<<placeBits - 1
-	tagBits   = request.CursorBits - placeBits
-	innerMask = 1<<request.CursorBits - 1
+	offsetBits = 34
+	offsetMask = 1<<offsetBits - 1
+	tagBits    = request.CursorBits - offsetBits
+	innerMask  = 1<<request.CursorBits - 1
 )
 
 // tagOf returns the tag of a table. Two tables have the same tag with a probability of 1 in 8,192. It
@@ -43,8 +43,8 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 		}
 	}
 	from := uint64(0)
-	if cursor&innerMask>>placeBits == tagOf(table) {
-		from = cursor & placeMask
+	if cursor&innerMask>>offsetBits == tagOf(table) {
+		from = cursor & offsetMask
 	}
 	at := table.ScanOnly(only, from<<tagBits, max(limit, 1), own)
 	at = table.ScanToMultiple(only, at, 1<<(tagBits+request.CursorSpare(number)), own)
@@ -55,7 +55,7 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 }
 
 func cursorAt(p *node.Partition, place uint64) uint64 {
-	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<placeBits | place
+	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | place
 }
 
 // cursorAfter returns the start of the partition after this one; 0 after the last.

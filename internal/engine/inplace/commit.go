@@ -23,7 +23,7 @@ func (t *Transaction) Log(key, entry []byte) {
 
 // logEffect is Log for the effect of the last Apply. If there is none, the partition gets an entry all the
 // same, because the reply may depend on earlier ones.
-func (t *Transaction) logEffect(p *part) {
+func (t *Transaction) logEffect(p *lockedPartition) {
 	t.beginEntry(p)
 	if len(t.effects.Ops) > 0 {
 		p.entry = append(p.entry, t.effects.Ops...)
@@ -36,7 +36,7 @@ func (t *Transaction) logEffect(p *part) {
 
 // beginEntry writes the header, and the time at which the ops had their results. The entry's own stamp
 // can be later.
-func (t *Transaction) beginEntry(p *part) {
+func (t *Transaction) beginEntry(p *lockedPartition) {
 	if p.ops > 0 {
 		return
 	}
@@ -48,12 +48,12 @@ func (t *Transaction) beginEntry(p *part) {
 
 // StoreReply makes a partition remember the reply under an idempotency key. It returns an
 // error if the request was executed before, or if there is no room. Only Commit or Rollback may follow.
-func (t *Transaction) StoreReply(recorder *node.Partition, id command.Session, reply []byte) error {
-	in, ok := t.tryPartition(recorder)
-	if !ok || !recorder.MayStoreReply(id, len(reply), t.request.Now) {
+func (t *Transaction) StoreReply(sessionPartition *node.Partition, id command.Session, reply []byte) error {
+	in, ok := t.tryPartition(sessionPartition)
+	if !ok || !sessionPartition.MayStoreReply(id, len(reply), t.request.Now) {
 		return ErrBusy
 	}
-	p := &t.parts[in]
+	p := &t.locked[in]
 	t.beginEntry(p)
 	p.entry = slices.Insert(p.entry, command.HeaderBytes, command.AppendOnce(nil, id, reply)...)
 	command.SetOnce(p.entry)
@@ -65,8 +65,8 @@ func (t *Transaction) StoreReply(recorder *node.Partition, id command.Session, r
 // safe up to position. After an error, Commit has called Rollback.
 func (t *Transaction) Commit() (position uint64, err error) {
 	parts := t.submitted[:0]
-	for i := range t.parts {
-		p := &t.parts[i]
+	for i := range t.locked {
+		p := &t.locked[i]
 		if t.writtenKeys > 0 { // the history must order the writes after what they have read
 			t.beginEntry(p)
 		}
@@ -102,8 +102,8 @@ func (t *Transaction) Rollback() {
 }
 
 func (t *Transaction) unlock() {
-	for i := range t.parts {
-		p := &t.parts[i]
+	for i := range t.locked {
+		p := &t.locked[i]
 		p.partition.Table.UnlockMask(p.stripes)
 		p.partition.UnlockSolo()
 		if cap(p.entry) > keepBytes {
@@ -114,16 +114,16 @@ func (t *Transaction) unlock() {
 	t.key = nil
 }
 
-// heldEvents keeps the changes of a transaction from the tables' observer. It implements
+// bufferedEvents keeps the changes of a transaction from the tables' observer. It implements
 // command.ChangeObserver.
-type heldEvents struct {
+type bufferedEvents struct {
 	transaction *Transaction
 	changes     []store.Change
 	keys        []byte
 }
 
 // KeyChanged keeps a change. Its version is that of the key's own partition.
-func (h *heldEvents) KeyChanged(c *store.Change) {
+func (h *bufferedEvents) KeyChanged(c *store.Change) {
 	held := *c
 	held.Version = h.transaction.VersionOf(c.Key)
 	start := len(h.keys)
@@ -136,12 +136,12 @@ func (h *heldEvents) KeyChanged(c *store.Change) {
 }
 
 // release passes the changes on. The stripes are still locked, as store.Observer requires.
-func (h *heldEvents) release() {
+func (h *bufferedEvents) release() {
 	if len(h.changes) == 0 {
 		return
 	}
 	// All tables of a node have the same observer.
-	if o := h.transaction.parts[0].partition.Table.Observer(); o != nil {
+	if o := h.transaction.locked[0].partition.Table.Observer(); o != nil {
 		for i := range h.changes {
 			o.KeyChanged(&h.changes[i])
 		}
@@ -149,7 +149,7 @@ func (h *heldEvents) release() {
 	h.reset()
 }
 
-func (h *heldEvents) reset() {
+func (h *bufferedEvents) reset() {
 	h.changes = h.changes[:0]
 	h.keys = h.keys[:0]
 	if cap(h.keys) > keepBytes {

@@ -33,24 +33,24 @@ type Transaction struct {
 	request *request.Request
 	slots   *ring.Table
 
-	parts []part // the locked partitions
+	locked []lockedPartition // the locked partitions
 	// key is the argument of the latest Use, at is its place, and in is its index in parts. Most commands
 	// use no other key.
 	key []byte
-	at  dataset.Place
+	at  dataset.KeyLocation
 	in  int
 
 	undo        store.Undo
 	writtenKeys int
-	events      heldEvents
+	events      bufferedEvents
 	effects     command.Effects // of the last Apply
 	position    uint64          // in the log, that the reads depend on
 
 	submitted []node.Part // buffer
 }
 
-// part is a locked partition.
-type part struct {
+// lockedPartition is a locked partition.
+type lockedPartition struct {
 	partition *node.Partition
 	index     uint64 // of its next entry, and so the version of the keys that are written
 	stripes   uint64 // that are locked, one bit for each
@@ -69,25 +69,25 @@ func New(data *dataset.Dataset) *Transaction {
 func (t *Transaction) Begin(r *request.Request) {
 	t.request = r
 	t.slots = t.data.Slots.Load()
-	t.parts = t.parts[:0]
+	t.locked = t.locked[:0]
 	t.position = 0
 	t.writtenKeys = 0
 }
 
 // HoldsLocks reports whether Use has been called.
-func (t *Transaction) HoldsLocks() bool { return len(t.parts) > 0 }
+func (t *Transaction) HoldsLocks() bool { return len(t.locked) > 0 }
 
 // Use must be called for each key of a command, before the command runs.
 func (t *Transaction) Use(key []byte, write bool) error {
-	at := t.data.PlaceIn(t.slots, key)
-	if len(t.parts) == 0 && !t.lockDeclared(key, at) {
+	at := t.data.Locate(t.slots, key)
+	if len(t.locked) == 0 && !t.lockDeclared(key, at) {
 		return ErrBusy
 	}
 	in, ok := t.tryPartition(at.Partition)
 	if !ok {
 		return ErrBusy
 	}
-	p, stripe := &t.parts[in], at.Stripe()
+	p, stripe := &t.locked[in], at.Stripe()
 	if bit := stripeBit(at); p.stripes&bit == 0 {
 		if !stripe.TryLock() {
 			return ErrBusy
@@ -113,70 +113,70 @@ func (t *Transaction) tryPartition(p *node.Partition) (in int, ok bool) {
 	if in := t.indexOf(p); in >= 0 {
 		return in, true
 	}
-	in = len(t.parts)
-	t.addPart(in, p)
+	in = len(t.locked)
+	t.insertPartition(in, p)
 	return in, t.lockPartition(in, false)
 }
 
-func stripeBit(at dataset.Place) uint64 { return 1 << at.Partition.Table.StripeIndex(at.Hash) }
+func stripeBit(at dataset.KeyLocation) uint64 { return 1 << at.Partition.Table.StripeIndex(at.Hash) }
 
 // lockDeclared waits for the partitions, and then for the stripes, of the first key that is used and of
 // all keys that the request declares.
-func (t *Transaction) lockDeclared(first []byte, at dataset.Place) bool {
+func (t *Transaction) lockDeclared(first []byte, at dataset.KeyLocation) bool {
 	t.want(at)
 	for key := range t.request.Keys() {
 		if !bytes.Equal(key, first) {
-			t.want(t.data.PlaceIn(t.slots, key))
+			t.want(t.data.Locate(t.slots, key))
 		}
 	}
-	for i := range t.parts {
+	for i := range t.locked {
 		if !t.lockPartition(i, true) {
-			for i := range t.parts {
-				t.parts[i].stripes = 0
+			for i := range t.locked {
+				t.locked[i].stripes = 0
 			}
 			return false
 		}
 	}
-	for i := range t.parts {
-		t.parts[i].partition.Table.LockMask(t.parts[i].stripes)
+	for i := range t.locked {
+		t.locked[i].partition.Table.LockMask(t.locked[i].stripes)
 	}
 	return true
 }
 
 // want adds the stripe of a key to parts, which it keeps in ascending order. It locks nothing.
-func (t *Transaction) want(at dataset.Place) {
+func (t *Transaction) want(at dataset.KeyLocation) {
 	i := 0
-	for i < len(t.parts) && t.parts[i].partition.Number < at.Partition.Number {
+	for i < len(t.locked) && t.locked[i].partition.Number < at.Partition.Number {
 		i++
 	}
-	if i == len(t.parts) || t.parts[i].partition != at.Partition {
-		t.addPart(i, at.Partition)
+	if i == len(t.locked) || t.locked[i].partition != at.Partition {
+		t.insertPartition(i, at.Partition)
 	}
-	t.parts[i].stripes |= stripeBit(at)
+	t.locked[i].stripes |= stripeBit(at)
 }
 
-// addPart inserts a part at an index. It reuses the buffer of an earlier request.
-func (t *Transaction) addPart(i int, p *node.Partition) {
-	last := len(t.parts)
-	t.parts = slices.Grow(t.parts, 1)[:last+1]
-	buffer := t.parts[last].entry
-	copy(t.parts[i+1:], t.parts[i:])
-	t.parts[i] = part{partition: p, entry: buffer}
+// insertPartition inserts a part at an index. It reuses the buffer of an earlier request.
+func (t *Transaction) insertPartition(i int, p *node.Partition) {
+	last := len(t.locked)
+	t.locked = slices.Grow(t.locked, 1)[:last+1]
+	buffer := t.locked[last].entry
+	copy(t.locked[i+1:], t.locked[i:])
+	t.locked[i] = lockedPartition{partition: p, entry: buffer}
 }
 
 // lockPartition locks the partition of a part. If that fails, it removes this part and those after it.
 func (t *Transaction) lockPartition(i int, wait bool) bool {
-	index, ok := t.data.Node.LockSolo(t.parts[i].partition, t.request.Now, wait)
-	t.parts[i].index = index
+	index, ok := t.data.Node.LockSolo(t.locked[i].partition, t.request.Now, wait)
+	t.locked[i].index = index
 	if !ok {
-		t.parts = t.parts[:i]
+		t.locked = t.locked[:i]
 	}
 	return ok
 }
 
 func (t *Transaction) indexOf(p *node.Partition) int {
-	for i := range t.parts {
-		if t.parts[i].partition == p {
+	for i := range t.locked {
+		if t.locked[i].partition == p {
 			return i
 		}
 	}
@@ -184,12 +184,12 @@ func (t *Transaction) indexOf(p *node.Partition) int {
 }
 
 // locate returns the place and the part of a key of the present command.
-func (t *Transaction) locate(key []byte) (dataset.Place, *part) {
+func (t *Transaction) locate(key []byte) (dataset.KeyLocation, *lockedPartition) {
 	if t.key != nil && bytes.Equal(key, t.key) {
-		return t.at, &t.parts[t.in]
+		return t.at, &t.locked[t.in]
 	}
-	at := t.data.PlaceIn(t.slots, key)
-	return at, &t.parts[t.indexOf(at.Partition)]
+	at := t.data.Locate(t.slots, key)
+	return at, &t.locked[t.indexOf(at.Partition)]
 }
 
 // Find implements command.Data for the keys of the present command.

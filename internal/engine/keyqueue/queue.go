@@ -35,34 +35,34 @@ type name struct {
 type queue struct {
 	name
 	all         *Queues
-	first, last *place
+	first, last *link
 	trying      int // tickets that were woken for this key, and those that are removing elements
 	// elements is the length of the key after its last change, as far as it is known.
 	elements int
 	// changes counts the changes of the key.
 	changes uint64
-	// turns has the woken tickets from the first with KeepsOrder on. Wake was called only for the first.
-	turns []*Ticket
+	// wakeOrder has the woken tickets from the first with KeepsOrder on. Wake was called only for the first.
+	wakeOrder []*Waiter
 }
 
-// place is the place of a ticket in a queue.
-type place struct {
-	ticket     *Ticket
+// link is the place of a ticket in a queue.
+type link struct {
+	waiter     *Waiter
 	queue      *queue
-	prev, next *place
+	prev, next *link
 }
 
-// Ticket is a request that may have to wait.
-type Ticket struct {
+// Waiter is a request that may have to wait.
+type Waiter struct {
 	// Wake is called once when the request should try again. It must not block, and must not use the Queues.
 	Wake func()
 	// KeepsOrder is set if later tickets are woken only when the request has its place in the log, because
-	// they could overtake it. See Arrived and EndTurn.
+	// they could overtake it. See Arrived and WakeNext.
 	KeepsOrder bool
 	// Target is the key to which the request moves its element, as BLMOVE does; nil: none.
 	Target []byte
 
-	places  []place
+	links   []link
 	waiting bool
 	trying  *queue // nil: none
 	// notBefore is the value of queue.changes from which on the ticket is woken: see Decline.
@@ -77,15 +77,15 @@ func (q *Queues) slot(key string) *atomic.Int32 {
 
 // Wait lets a ticket wait for any of its keys. If it already has its places, it keeps them. The
 // keys are locked, and have nothing for it.
-func (q *Queues) Wait(t *Ticket, kind uint8, keys [][]byte) {
+func (q *Queues) Wait(t *Waiter, kind uint8, keys [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	t.waiting = true
 	t.stopTrying()
-	if t.places != nil {
+	if t.links != nil {
 		return
 	}
-	t.places = make([]place, len(keys))
+	t.links = make([]link, len(keys))
 	for i, key := range keys {
 		n := name{kind, string(key)}
 		to := q.queues[n]
@@ -97,22 +97,22 @@ func (q *Queues) Wait(t *Ticket, kind uint8, keys [][]byte) {
 			q.queues[n] = to
 			q.slot(n.key).Add(1)
 		}
-		t.places[i] = place{ticket: t, queue: to, prev: to.last}
+		t.links[i] = link{waiter: t, queue: to, prev: to.last}
 		if to.last != nil {
-			to.last.next = &t.places[i]
+			to.last.next = &t.links[i]
 		} else {
-			to.first = &t.places[i]
+			to.first = &t.links[i]
 		}
-		to.last = &t.places[i]
+		to.last = &t.links[i]
 	}
 }
 
 // Decline follows Wait for a ticket with one key, whose n elements are too few for it. The next
 // tickets are woken for them. The ticket keeps its place, and is woken after the next change of the key.
-func (q *Queues) Decline(t *Ticket, n int) {
+func (q *Queues) Decline(t *Waiter, n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	of := t.places[0].queue
+	of := t.links[0].queue
 	t.notBefore = of.changes + 1
 	of.wake(n)
 }
@@ -137,12 +137,12 @@ func (q *Queues) Keys(kind uint8) (all, ofKind int) {
 // Take must be called before a ticket's request removes an element of a key, which is locked and
 // has n of them. It wakes others for the rest. It returns false if the ticket is new, and earlier
 // ones need all n: then call Wait.
-func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {
+func (q *Queues) Take(t *Waiter, kind uint8, key []byte, n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	of := q.queues[name{kind, string(key)}]
 	if of != t.trying {
-		if of != nil && t.places == nil && of.trying >= n {
+		if of != nil && t.links == nil && of.trying >= n {
 			return false
 		}
 		if was := t.trying; was != nil { // it was woken for another key, which may have something for the next one
@@ -162,16 +162,16 @@ func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {
 
 // Leave ends a ticket. If left is set, the key may still have the element for which the ticket was
 // woken, and the next one is woken.
-func (q *Queues) Leave(t *Ticket, left bool) {
+func (q *Queues) Leave(t *Waiter, left bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	was := t.trying
 	t.waiting = false
 	t.stopTrying()
-	for i := range t.places {
-		q.remove(&t.places[i])
+	for i := range t.links {
+		q.remove(&t.links[i])
 	}
-	t.places = nil
+	t.links = nil
 	if was == nil {
 		return
 	}
@@ -186,17 +186,17 @@ func (q *Queues) Leave(t *Ticket, left bool) {
 // Keep takes a ticket out of the queues, but keeps its element from other tickets until Leave is
 // called. It is for a client that must come back to fetch the element. It returns false if there
 // are no others.
-func (q *Queues) Keep(t *Ticket) bool {
+func (q *Queues) Keep(t *Waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for i := range t.places {
-		q.remove(&t.places[i])
+	for i := range t.links {
+		q.remove(&t.links[i])
 	}
-	t.places, t.waiting = nil, false
+	t.links, t.waiting = nil, false
 	return t.trying != nil
 }
 
-func (q *Queues) remove(p *place) {
+func (q *Queues) remove(p *link) {
 	from := p.queue
 	if p.prev != nil {
 		p.prev.next = p.next
@@ -282,26 +282,26 @@ func (q *Queues) WakeIf(f func(key string) bool) {
 // wake wakes the first waiting tickets until most of them try. The Queues are locked.
 func (of *queue) wake(most int) {
 	for p := of.first; p != nil && of.trying < most; p = p.next {
-		if t := p.ticket; t.waiting && t.notBefore <= of.changes {
+		if t := p.waiter; t.waiting && t.notBefore <= of.changes {
 			t.waiting = false
 			t.startTrying(of)
-			if t.KeepsOrder || len(of.turns) > 0 {
-				of.turns = append(of.turns, t)
+			if t.KeepsOrder || len(of.wakeOrder) > 0 {
+				of.wakeOrder = append(of.wakeOrder, t)
 			}
-			if len(of.turns) <= 1 {
+			if len(of.wakeOrder) <= 1 {
 				t.Wake()
 			}
 		}
 	}
 }
 
-func (t *Ticket) startTrying(of *queue) {
+func (t *Waiter) startTrying(of *queue) {
 	t.trying = of
 	of.trying++
 	of.all.countTarget(t.Target, 1)
 }
 
-func (t *Ticket) stopTrying() {
+func (t *Waiter) stopTrying() {
 	of := t.trying
 	if of == nil {
 		return
@@ -309,50 +309,50 @@ func (t *Ticket) stopTrying() {
 	t.trying = nil
 	of.trying--
 	of.all.countTarget(t.Target, -1)
-	of.endTurn(t)
+	of.wakeNext(t)
 	of.dropIfUnused()
 }
 
-// endTurn removes a ticket from the turns. If it was the first, the next ones are woken.
-func (of *queue) endTurn(t *Ticket) {
-	i := slices.Index(of.turns, t)
+// wakeNext removes a ticket from the turns. If it was the first, the next ones are woken.
+func (of *queue) wakeNext(t *Waiter) {
+	i := slices.Index(of.wakeOrder, t)
 	if i != 0 {
 		if i > 0 {
-			of.turns = slices.Delete(of.turns, i, i+1)
+			of.wakeOrder = slices.Delete(of.wakeOrder, i, i+1)
 		}
 		return
 	}
-	of.turns = of.turns[1:]
-	for len(of.turns) > 0 {
-		next := of.turns[0]
+	of.wakeOrder = of.wakeOrder[1:]
+	for len(of.wakeOrder) > 0 {
+		next := of.wakeOrder[0]
 		next.Wake()
 		if next.KeepsOrder {
 			return
 		}
-		of.turns = of.turns[1:]
+		of.wakeOrder = of.wakeOrder[1:]
 	}
 }
 
-// EndTurn says that the request of a ticket has its place in the log. The next ticket is woken.
-func (q *Queues) EndTurn(t *Ticket) {
+// WakeNext says that the request of a ticket has its place in the log. The next ticket is woken.
+func (q *Queues) WakeNext(t *Waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if t.trying != nil {
-		t.trying.endTurn(t)
+		t.trying.wakeNext(t)
 	}
 }
 
 // Arrived says that a remote request for a key has its place in the log. The next ticket is woken.
 // Arrived returns the ticket that has kept an element for the request, or nil. Call Leave for it after
 // the request has been executed.
-func (q *Queues) Arrived(kind uint8, key []byte) *Ticket {
+func (q *Queues) Arrived(kind uint8, key []byte) *Waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	of := q.queues[name{kind, string(key)}]
-	if of == nil || len(of.turns) == 0 || of.turns[0].places != nil {
+	if of == nil || len(of.wakeOrder) == 0 || of.wakeOrder[0].links != nil {
 		return nil // no ticket has been answered yet: see Keep
 	}
-	t := of.turns[0]
-	of.endTurn(t)
+	t := of.wakeOrder[0]
+	of.wakeNext(t)
 	return t
 }

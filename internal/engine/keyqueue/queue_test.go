@@ -21,7 +21,7 @@ type world struct {
 }
 
 type request struct {
-	Ticket
+	Waiter
 	keys []string
 }
 
@@ -35,7 +35,7 @@ func (w *world) request(keys []string) {
 // look does what a session does with a new or woken request.
 func (w *world) look(r *request) {
 	for _, key := range r.keys {
-		if n := w.lists[key]; n > 0 && w.q.Take(&r.Ticket, store.KindList, []byte(key), n) {
+		if n := w.lists[key]; n > 0 && w.q.Take(&r.Waiter, store.KindList, []byte(key), n) {
 			w.add(key, -1)
 			w.leave(r, false)
 			return
@@ -45,11 +45,11 @@ func (w *world) look(r *request) {
 	for _, key := range r.keys {
 		keys = append(keys, []byte(key))
 	}
-	w.q.Wait(&r.Ticket, store.KindList, keys)
+	w.q.Wait(&r.Waiter, store.KindList, keys)
 }
 
 func (w *world) leave(r *request, left bool) {
-	w.q.Leave(&r.Ticket, left)
+	w.q.Leave(&r.Waiter, left)
 	w.waiting = slices.DeleteFunc(w.waiting, func(o *request) bool { return o == r })
 	w.woken = slices.DeleteFunc(w.woken, func(o *request) bool { return o == r })
 }
@@ -73,7 +73,7 @@ func (w *world) handle(i int) {
 func TestTarget_CountsFromTheWakeUpUntilTheTicketLeaves(t *testing.T) {
 	var q Queues
 	source, target := []byte("source"), []byte("target")
-	ticket := &Ticket{Wake: func() {}, KeepsOrder: true, Target: target}
+	ticket := &Waiter{Wake: func() {}, KeepsOrder: true, Target: target}
 	expect := func(when string, want bool) {
 		t.Helper()
 		if q.IsTarget(target) != want || q.IsTarget(source) {
@@ -198,7 +198,7 @@ func TestLeave_WakesForAnElementThatCameAfterThePop(t *testing.T) {
 	var q Queues
 	key := []byte("jobs")
 	woken := 0
-	first, second := &Ticket{Wake: func() {}}, &Ticket{Wake: func() { woken++ }}
+	first, second := &Waiter{Wake: func() {}}, &Waiter{Wake: func() { woken++ }}
 	q.Wait(first, store.KindList, [][]byte{key})
 	q.Wait(second, store.KindList, [][]byte{key})
 	q.Changed(store.KindList, key, 1, false)
@@ -215,9 +215,9 @@ func TestEndTurn_WakesTheNextTicketOnlyThen(t *testing.T) {
 	var q Queues
 	var woken []int
 	key := []byte("jobs")
-	tickets := make([]Ticket, 3)
+	tickets := make([]Waiter, 3)
 	for i := range tickets {
-		tickets[i] = Ticket{Wake: func() { woken = append(woken, i) }, KeepsOrder: true}
+		tickets[i] = Waiter{Wake: func() { woken = append(woken, i) }, KeepsOrder: true}
 		q.Wait(&tickets[i], store.KindList, [][]byte{key})
 	}
 	q.Changed(store.KindList, key, len(tickets), false)
@@ -226,6 +226,6 @@ func TestEndTurn_WakesTheNextTicketOnlyThen(t *testing.T) {
 			t.Fatalf("in the turn of ticket %d, these were woken: %v", i, woken)
 		}
 		q.Take(&tickets[i], store.KindList, key, len(tickets))
-		q.EndTurn(&tickets[i])
+		q.WakeNext(&tickets[i])
 	}
 }

@@ -42,24 +42,24 @@ const (
 	maxTimeouts = 10
 	// reserveTime is how long all batches reserve their keys after a conflict.
 	reserveTime = time.Second
-	// A job whose keys are reserved by others tries again after retryPause. After maxRefusals it counts
+	// A job whose keys are reserved by others tries again after retryDelay. After maxRefusals it counts
 	// as slow, and waits for its turn.
-	retryPause  = 10 * time.Millisecond
+	retryDelay  = 10 * time.Millisecond
 	maxRefusals = 3
 	// maxReadAttempts is the number of attempts of a TwoStep job. Then the coordinator reserves its keys.
 	maxReadAttempts = 2
 )
 
-// acrossState is the state of a job whose scope is not OnePartition.
-type acrossState struct {
+// crossPartitionState is the state of a job whose scope is not OnePartition.
+type crossPartitionState struct {
 	scope Scope
 	used  []string // the keys of its last attempt
 	// listsKeys is set if it needs all partitions, whole.
-	listsKeys bool
-	pause     *remote.Pause // nil: none
-	timeouts  int
-	refusals  int
-	impatient bool // see pauses
+	listsKeys      bool
+	delay          *remote.Delay // nil: none
+	timeouts       int
+	refusals       int
+	deadlineIsNear bool // see pauses
 }
 
 // commitAcross is commitHere for jobs across partitions. For TwoStep jobs, confirmEach must follow.
@@ -67,7 +67,7 @@ func (b *batch) commitAcross(again bool) error {
 	ws, n := b.ws, len(b.jobs)
 	ws.position = 0       // the leaders confirm what the replies depend on
 	if n < len(b.taken) { // that job may have met a partition that does not answer
-		b.taken[n].pauseFor(ws.view)
+		b.taken[n].delayIfStalled(ws.view)
 	}
 	switch {
 	case again, !ws.view.Intact():
@@ -75,7 +75,7 @@ func (b *batch) commitAcross(again bool) error {
 	case b.jobs[0].scope == TwoStep:
 		return nil
 	case n == 1 && ws.memory.bytes > 4*batchBytes: // its commit delays only the jobs of its partitions
-		b.stepAside()
+		b.leaveLane()
 	}
 	err := b.lookUpSessions()
 	if err == nil {
@@ -86,19 +86,19 @@ func (b *batch) commitAcross(again bool) error {
 		ws.runner.noteConflict() // a reservation finds all silent partitions at once
 		return errRunAgain
 	case errors.Is(err, coordinator.ErrMoved): // this node learns of the split in a moment
-		return b.pauseAll()
+		return b.delayAll()
 	}
 	return err
 }
 
 func (e *Runner) noteConflict() { e.reserveUntil.Store(time.Now().Add(reserveTime).UnixNano()) }
 
-// pauseAll lets the jobs of the attempt run again in a moment.
-func (b *batch) pauseAll() error {
-	pause := b.ws.runner.remote.PauseFor(retryPause)
+// delayAll lets the jobs of the attempt run again in a moment.
+func (b *batch) delayAll() error {
+	delay := b.ws.runner.remote.NewDelay(retryDelay)
 	for _, j := range b.jobs {
 		j.refusals++
-		j.pause = pause
+		j.delay = delay
 		if j.refusals > maxConflicts {
 			return errSplitMeanwhile
 		}
@@ -125,12 +125,12 @@ func (b *batch) moveToFront(n int, chosen func(*job) bool) (count int) {
 // failUnreachable lets the jobs fail whose partition has not answered during their pause.
 func (b *batch) failUnreachable() (ended int) {
 	return b.moveToFront(len(b.taken), func(j *job) bool {
-		pause := j.pause
-		j.pause = nil
-		if pause == nil || pause.Failure() == nil || pause.Ended() && !pause.Failed() && j.timeouts <= maxTimeouts {
+		delay := j.delay
+		j.delay = nil
+		if delay == nil || delay.Failure() == nil || delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts {
 			return false
 		}
-		b.ws.runner.endJobs([]*job{j}, nil, 0, pause.Failure())
+		b.ws.runner.endJobs([]*job{j}, nil, 0, delay.Failure())
 		if k := j.takeReservation(); k != nil {
 			k.Release()
 		}
@@ -138,19 +138,19 @@ func (b *batch) failUnreachable() (ended int) {
 	})
 }
 
-// pauses reports whether a job waits for the end of a pause. A job whose client would give up meanwhile
+// isDelayed reports whether a job waits for the end of a pause. A job whose client would give up meanwhile
 // does not: it fails at once, so that the client knows that nothing was written.
-func (j *job) pauses() bool {
-	if j.pause == nil || j.pause.Ended() {
+func (j *job) isDelayed() bool {
+	if j.delay == nil || j.delay.Ended() {
 		return false
 	}
-	return j.pause.Failure() == nil || !j.impatient
+	return j.delay.Failure() == nil || !j.deadlineIsNear
 }
 
 // prepareAttempt begins an attempt of the first jobs, and returns how many of them can run.
 func (b *batch) prepareAttempt(most int) (runnable int) {
 	ws, first := b.ws, b.taken[0]
-	if most == 0 || first.slow && !b.goOnSlowly() {
+	if most == 0 || first.slow && !b.continueAsSlow() {
 		return 0
 	}
 	most = min(most, len(b.taken))
@@ -160,7 +160,7 @@ func (b *batch) prepareAttempt(most int) (runnable int) {
 	if alone := slices.IndexFunc(b.taken[:most], (*job).runsAlone); alone >= 0 {
 		most = max(alone, 1)
 	}
-	most = b.setAside(most, nil) // by what the last attempt has found out
+	most = b.deferBlockedJobs(most, nil) // by what the last attempt has found out
 
 	conflicts := 0
 	for _, j := range b.taken[:most] {
@@ -171,11 +171,11 @@ func (b *batch) prepareAttempt(most int) (runnable int) {
 	var refused remote.Refusal
 	recentConflict := time.Now().UnixNano() < ws.runner.reserveUntil.Load()
 	if most > 0 && first.scope == Coordinated && (conflicts > 0 || first.slow || recentConflict) {
-		refused = ws.view.Reserve(b.wish(most, keys, conflicts))
+		refused = ws.view.Reserve(b.lockRequest(most, keys, conflicts))
 	}
 	ws.view.Prefetch(keys)
-	b.redeemTickets(most)
-	return b.setAside(most, &refused)
+	b.resolveAbsenceTokens(most)
+	return b.deferBlockedJobs(most, &refused)
 }
 
 func (j *job) runsAlone() bool { return j.slow || j.reservation != nil }
@@ -206,10 +206,10 @@ func (j *job) expectedKeys(yield func(key []byte) bool) {
 	}
 }
 
-// wish returns what the first n jobs reserve.
-func (b *batch) wish(n int, keys map[int][]string, conflicts int) *remote.Wish {
+// lockRequest returns what the first n jobs reserve.
+func (b *batch) lockRequest(n int, keys map[int][]string, conflicts int) *remote.LockRequest {
 	first := b.taken[0]
-	w := &remote.Wish{Keys: keys, Whole: first.listsKeys || conflicts >= reservePartitionsAfter}
+	w := &remote.LockRequest{Keys: keys, Whole: first.listsKeys || conflicts >= reservePartitionsAfter}
 	w.Slow = first.slow && (conflicts > 0 || first.listsKeys || first.refusals >= maxRefusals)
 	w.MayWrite = slices.ContainsFunc(b.taken[:n], func(j *job) bool { return j.request.Rights().MayWrite() })
 	if first.listsKeys {
@@ -221,38 +221,38 @@ func (b *batch) wish(n int, keys map[int][]string, conflicts int) *remote.Wish {
 	return w
 }
 
-// redeemTickets asks the leaders about the absent keys that the first n jobs have watched.
-func (b *batch) redeemTickets(n int) {
-	var tickets []*request.Check
+// resolveAbsenceTokens asks the leaders about the absent keys that the first n jobs have watched.
+func (b *batch) resolveAbsenceTokens(n int) {
+	var tokens []*request.Check
 	for _, j := range b.taken[:n] {
 		for i := range j.request.Checks {
-			if check := &j.request.Checks[i]; check.Version >= request.FirstTicket {
-				tickets = append(tickets, check)
+			if check := &j.request.Checks[i]; check.Version >= request.FirstAbsenceToken {
+				tokens = append(tokens, check)
 			}
 		}
 	}
-	_ = b.ws.view.Redeem(tickets) // a ticket that remains matches no version, so its EXEC does nothing
+	_ = b.ws.view.ResolveAbsenceTokens(tokens) // a ticket that remains matches no version, so its EXEC does nothing
 }
 
-// setAside gives a pause to those of the first n jobs that cannot run now. It moves the others to the front,
+// deferBlockedJobs gives a pause to those of the first n jobs that cannot run now. It moves the others to the front,
 // and returns their number. refused may be nil.
-func (b *batch) setAside(n int, refused *remote.Refusal) (runnable int) {
+func (b *batch) deferBlockedJobs(n int, refused *remote.Refusal) (runnable int) {
 	view := b.ws.view
-	if view.Slots == nil || !view.HasPauses() && (refused == nil || refused.Empty()) {
+	if view.Slots == nil || !view.HasStalls() && (refused == nil || refused.Empty()) {
 		return n
 	}
 	var aside jobSet
-	var retry *remote.Pause
+	var retry *remote.Delay
 	return b.moveToFront(n, func(j *job) bool {
 		switch {
 		case j.failed && !j.storesError:
 			return true
-		case j.pauseFor(view):
+		case j.delayIfStalled(view):
 		case refused != nil && j.isRefused(view, refused):
 			if retry == nil {
-				retry = b.ws.runner.remote.PauseFor(retryPause)
+				retry = b.ws.runner.remote.NewDelay(retryDelay)
 			}
-			j.pause = retry
+			j.delay = retry
 			j.refusals++
 			j.slow = j.slow || j.refusals >= maxRefusals
 		case !aside.precedes(j):
@@ -285,16 +285,16 @@ func (j *job) partitions(slots *ring.Table) iter.Seq[int] {
 	}
 }
 
-// pauseFor reports whether a job needs a partition that does not answer, and gives it the pause of that.
-func (j *job) pauseFor(view *clusterView) bool {
-	if !view.HasPauses() {
+// delayIfStalled reports whether a job needs a partition that does not answer, and gives it the pause of that.
+func (j *job) delayIfStalled(view *clusterView) bool {
+	if !view.HasStalls() {
 		return false
 	}
 	for partition := range j.partitions(view.Slots) {
-		if pause := view.PauseOf(partition); pause != nil {
+		if delay := view.DelayOf(partition); delay != nil {
 			j.timeouts++
-			j.pause = pause
-			j.impatient = !j.deadline.IsZero() && time.Until(j.deadline) < 2*remote.LongestPause
+			j.delay = delay
+			j.deadlineIsNear = !j.deadline.IsZero() && time.Until(j.deadline) < 2*remote.MaxDelay
 			return true
 		}
 	}

@@ -26,7 +26,7 @@ func (b *batch) lookUpSessions() (err error) {
 		if !j.storesReply() || j.readOnly && j.conflicts == 0 {
 			continue
 		}
-		own := remote.Lookup{Partition: j.recorder, Session: j.key, ReplyBytes: len(j.replyToStore())}
+		own := remote.Lookup{Partition: j.sessionPartition, Session: j.key, ReplyBytes: len(j.replyToStore())}
 		own.Session.After = 0
 		lookups, asking = append(lookups, own), append(asking, i)
 		if j.key.After != 0 && !mutant.On(mutant.OrphanAcross) {
@@ -44,7 +44,7 @@ func (b *batch) lookUpSessions() (err error) {
 		case !l.New:
 			j.answerWith(&l.Result)
 			err = errRunAgain
-		case !l.HasRoom && j.lacksRoom():
+		case !l.ReplyFits && j.exceedReplyBudget():
 			err = errRunAgain
 		}
 	}
@@ -59,7 +59,7 @@ func (b *batch) prepareEntries() error {
 		indexes = make([]uint64, len(parts))
 	}
 	err := b.ws.view.Commit(parts, b.ws.listed, indexes)
-	b.countAcross(err)
+	b.countCommit(err)
 	b.outcomes = make([]commitOutcome, len(indexes))
 	for i, index := range indexes {
 		b.outcomes[i].partition, b.outcomes[i].index = parts[i].Partition, index
@@ -105,7 +105,7 @@ func (b *batch) confirmAll() error {
 	switch {
 	case err != nil, current:
 		return err
-	case ws.view.HasPauses() && slices.ContainsFunc(b.jobs, ws.view.needsStalled):
+	case ws.view.HasStalls() && slices.ContainsFunc(b.jobs, ws.view.needsStalled):
 		return remote.ErrStalled
 	}
 	return errConflict
@@ -113,7 +113,7 @@ func (b *batch) confirmAll() error {
 
 func (v *clusterView) needsStalled(j *job) bool {
 	for partition := range j.partitions(v.Slots) {
-		if v.PauseOf(partition) != nil {
+		if v.DelayOf(partition) != nil {
 			return true
 		}
 	}
@@ -134,7 +134,7 @@ func (b *batch) confirmEach() (ended int) {
 		failure := err
 		changed := len(stale) > 0 && slices.ContainsFunc(j.used, func(key string) bool { return stale[key] })
 		if failure == nil && changed && !j.failed {
-			if j.pauseFor(ws.view) {
+			if j.delayIfStalled(ws.view) {
 				return false
 			}
 			j.conflicts++

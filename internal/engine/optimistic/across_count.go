@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// countAcross adds a two-phase commit of the jobs, which has returned err, to the node's statistics.
-func (b *batch) countAcross(err error) {
+// countCommit adds a two-phase commit of the jobs, which has returned err, to the node's statistics.
+func (b *batch) countCommit(err error) {
 	counters := &b.ws.runner.Node.Transactions().Crossings
 	counters.CountAttempt(len(b.jobs))
 	if err == nil && len(b.jobs) > 0 {

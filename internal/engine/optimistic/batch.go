@@ -63,8 +63,8 @@ type batch struct {
 	taken []*job
 	// running is the index of the present job in taken.
 	running int
-	// besideLane is set if the first job is slow, and another goroutine serves the lane.
-	besideLane bool
+	// leftLane is set if the first job is slow, and another goroutine serves the lane.
+	leftLane bool
 
 	jobs     []*job          // of the present attempt, which share its commit
 	outcomes []commitOutcome // of that commit
@@ -79,7 +79,7 @@ type batch struct {
 // taken. Batches remain in flight only then, or if there is no job.
 func (b *batch) execute() (ended int) {
 	ws := b.ws
-	if len(b.taken) == 0 || !b.mayFollowFlights() && !ws.pipeline.drain() {
+	if len(b.taken) == 0 || !b.mayFollowInFlight() && !ws.pipeline.drain() {
 		return 0
 	}
 	b.adoptReservation(b.taken[0])
@@ -126,7 +126,7 @@ func (b *batch) execute() (ended int) {
 // error is errPostponed also if the pipeline has taken the jobs.
 func (b *batch) commitHere(again bool) error {
 	ws, n := b.ws, len(b.jobs)
-	again = again || b.refuseWithoutRoom()
+	again = again || b.refuseOverReplyBudget()
 	if !again && b.mayBeInFlight() && ws.pipeline.propose(b) {
 		b.taken = b.taken[n:]
 		return errPostponed
@@ -143,8 +143,8 @@ func (b *batch) commitHere(again bool) error {
 		return errRunAgain
 	}
 	err := b.commit()
-	if errors.Is(err, wal.ErrTooLarge) && n == 1 && b.jobs[0].needsReply && !ws.runner.Node.Clustered() {
-		b.jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
+	if errors.Is(err, wal.ErrTooLarge) && n == 1 && b.jobs[0].hasEffects && !ws.runner.Node.Clustered() {
+		b.jobs[0].hasEffects = false // the log of a single node takes no larger record for a reply
 		return b.commit()
 	}
 	return err
@@ -158,21 +158,21 @@ func (b *batch) isRefusal(err error) bool {
 		errors.Is(err, node.ErrMemoryLimit) || errors.Is(err, remote.ErrValueTooLarge)
 }
 
-// mayFollowFlights reports whether the first job can run while earlier batches are in flight.
-func (b *batch) mayFollowFlights() bool {
+// mayFollowInFlight reports whether the first job can run while earlier batches are in flight.
+func (b *batch) mayFollowInFlight() bool {
 	j := b.taken[0]
-	return j.home == b.ws.pipeline.home && !j.slow && j.reservation == nil
+	return j.partition == b.ws.pipeline.partition && !j.slow && j.reservation == nil
 }
 
 // mayBeInFlight reports whether the lane can go on without the outcome of the present attempt.
 func (b *batch) mayBeInFlight() bool {
 	ws := b.ws
 	switch {
-	case ws.home == nil, ws.pipeline.failed, !b.needsEntry():
+	case ws.partition == nil, ws.pipeline.failed, !b.needsEntry():
 		return false
-	case b.besideLane, b.keys != nil, b.partitions != nil, b.writesReservedKey():
+	case b.leftLane, b.keys != nil, b.partitions != nil, b.writesReservedKey():
 		return false
-	case ws.claim != node.MemoryClaim{}, len(ws.sideloads) > 0, ws.memory.bytes > maxFlightBytes:
+	case ws.claim != node.MemoryClaim{}, len(ws.sideloads) > 0, ws.memory.bytes > maxInFlightBytes:
 		return false
 	}
 	return !slices.ContainsFunc(b.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
@@ -205,7 +205,7 @@ func (b *batch) prepareRetry(conflict error, tookLong bool) (err error) {
 	ws, first := b.ws, b.jobs[0]
 	across := ws.view != nil
 	if len(b.jobs) == 1 && tookLong {
-		b.stepAside()
+		b.leaveLane()
 	}
 	switch {
 	case across:
@@ -243,7 +243,7 @@ func (b *batch) prepareRetry(conflict error, tookLong bool) (err error) {
 // answerRepeated answers the jobs that were executed before, and reports whether there are any.
 func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 	for i, j := range jobs {
-		if j.storesReply() && e.answerFrom(j.recorder, j, jobs[:i]) {
+		if j.storesReply() && e.answerFrom(j.sessionPartition, j, jobs[:i]) {
 			found = true
 		}
 	}
@@ -266,8 +266,8 @@ func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bo
 // copies are of no use: then n jobs must run again.
 func (b *batch) attempt(most int) (n int, again bool) {
 	ws := b.ws
-	ws.begin(b.taken[0].home)
-	if b.taken[0].slow && !b.goOnSlowly() {
+	ws.begin(b.taken[0].partition)
+	if b.taken[0].slow && !b.continueAsSlow() {
 		return 0, true
 	}
 	began, limit := time.Now(), batchTime
@@ -299,7 +299,7 @@ func (b *batch) attempt(most int) (n int, again bool) {
 		default:
 			j.fail(err)
 			// In a cluster, any partition could execute a late attempt of a job without keys.
-			known := j.home != nil || !ws.runner.Node.Clustered() || j.slot != request.NoSlot && ws.view != nil
+			known := j.partition != nil || !ws.runner.Node.Clustered() || j.slot != request.NoSlot && ws.view != nil
 			j.storesError = j.session != nil && j.err == nil && !j.readOnly && known
 			ws.messages = ws.messages[:messages]
 			if ws.writes != writes {
@@ -316,7 +316,7 @@ func (b *batch) mayJoin(n int) bool {
 	switch {
 	case j.slow, j.reservation != nil, j.request.IsReplay(), b.taken[0].request.IsReplay():
 		return false
-	case j.home != ws.home: // without declared keys, ws.home is known after the first job
+	case j.partition != ws.partition: // without declared keys, ws.home is known after the first job
 		return false
 	case ws.memory.bytes > batchBytes:
 		return false
@@ -326,14 +326,14 @@ func (b *batch) mayJoin(n int) bool {
 	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
 }
 
-// stepAside lets the other jobs of the lane go on while the first one runs.
-func (b *batch) stepAside() {
-	if b.besideLane {
+// leaveLane lets the other jobs of the lane go on while the first one runs.
+func (b *batch) leaveLane() {
+	if b.leftLane {
 		return
 	}
-	b.besideLane = true
+	b.leftLane = true
 	b.taken[0].slow = true
-	b.ws.runner.lanes.stepAside(b.lane, b.taken)
+	b.ws.runner.lanes.handOver(b.lane, b.taken)
 	b.taken = b.taken[:1:1]
 }
 
@@ -363,21 +363,21 @@ func (b *batch) noteSlow() error {
 		b.taken[b.running].slow = true
 		return errPostponed
 	}
-	if !b.ws.pipeline.drain() || !b.goOnSlowly() {
+	if !b.ws.pipeline.drain() || !b.continueAsSlow() {
 		return errPostponed
 	}
 	return nil
 }
 
-// goOnSlowly is stepAside, unless the first job must wait for its turn. A job with a reservation does
+// continueAsSlow is leaveLane, unless the first job must wait for its turn. A job with a reservation does
 // not, because other writes wait for it.
-func (b *batch) goOnSlowly() bool {
+func (b *batch) continueAsSlow() bool {
 	ws, j := b.ws, b.taken[0]
 	j.slow = true
-	if !b.besideLane && b.keys == nil && b.partitions == nil && !ws.runner.lanes.turnsOf(j).take(j) {
+	if !b.leftLane && b.keys == nil && b.partitions == nil && !ws.runner.lanes.semaphoreOf(j).tryAcquire(j) {
 		return false
 	}
-	b.stepAside()
+	b.leaveLane()
 	return true
 }
 
@@ -406,22 +406,22 @@ func (b *batch) runJob(j *job) error {
 	ws.sample.Begin(j.request.Clustered && ws.view == nil)
 	err := j.run(ws, j)
 	ws.sample.End(ws.runner.Dataset, &j.request.Request)
-	if ws.broken == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
+	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
 		return cmp.Or(ws.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // without its writes
 	}
 	if err == nil {
 		err = ws.chargeReply(j)
 	}
-	if err == nil && ws.view == nil && ws.home == nil && j.session != nil && len(ws.messages) != messages {
+	if err == nil && ws.view == nil && ws.partition == nil && j.session != nil && len(ws.messages) != messages {
 		// A partition must remember the job, or a retry would publish again.
 		err = ws.pinPartition(ws.runner.Partitions[0], 0)
 	}
-	j.needsReply = err == nil && (ws.writes != writes || len(ws.messages) != messages)
+	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
 	if ws.listed && b.listingExpired() {
-		ws.broken = reserve.ErrTooLong
+		ws.abortErr = reserve.ErrTooLong
 	}
-	if ws.broken != nil && (err == nil || errors.Is(err, errRolledBack) || endsAttempt(ws.broken)) {
-		err = ws.broken
+	if ws.abortErr != nil && (err == nil || errors.Is(err, errRolledBack) || endsAttempt(ws.abortErr)) {
+		err = ws.abortErr
 	}
 	if err == nil && ws.writes != writes {
 		err = ws.claimMemory()

@@ -13,7 +13,7 @@ import (
 // reservations returns the table in which the jobs of a batch reserve keys.
 func (b *batch) reservations() *reserve.Table {
 	if b.ws.view != nil {
-		return b.ws.runner.acrossKeys
+		return b.ws.runner.coordinatorKeys
 	}
 	return b.ws.runner.reservations
 }
@@ -23,7 +23,7 @@ func (b *batch) reservations() *reserve.Table {
 func (b *batch) reserveUsedKeys(first *job) error {
 	ws := b.ws
 	b.releaseKeys()
-	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(ws.used)), Home: ws.home}
+	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(ws.used)), Partition: ws.partition}
 	bytes := 0
 	for i := range ws.used {
 		b.keys.Names[ws.used[i].key] = struct{}{}
@@ -66,10 +66,10 @@ func (b *batch) adoptReservation(first *job) {
 
 // awaitEarlierWrites waits for the writes that were on their way when the keys were reserved.
 func (b *batch) awaitEarlierWrites() error {
-	if b.keys.Home == nil {
+	if b.keys.Partition == nil {
 		return nil
 	}
-	return b.ws.runner.Node.AwaitProposed(b.ws.runner.Ctx, b.keys.Home)
+	return b.ws.runner.Node.AwaitProposed(b.ws.runner.Ctx, b.keys.Partition)
 }
 
 func (b *batch) releaseKeys() {
@@ -82,22 +82,22 @@ func (b *batch) releaseKeys() {
 // reservePartitions makes all other writes wait, in a cluster those to the job's partition.
 func (b *batch) reservePartitions() (err error) {
 	ws := b.ws
-	if p := b.partitions; p != nil && p.Home == ws.home && p.Valid() {
+	if p := b.partitions; p != nil && p.Partition == ws.partition && p.Valid() {
 		return nil
 	}
 	b.releasePartitions()
 	ctx, table := ws.runner.Ctx, ws.runner.reservations
 	soon, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
-	b.partitions, err = table.AddPartitions(ctx, soon.Done(), ws.home)
-	if !errors.Is(err, reserve.ErrNoTurn) {
+	b.partitions, err = table.AddPartitions(ctx, soon.Done(), ws.partition)
+	if !errors.Is(err, reserve.ErrReserved) {
 		return err
 	}
 	if err := b.noteSlow(); err != nil { // the lane must not wait, too
 		return err
 	}
-	b.partitions, err = table.AddPartitions(ctx, ctx.Done(), ws.home)
-	if errors.Is(err, reserve.ErrNoTurn) {
+	b.partitions, err = table.AddPartitions(ctx, ctx.Done(), ws.partition)
+	if errors.Is(err, reserve.ErrReserved) {
 		return request.ErrShutdown
 	}
 	return err
@@ -124,13 +124,13 @@ func (b *batch) listingExpired() bool {
 	return b.partitions.Expired()
 }
 
-// hold returns the node.Hold with which the commit passes the reservation of its partitions; nil: none.
-func (b *batch) hold() *node.Hold {
+// writeLock returns the node.Hold with which the commit passes the reservation of its partitions; nil: none.
+func (b *batch) writeLock() *node.Hold {
 	p := b.partitions
 	switch {
 	case p == nil:
 		return nil
-	case !b.ws.listed && (p.Home != b.ws.home || !p.Valid()):
+	case !b.ws.listed && (p.Partition != b.ws.partition || !p.Valid()):
 		b.releasePartitions() // the checks are enough
 		return nil
 	}

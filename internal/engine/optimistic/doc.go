@@ -4,7 +4,7 @@
 //
 //	job.go         a request, from its start to its reply
 //	lane.go        which jobs run together, and which wait
-//	slow_turns.go  the limit on slow scripts
+//	slow_semaphore.go  the limit on slow scripts
 //	batch.go       the loop: attempt, commit, and what follows a conflict
 //	batch_*.go     its log entry, and its reservations
 //	pipeline.go    in a cluster, batches that run while earlier ones are being committed
@@ -12,7 +12,7 @@
 //	across*.go     in a cluster, the reservations and the commit for jobs with keys of several partitions
 //	script*.go     Lua, and ending a script
 //	replay.go      on a standby, the job that applies the writes of its source
-//	direct.go      on a single node, the attempt on the tables themselves that comes before a job
+//	in_place.go      on a single node, the attempt on the tables themselves that comes before a job
 //
 // # Invariants
 //

@@ -40,9 +40,9 @@ func (k *keylessState) seed(j *job) int32 {
 
 // noteVaryingInput records that the job has got a value which another attempt may not get.
 func (k *keylessState) noteVaryingInput(ws *workspace) {
-	first := ws.home
+	first := ws.partition
 	if ws.view != nil {
-		first = ws.job.recorder
+		first = ws.job.sessionPartition
 	}
 	k.firstKeyVaries = k.firstKeyVaries || first == nil
 }
@@ -61,7 +61,7 @@ func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 		if !e.Node.Leads(p) {
 			continue
 		}
-		grant, err := e.AwaitPermit(p)
+		grant, err := e.AwaitReadBarrier(p)
 		if err == nil {
 			err = e.awaitSession(p, *j.session)
 		}

@@ -16,7 +16,7 @@ import (
 // would fail. If that takes long, the job leaves its lane like a slow one, and the others go on.
 func (b *batch) awaitUnlocked(p *node.Partition, key []byte) error {
 	ws := b.ws
-	if l := p.Locks(); l == nil || ws.home == nil || !l.HasKey(key) {
+	if l := p.Locks(); l == nil || ws.partition == nil || !l.HasKey(key) {
 		return nil
 	}
 	pending := p.Pending()

@@ -11,14 +11,16 @@ import (
 
 // Migrate checks the arguments of MIGRATE, and returns a function that executes it. That function blocks,
 // because each of its steps is a job.
-func (c *Conn) Migrate(r *request.Request, at Location) (run func(out *request.Reply), err error) {
+func (c *Conn) Migrate(r *request.Request, at Target) (run func(out *request.Reply), err error) {
 	e := c.runner
 	template := c.newJob(r, at)
 	repeatable := template.session != nil
 	template.request.User = nil // the user may use the keys, but perhaps not DUMP and DEL
 	var position uint64
 	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
-		j := &job{conn: c, home: template.home, slot: template.slot, slots: template.slots, lane: template.lane}
+		j := &job{
+			conn: c, partition: template.partition, slot: template.slot, slots: template.slots, lane: template.lane,
+		}
 		j.scope = template.scope
 		j.request.Request = template.request.Request
 		err := e.runStep(j, step)

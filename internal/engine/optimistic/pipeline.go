@@ -33,20 +33,20 @@ import (
 // reservation, and a batch that needs no entry. See docs/decisions/0056.
 
 const (
-	// maxFlights limits the batches in flight of one lane. More of them mean smaller commits.
-	maxFlights = 8
-	// maxFlightBytes is the memory of these batches from which on the next one waits.
-	maxFlightBytes = 4 << 20
+	// maxInFlight limits the batches in flight of one lane. More of them mean smaller commits.
+	maxInFlight = 8
+	// maxInFlightBytes is the memory of these batches from which on the next one waits.
+	maxInFlightBytes = 4 << 20
 )
 
 // pipeline has the batches in flight of a workspace. Only the workspace's goroutine uses it.
 type pipeline struct {
-	runner *Runner
-	home   *node.Partition // of all batches in flight
+	runner    *Runner
+	partition *node.Partition // of all batches in flight
 
 	// Batches are numbered from 0. Those from ended to proposed-1 are in flight.
 	ended, proposed uint64
-	flights         [maxFlights]flight
+	inFlight        [maxInFlight]inFlightBatch
 	bytes           int // of the batches in flight
 	// dependOn is one more than the number of the newest batch on which later ones depend; 0: none.
 	dependOn uint64
@@ -67,14 +67,14 @@ type pipeline struct {
 	wantsIndex atomic.Bool
 }
 
-// flight is a batch whose entry is proposed. It implements node.OrderedWaiter.
-type flight struct {
+// inFlightBatch is a batch whose entry is proposed. It implements node.OrderedWaiter.
+type inFlightBatch struct {
 	pipeline *pipeline
 	jobs     []*job
 	messages []dataset.Message
 	position uint64
 	bytes    int
-	witness  usedKey // without its version; Partition is nil if there is none
+	chainKey usedKey // without its version; Partition is nil if there is none
 	onlyTerm uint64
 
 	// The node's goroutines write these. The atomic fields come last, and publish the others.
@@ -85,7 +85,7 @@ type flight struct {
 	complete atomic.Bool
 }
 
-var _ node.OrderedWaiter = (*flight)(nil)
+var _ node.OrderedWaiter = (*inFlightBatch)(nil)
 
 func (p *pipeline) init(e *Runner) {
 	p.runner = e
@@ -93,32 +93,32 @@ func (p *pipeline) init(e *Runner) {
 	p.signal = make(chan struct{}, 1)
 }
 
-func (p *pipeline) flight(number uint64) *flight { return &p.flights[number%maxFlights] }
+func (p *pipeline) numbered(number uint64) *inFlightBatch { return &p.inFlight[number%maxInFlight] }
 
 func (p *pipeline) empty() bool { return p.ended == p.proposed }
 
 // newest returns the batch that was proposed last. The pipeline is not empty.
-func (p *pipeline) newest() *flight { return p.flight(p.proposed - 1) }
+func (p *pipeline) newest() *inFlightBatch { return p.numbered(p.proposed - 1) }
 
 // dependency returns the batch in flight with which the next one must fail; nil: none.
-func (p *pipeline) dependency() *flight {
+func (p *pipeline) dependency() *inFlightBatch {
 	if p.dependOn <= p.ended {
 		return nil
 	}
-	return p.flight(p.dependOn - 1)
+	return p.numbered(p.dependOn - 1)
 }
 
-// carries reports whether a batch in flight has changed a key.
-func (p *pipeline) carries(key string) bool {
+// changesKey reports whether a batch in flight has changed a key.
+func (p *pipeline) changesKey(key string) bool {
 	number, ok := p.changed[key]
 	return ok && number >= p.ended
 }
 
-// hasRoom reports whether another batch may follow as soon as the newest one has its index.
-func (p *pipeline) hasRoom() bool {
+// acceptsBatch reports whether another batch may follow as soon as the newest one has its index.
+func (p *pipeline) acceptsBatch() bool {
 	before := p.dependency()
-	witnessed := before == nil || before.witness.Partition != nil || mutant.On(mutant.UnchainedBatch)
-	return witnessed && p.proposed-p.ended < maxFlights && p.bytes+p.grown < maxFlightBytes
+	chained := before == nil || before.chainKey.Partition != nil || mutant.On(mutant.UnchainedBatch)
+	return chained && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
 }
 
 // awaitJobs answers batches as they end, until the lane has jobs that can follow those in flight. It
@@ -127,7 +127,7 @@ func (p *pipeline) awaitJobs(l *lane) bool {
 	defer p.wantsIndex.Store(false)
 	for p.collect(); !p.empty(); p.collect() {
 		// Other lanes get their turn if there are too few workspaces.
-		if !p.failed && p.hasRoom() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrWakes(p) {
+		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrWakes(p) {
 			p.wantsIndex.Store(true)
 			if p.newest().index.Load() != 0 {
 				return true
@@ -157,8 +157,8 @@ func (p *pipeline) takeBack() []*job {
 
 // collect ends the oldest batches, as far as they have their outcomes.
 func (p *pipeline) collect() {
-	for !p.empty() && p.flight(p.ended).complete.Load() {
-		f := p.flight(p.ended)
+	for !p.empty() && p.numbered(p.ended).complete.Load() {
+		f := p.numbered(p.ended)
 		p.end(f)
 		p.bytes -= f.bytes
 		p.ended++
@@ -168,7 +168,7 @@ func (p *pipeline) collect() {
 }
 
 // end answers the jobs of a batch, or keeps them for another attempt if they were certainly not executed.
-func (p *pipeline) end(f *flight) {
+func (p *pipeline) end(f *inFlightBatch) {
 	e := p.runner
 	first := !p.failed
 	p.failed = p.failed || f.err != nil
@@ -203,19 +203,19 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 // propose passes the entry of a batch to Raft. If it returns false, nothing was proposed.
 func (p *pipeline) propose(b *batch) bool {
 	ws := b.ws
-	f := p.flight(p.proposed)
-	*f = flight{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
-	f.outcome[0].partition = ws.home
+	f := p.numbered(p.proposed)
+	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
+	f.outcome[0].partition = ws.partition
 	if p.empty() {
 		p.grown = 0
 	} else {
 		f.onlyTerm = p.newest().term
 	}
 	if before := p.dependency(); before != nil && !mutant.On(mutant.UnchainedBatch) {
-		b.checkWitness(before.witness, before.index.Load())
+		b.checkChainKey(before.chainKey, before.index.Load())
 	}
 	if mutant.On(mutant.PredictedIndex) { // bug: other entries may be on their way, too
-		f.index.Store(p.runner.Node.Applied(ws.home) + 1 + p.proposed - p.ended)
+		f.index.Store(p.runner.Node.Applied(ws.partition) + 1 + p.proposed - p.ended)
 	}
 	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: b.entries()}
 	s.Parts[0].Sink = f
@@ -223,17 +223,17 @@ func (p *pipeline) propose(b *batch) bool {
 		return false
 	}
 
-	ws.home.CountJobs(len(b.jobs))
+	ws.partition.CountJobs(len(b.jobs))
 	f.jobs = append(f.jobs, b.jobs...)
 	f.messages = append(f.messages, ws.messages...)
 	f.position = ws.position
 	f.bytes = ws.memory.bytes
-	witness, changes := b.noteChanges(p.changed, p.proposed)
-	f.witness = witness
+	chainKey, changes := b.noteChanges(p.changed, p.proposed)
+	f.chainKey = chainKey
 	if changes || slices.ContainsFunc(b.jobs, func(j *job) bool { return j.request.Ordered() }) {
 		p.dependOn = p.proposed + 1
 	}
-	p.home = ws.home
+	p.partition = ws.partition
 	p.bytes += f.bytes
 	p.grown += ws.memory.grown
 	p.proposed++
@@ -248,10 +248,10 @@ func (p *pipeline) wake() {
 }
 
 // OnlyInTerm implements node.OrderedWaiter.
-func (f *flight) OnlyInTerm() uint64 { return f.onlyTerm }
+func (f *inFlightBatch) OnlyInTerm() uint64 { return f.onlyTerm }
 
 // Appended implements node.OrderedWaiter.
-func (f *flight) Appended(index, term uint64) {
+func (f *inFlightBatch) Appended(index, term uint64) {
 	if mutant.On(mutant.PredictedIndex) {
 		return
 	}
@@ -264,37 +264,37 @@ func (f *flight) Appended(index, term uint64) {
 }
 
 // Result implements node.Waiter.
-func (f *flight) Result(i int, r *command.Result) { f.outcome[0].Result(i, r) }
+func (f *inFlightBatch) Result(i int, r *command.Result) { f.outcome[0].Result(i, r) }
 
 // Later implements node.Waiter.
-func (f *flight) Later() bool { return true }
+func (f *inFlightBatch) Later() bool { return true }
 
 // Done implements node.Waiter.
-func (f *flight) Done() { f.Failed(f.outcome[0].err()) }
+func (f *inFlightBatch) Done() { f.Failed(f.outcome[0].err()) }
 
 // Failed implements node.Waiter.
-func (f *flight) Failed(err error) {
+func (f *inFlightBatch) Failed(err error) {
 	p := f.pipeline // f may be used again as soon as it is complete
 	f.err = err
 	f.complete.Store(true)
 	p.wake()
 }
 
-// checkWitness makes sure that the entry checks a key whose version is the index of the entry before it.
-func (b *batch) checkWitness(witness usedKey, index uint64) {
+// checkChainKey makes sure that the entry checks a key whose version is the index of the entry before it.
+func (b *batch) checkChainKey(chainKey usedKey, index uint64) {
 	ws := b.ws
 	for i := range ws.used {
-		if ws.used[i].carried && ws.used[i].version == index {
+		if ws.used[i].inFlight && ws.used[i].version == index {
 			return
 		}
 	}
-	witness.version = index
-	ws.used = append(ws.used, witness)
+	chainKey.version = index
+	ws.used = append(ws.used, chainKey)
 }
 
 // noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It
 // returns the key that will be a witness for the longest time, and whether any key was changed.
-func (b *batch) noteChanges(changed map[string]uint64, number uint64) (witness usedKey, changes bool) {
+func (b *batch) noteChanges(changed map[string]uint64, number uint64) (chainKey usedKey, changes bool) {
 	ws := b.ws
 	var until uint64
 	for i := range ws.used {
@@ -309,9 +309,9 @@ func (b *batch) noteChanges(changed map[string]uint64, number uint64) (witness u
 		changed[k.key] = number
 		changes = true
 		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until { // never is the highest number
-			witness = usedKey{key: k.key, Place: k.Place}
+			chainKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
 			until = expiry
 		}
 	}
-	return witness, changes
+	return chainKey, changes
 }

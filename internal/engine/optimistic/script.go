@@ -54,7 +54,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 			return ws.answerUnknownScript(w)
 		}
 	case ws.direct != nil: // a job compiles a new script
-		if len(args[1]) <= directBytes {
+		if len(args[1]) <= inPlaceBytes {
 			s = e.Scripts.FindSource(args[1])
 		}
 		if s == nil {
@@ -63,7 +63,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	default:
 		s = e.Scripts.FindSource(args[1])
 		if s == nil && !ws.MayContinue(compileSteps*len(args[1])) {
-			return ws.broken
+			return ws.abortErr
 		}
 		if s == nil {
 			s, err = e.Scripts.Load(string(args[1]))
@@ -139,7 +139,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 		return nil
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
-	case !flags.NoWrites && !flags.AllowOOM && ws.direct == nil && e.Node.OverMemoryLimitIn(ws.home):
+	case !flags.NoWrites && !flags.AllowOOM && ws.direct == nil && e.Node.OverMemoryLimitIn(ws.partition):
 		return request.ErrOutOfMemory
 	case flags.NoCluster && ws.caller.RedisCluster:
 		return errNoClusterFlag
@@ -152,7 +152,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 // So NOSCRIPT is only valid if the partition has not executed it: otherwise the script would run twice.
 func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	j := ws.job
-	keyless := j.home == nil && j.slot == request.NoSlot
+	keyless := j.partition == nil && j.slot == request.NoSlot
 	if j.session != nil && keyless && ws.runner.Node.Clustered() && j.request.Form == request.Single {
 		return ws.runner.answerFromAnyPartition(j, request.ErrNoScript)
 	}

@@ -16,12 +16,12 @@ import (
 // always safe, because it writes nothing before its end.
 
 const (
-	// scriptPatience is how long a script may keep others waiting, or run after its client has closed
+	// scriptTimeout is how long a script may keep others waiting, or run after its client has closed
 	// its side of the connection: such a client may still read the reply.
-	scriptPatience = 5 * time.Second
-	// After a script was ended for that, others get shortPatience for twice scriptPatience. Otherwise
+	scriptTimeout = 5 * time.Second
+	// After a script was ended for that, others get shortScriptTimeout for twice scriptTimeout. Otherwise
 	// each endless script in a queue would cost the whole time again.
-	shortPatience = 100 * time.Millisecond
+	shortScriptTimeout = 100 * time.Millisecond
 	// timeForReply is how long before its sender's deadline a script is ended. So the sender learns that
 	// nothing was written. At the deadline itself, it would report an unknown outcome.
 	timeForReply = 200 * time.Millisecond
@@ -35,12 +35,12 @@ var (
 		"because it ran for too long while other requests waited for it")
 )
 
-// SetPatience changes how long a script may keep other requests waiting, and how long a reservation
+// SetTimeouts changes how long a script may keep other requests waiting, and how long a reservation
 // may last. It is for tests, and must be called before the first request.
-func (e *Runner) SetPatience(script, reservation time.Duration) {
-	e.Running.patience.Store(int64(cmp.Or(script, scriptPatience)))
+func (e *Runner) SetTimeouts(script, reservation time.Duration) {
+	e.Running.timeout.Store(int64(cmp.Or(script, scriptTimeout)))
 	e.reservations.SetLongest(cmp.Or(reservation, reserve.Longest))
-	e.acrossKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
+	e.coordinatorKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
 }
 
 // whyStop returns the reason to end the script of a workspace now, or nil. The script's goroutine calls
@@ -54,21 +54,21 @@ func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 	if !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit {
 		return errTooLate
 	}
-	took, patience := now.Sub(since), time.Duration(s.patience.Load())
-	if ws.runsLong() || took > patience {
+	took, timeout := now.Sub(since), time.Duration(s.timeout.Load())
+	if ws.runsLong() || took > timeout {
 		if err := ws.batch.noteSlow(); err != nil {
 			return err
 		}
 	}
-	strict := took > shortPatience && now.UnixNano() < s.strictUntil.Load()
+	strict := took > shortScriptTimeout && now.UnixNano() < s.strictUntil.Load()
 	switch {
-	case took > patience && client.HungUp.Load():
+	case took > timeout && client.HungUp.Load():
 		j.conn.gone.Store(true)
 		return errAbandoned
-	case took <= patience && !strict, !s.othersWait(j):
+	case took <= timeout && !strict, !s.othersWait(j):
 		return nil
 	case !strict:
-		s.strictUntil.Store(now.Add(2 * patience).UnixNano())
+		s.strictUntil.Store(now.Add(2 * timeout).UnixNano())
 	}
 	return errTooSlow
 }
@@ -91,7 +91,7 @@ func (ws *workspace) whyStopTransaction() error {
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server reads no more input of the client, it would not notice that the client has left.
-	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.turnsOf(j).wanted() {
+	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters() {
 		return true
 	}
 	var slow jobSet
@@ -101,7 +101,7 @@ func (s *Scripts) othersWait(j *job) bool {
 	defer l.mu.Unlock()
 	last := j // of its own stream
 	for _, other := range l.waiting {
-		if other.names(last) {
+		if other.hasPredecessor(last) {
 			last = other
 		} else if (other.conn != j.conn || !j.request.Ordered()) && slow.precedes(other) {
 			return true

@@ -25,8 +25,8 @@ var errNotBusy = resp.NewError("NOTBUSY", "No scripts in execution right now.")
 type Scripts struct {
 	runner      *Runner
 	started     time.Time
-	patience    atomic.Int64 // scriptPatience; tests change it
-	strictUntil atomic.Int64 // unix ns; until then shortPatience applies
+	timeout     atomic.Int64 // scriptTimeout; tests change it
+	strictUntil atomic.Int64 // unix ns; until then shortScriptTimeout applies
 	overdue     atomic.Int32 // scripts that have exceeded the setting busy-reply-threshold
 
 	mu      sync.Mutex
@@ -36,7 +36,7 @@ type Scripts struct {
 
 func newScripts(e *Runner) *Scripts {
 	s := &Scripts{runner: e, started: e.Clock()}
-	s.patience.Store(int64(scriptPatience))
+	s.timeout.Store(int64(scriptTimeout))
 	context.AfterFunc(e.Ctx, s.stopAll)
 	return s
 }

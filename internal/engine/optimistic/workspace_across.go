@@ -46,23 +46,23 @@ func (ws *workspace) endAttempt(err error) error {
 		}
 	}
 	ws.abort(err)
-	ws.broken = err
+	ws.abortErr = err
 	return err
 }
 
 // beginJob and endJob surround the run of a job.
 func (v *clusterView) beginJob(j *job) {
 	j.used = j.used[:0]
-	j.recorder = nil
+	j.sessionPartition = nil
 	if j.slot != request.NoSlot { // a split may have moved it
-		j.recorder = v.ws.runner.Partitions[v.Slots.OfSlot(j.slot)]
+		j.sessionPartition = v.ws.runner.Partitions[v.Slots.OfSlot(j.slot)]
 	}
 	v.waitedBefore = v.Waited
 }
 
 func (v *clusterView) endJob(j *job) {
-	if j.recorder == nil {
-		j.recorder = v.ws.runner.Partitions[0]
+	if j.sessionPartition == nil {
+		j.sessionPartition = v.ws.runner.Partitions[0]
 	}
 }
 
@@ -90,8 +90,8 @@ func (j *job) noteUse(k *usedKey) {
 		k.lastUser = j
 		j.used = append(j.used, k.key)
 	}
-	if j.recorder == nil || mutant.On(mutant.SessionWithWrites) { // bug: its last key, which it has probably written
-		j.recorder = k.Partition
+	if j.sessionPartition == nil || mutant.On(mutant.SessionWithWrites) {
+		j.sessionPartition = k.Partition // bug of the mutant: the last key, which the job has probably written
 	}
 }
 

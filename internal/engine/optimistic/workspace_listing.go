@@ -29,7 +29,7 @@ func (l listing) execute(w *resp.Writer, cmd request.Command) error {
 		return ws.list(w, cmd, l)
 	case "dbsize":
 		w.Int(l.countKeys())
-		return ws.broken
+		return ws.abortErr
 	}
 	db, err := request.FlushedDatabase(cmd.Spec, cmd.Args, ws.Database)
 	if err != nil {
@@ -80,7 +80,7 @@ type checkedSource struct {
 
 func (s checkedSource) Failure() error {
 	if !s.ws.MayContinue(0) {
-		return s.ws.broken
+		return s.ws.abortErr
 	}
 	return s.KeySource.Failure()
 }
@@ -89,7 +89,7 @@ func (s checkedSource) Failure() error {
 type listing struct{ ws *workspace }
 
 // reaches reports whether the job can use the keys of a partition.
-func (l listing) reaches(p *node.Partition) bool { return l.ws.home == nil || p == l.ws.home }
+func (l listing) reaches(p *node.Partition) bool { return l.ws.partition == nil || p == l.ws.partition }
 
 // Walk implements request.KeySource. The entries that jobs have created come at the end.
 func (l listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
@@ -153,7 +153,7 @@ func (l listing) Failure() error {
 	if l.ws.batch.listingExpired() {
 		return reserve.ErrTooLong
 	}
-	return l.ws.broken
+	return l.ws.abortErr
 }
 
 // countKeys answers DBSIZE. As outside of a script, it counts expired keys that are not deleted yet,
@@ -193,7 +193,7 @@ func (l listing) flush(w *resp.Writer, db int) error {
 		})
 		if len(del.Args) > 1 {
 			if err := ws.writeEachKey(&resp.Writer{}, del); err != nil {
-				ws.broken = err
+				ws.abortErr = err
 				return err
 			}
 		}

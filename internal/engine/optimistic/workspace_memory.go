@@ -118,7 +118,7 @@ func (m *jobMemory) add(n int) error {
 func (ws *workspace) charge(n int) error {
 	err := ws.memory.add(n)
 	if err != nil {
-		if ws.moving && n >= remote.LargeMoveBytes && (err == errWorkspaceFull || err == script.ErrMemory) {
+		if ws.movesValue && n >= remote.LargeMoveBytes && (err == errWorkspaceFull || err == script.ErrMemory) {
 			err = remote.ErrValueTooLarge
 		}
 		ws.abort(err)
@@ -148,7 +148,7 @@ func (ws *workspace) abort(err error) {
 	case ws.memory.control != nil:
 		ws.memory.control.Stop(err)
 	default:
-		ws.broken = err
+		ws.abortErr = err
 	}
 }
 

@@ -29,7 +29,7 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	for i := 1; i < keys.Len() && !several; i++ {
 		several = e.Partition(keys.At(i)) != e.Partition(keys.At(0))
 	}
-	ws.moving = several && ws.view != nil
+	ws.movesValue = several && ws.view != nil
 	entry, err := ws.encode(spec, cmd.Args, w.Proto)
 	if err == nil {
 		err = ws.copyKeys(cmd)
@@ -120,17 +120,17 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, ws.version())
 	ws.spend(ws.call.Used())
 	if err := ws.finder.err; err != nil {
-		ws.broken = err
+		ws.abortErr = err
 		return err
 	}
 	keys := cmd.Spec.KeysOf(cmd.Args)
-	onePartition := ws.home != nil || ws.runner.Slots.Load().Len() == 1
+	onePartition := ws.partition != nil || ws.runner.Slots.Load().Len() == 1
 	if !onePartition || ws.direct != nil || w.Buf[start] == '-' {
 		return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
 	}
 	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)
 	if err != nil {
-		ws.broken = err // the copy has changed
+		ws.abortErr = err // the copy has changed
 		return err
 	}
 	ws.log(keys.At(0), entry)
@@ -191,7 +191,7 @@ func (ws *workspace) apply(
 // limits: the replicas execute only the commands that have stayed within them here.
 func (ws *workspace) writeLimits(w *resp.Writer) command.Limits {
 	l := ws.runner.WriteLimits()
-	l.Reply = min(ws.replyRoom(w), max(ws.runner.Buffers.Available()/2, budget.Small))
+	l.Reply = min(ws.maxReplyBytes(w), max(ws.runner.Buffers.Available()/2, budget.Small))
 	l.Growth = max(l.Growth-ws.spent.Growth, 1)
 	l.Work = max(l.Work-ws.spent.Work, 1)
 	return l
@@ -228,7 +228,7 @@ func (ws *workspace) logValues(keys *command.KeyList) error {
 		if found && e.Version != version {
 			continue // the command has not changed it
 		}
-		if ws.direct != nil && found && (e.Large() || len(e.Value) > directBytes) {
+		if ws.direct != nil && found && (e.Large() || len(e.Value) > inPlaceBytes) {
 			return inplace.ErrUnsuitable
 		}
 		entry := command.Begin(nil)
@@ -304,7 +304,8 @@ func (ws *workspace) sourceOf(e *store.Entry) *usedKey {
 		}
 		stripe := k.Stripe()
 		stripe.Lock()
-		found := dataset.LiveVersion(k.Place, []byte(k.key), &original, ws.now) != k.version || e.Shares(&original)
+		found := dataset.LiveVersion(k.KeyLocation, []byte(k.key), &original, ws.now) != k.version ||
+			e.Shares(&original)
 		stripe.Unlock()
 		if found {
 			return k

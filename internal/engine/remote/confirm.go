@@ -42,12 +42,12 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 	}
 	requests, keys := map[int]exchange.Writer{}, map[int][]string{}
 	for partition := 0; listed && partition < v.Slots.Len(); partition++ {
-		requests[partition] = confirmHead{unchanged: true, index: v.source(partition).reservedAt}.encode()
+		requests[partition] = confirmHead{unchanged: true, index: v.stateOf(partition).reservedAt}.encode()
 	}
 	for _, r := range reads {
 		out := requests[r.Partition]
 		if out == nil {
-			out = confirmHead{index: v.source(r.Partition).since}.encode()
+			out = confirmHead{index: v.stateOf(r.Partition).since}.encode()
 		}
 		out.String(r.Key)
 		out.Number(r.Version)
@@ -57,10 +57,10 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 
 	stale = map[string]bool{}
 	confirmed := 0
-	err = v.ask(exchange.Confirm, requests, v.patience, func(partition int, in *exchange.Reader) {
+	err = v.ask(exchange.Confirm, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		index, allChanged := in.Number(), in.Bool()
 		if allChanged || in.More() {
-			v.client.replicas[partition].raiseFloor(index)
+			v.client.replicas[partition].raiseLowWatermark(index)
 		}
 		if allChanged {
 			return
@@ -91,7 +91,7 @@ func (s *Service) confirm(ctx context.Context, p *node.Partition, in *exchange.R
 	for in.More() {
 		checks = append(checks, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
 	}
-	if _, err := s.data.AwaitPermit(p); err != nil {
+	if _, err := s.data.AwaitReadBarrier(p); err != nil {
 		return err
 	}
 	// A batch that is pending now may have been acknowledged. A later one comes after the read.
@@ -122,7 +122,7 @@ func (s *Service) confirm(ctx context.Context, p *node.Partition, in *exchange.R
 
 // isCurrent reports whether a key has not changed since a replica has shown it, at the index since or later.
 func isCurrent(p *node.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
-	at := dataset.Place{Partition: p, Hash: p.Table.Hash(check.Key)}
+	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(check.Key)}
 	stripe := at.Stripe()
 	stripe.Lock()
 	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {

@@ -30,11 +30,11 @@ type Workspace interface {
 	Replace(key string, bytes int, load func() error) error
 }
 
-// distantKey is a key with a placeholder.
-type distantKey struct {
+// remoteKey is a key with a placeholder.
+type remoteKey struct {
 	key       string
 	version   uint64   // at its leader
-	history   [][]byte // entries with the writes of the attempt so far
+	writes    [][]byte // entries with the writes of the attempt so far
 	partition int
 	kind      uint8
 	bytes     int // of the value
@@ -49,7 +49,7 @@ func (v *View) Copy(partition int, key string, now int64) (version uint64, err e
 		return 0, err
 	}
 	if !value.complete() {
-		v.distant[key] = &distantKey{key: key, version: value.version, partition: partition}
+		v.remoteKeys[key] = &remoteKey{key: key, version: value.version, partition: partition}
 	}
 	return value.version, v.put(key, value, 0)
 }
@@ -59,20 +59,20 @@ func (v *View) put(key string, value *fetchedValue, version uint64) error {
 	size := len(key)
 	if value.complete() {
 		size += value.bytes
-		delete(v.distant, key)
+		delete(v.remoteKeys, key)
 	} else {
-		v.distant[key].kind = value.kind
-		v.distant[key].bytes = value.bytes
+		v.remoteKeys[key].kind = value.kind
+		v.remoteKeys[key].bytes = value.bytes
 	}
 	return v.workspace.Replace(key, size, func() error { return value.load(v.workspace.Table(), []byte(key), version) })
 }
 
 // HasPlaceholders reports whether any copy is only a placeholder.
-func (v *View) HasPlaceholders() bool { return len(v.distant) > 0 }
+func (v *View) HasPlaceholders() bool { return len(v.remoteKeys) > 0 }
 
 // ShowKind gives the entry of a placeholder the kind of its value.
 func (v *View) ShowKind(e *store.Entry) {
-	if d := v.distant[string(e.Key)]; d != nil {
+	if d := v.remoteKeys[string(e.Key)]; d != nil {
 		e.Kind = d.kind
 	}
 }
@@ -86,10 +86,10 @@ func (v *View) findCopy(key []byte) (e store.Entry) {
 	return e
 }
 
-// BringHere replaces the placeholders of keys with copies. The error may be ErrChanged.
-func (v *View) BringHere(keys ...[]byte) error {
+// FetchValues replaces the placeholders of keys with copies. The error may be ErrChanged.
+func (v *View) FetchValues(keys ...[]byte) error {
 	for _, key := range keys {
-		d := v.distant[string(key)]
+		d := v.remoteKeys[string(key)]
 		if d == nil {
 			continue
 		}
@@ -107,7 +107,7 @@ func (v *View) BringHere(keys ...[]byte) error {
 			return err
 		}
 		applier := command.NewApplier(v.client.data.Commands)
-		for _, entry := range d.history {
+		for _, entry := range d.writes {
 			if err := applier.Apply(v.workspace.Table(), version, entry, nil); err != nil {
 				return err
 			}
@@ -118,17 +118,17 @@ func (v *View) BringHere(keys ...[]byte) error {
 
 // route is the way of a command to the leader of its distant keys.
 type route struct {
-	partition int
-	distant   []*distantKey
+	partition  int
+	remoteKeys []*remoteKey
 	// others are its other keys, whose copies travel with it.
 	others [][]byte
 }
 
 // routeOf returns nil if the command must run here. All its keys have their copies then.
 func (v *View) routeOf(keys [][]byte) (*route, error) {
-	var largest *distantKey
+	var largest *remoteKey
 	for _, key := range keys {
-		if d := v.distant[string(key)]; d != nil && (largest == nil || d.bytes > largest.bytes) {
+		if d := v.remoteKeys[string(key)]; d != nil && (largest == nil || d.bytes > largest.bytes) {
 			largest = d
 		}
 	}
@@ -139,10 +139,10 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 	otherBytes := 0
 	seen := map[string]bool{}
 	for _, key := range keys {
-		switch d := v.distant[string(key)]; {
+		switch d := v.remoteKeys[string(key)]; {
 		case seen[string(key)]:
 		case d != nil && d.partition == r.partition:
-			r.distant = append(r.distant, d)
+			r.remoteKeys = append(r.remoteKeys, d)
 		case d != nil:
 			r.others = append(r.others, key)
 			otherBytes += d.bytes
@@ -153,11 +153,11 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 		}
 		seen[string(key)] = true
 	}
-	largest.trips += 1 + otherBytes/roundTripBytes + len(largest.history)/256
+	largest.trips += 1 + otherBytes/roundTripBytes + len(largest.writes)/256
 	if largest.trips*roundTripBytes > largest.bytes && largest.bytes <= maxValueBytes {
-		return nil, v.BringHere(keys...)
+		return nil, v.FetchValues(keys...)
 	}
-	return r, v.BringHere(r.others...)
+	return r, v.FetchValues(r.others...)
 }
 
 // Execute lets a leader execute a command if one of its keys has a placeholder, and brings the copies up
@@ -172,20 +172,20 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 	if err != nil || c.Entry == nil || outcome.Refused {
 		return outcome, err
 	}
-	oneKey := len(r.distant)+len(r.others) == 1
+	oneKey := len(r.remoteKeys)+len(r.others) == 1
 	for key, value := range outcome.changed {
-		if !value.complete() && (v.distant[key] == nil || !oneKey && outcome.Steps.Len() == 0) {
-			return nil, v.BringHere(keys...)
+		if !value.complete() && (v.remoteKeys[key] == nil || !oneKey && outcome.Steps.Len() == 0) {
+			return nil, v.FetchValues(keys...)
 		}
 	}
 
 	if oneKey {
-		r.distant[0].history = append(r.distant[0].history, bytes.Clone(c.Entry))
+		r.remoteKeys[0].writes = append(r.remoteKeys[0].writes, bytes.Clone(c.Entry))
 	}
 	for key, step := range outcome.Steps.All() {
-		if d := v.distant[string(key)]; d != nil && !oneKey {
+		if d := v.remoteKeys[string(key)]; d != nil && !oneKey {
 			command.SetTimestamp(step, c.Now)
-			d.history = append(d.history, bytes.Clone(step))
+			d.writes = append(d.writes, bytes.Clone(step))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(outcome.changed)) {

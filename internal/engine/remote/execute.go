@@ -71,18 +71,18 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	var out exchange.Writer
 	size := 0
 	out.Number(c.slowID)
-	out.Int(len(r.distant))
-	for _, d := range r.distant {
+	out.Int(len(r.remoteKeys))
+	for _, d := range r.remoteKeys {
 		out.String(d.key)
 		out.Number(d.version)
-		appendList(&out, d.history)
+		appendList(&out, d.writes)
 		size += d.bytes
 	}
 	out.Int(len(r.others))
 	for _, key := range r.others {
-		room := int64(maxValueBytes)
+		maxBytes := int64(maxValueBytes)
 		out.Bytes(key)
-		appendKey(&out, v.workspace.Table(), key, &room)
+		appendKey(&out, v.workspace.Table(), key, &maxBytes)
 	}
 	out.Bytes(c.Entry)
 	appendList(&out, c.Args)
@@ -93,12 +93,12 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	}
 
 	o := &Outcome{changed: map[string]*fetchedValue{}}
-	patience := v.patience + exchange.TravelTime(min(size, smallBytes<<4))
+	timeout := v.timeout + exchange.TravelTime(min(size, smallBytes<<4))
 	if c.slowID != 0 {
-		patience += time.Duration(c.Limits.Work) * slowStepTime
+		timeout += time.Duration(c.Limits.Work) * slowStepTime
 	}
 	requests := map[int]exchange.Writer{r.partition: out}
-	err := v.ask(exchange.Execute, requests, patience, func(_ int, in *exchange.Reader) { o.read(in) })
+	err := v.ask(exchange.Execute, requests, timeout, func(_ int, in *exchange.Reader) { o.read(in) })
 	if refusal, ok := errors.AsType[*wire.Error](err); ok && refusal.Status == wire.VersionMismatch {
 		return nil, ErrChanged
 	}
@@ -259,11 +259,11 @@ func (s *Service) run(p *node.Partition, slow bool, in *exchange.Reader, out *ex
 func (x *execution) copyKeys(p *node.Partition, in *exchange.Reader) error {
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		key, version := in.Bytes(), in.Number()
-		history := readList(in)
+		writes := readList(in)
 		if !x.copyOriginal(p, key, version) {
 			return node.ErrCheckFailed
 		}
-		for _, entry := range history {
+		for _, entry := range writes {
 			if err := x.applier.Apply(x.copies, versionBefore, entry, nil); err != nil {
 				return err
 			}
@@ -283,7 +283,7 @@ func (x *execution) copyKeys(p *node.Partition, in *exchange.Reader) error {
 // copyOriginal copies a key if it still has this version.
 func (x *execution) copyOriginal(p *node.Partition, key []byte, version uint64) bool {
 	var e store.Entry
-	at := dataset.Place{Partition: p, Hash: p.Table.Hash(key)}
+	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(key)}
 	at.Stripe().Lock()
 	defer at.Stripe().Unlock()
 	if !at.Stripe().Find(at.Hash, key, &e) || e.Version != version {
@@ -311,9 +311,9 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 	x.append(out)
 	for i, key := range x.keys {
 		if _, _, exists := x.Find(key, &e); exists && e.Version == versionAfter || !exists && existed[i] {
-			room := int64(2 * smallBytes)
+			maxBytes := int64(2 * smallBytes)
 			out.Bytes(key)
-			appendKey(out, x.copies, key, &room)
+			appendKey(out, x.copies, key, &maxBytes)
 		}
 	}
 	return nil

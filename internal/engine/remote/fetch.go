@@ -78,7 +78,7 @@ func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 }
 
 // fetchLarge returns the complete value of a key, without its history. The error may be ErrChanged.
-func (v *View) fetchLarge(d *distantKey) (*fetchedValue, error) {
+func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 	defer delete(v.fetched, d.key)
 	if d.bytes > maxValueBytes {
 		return nil, ErrValueTooLarge
@@ -107,9 +107,9 @@ func (v *View) fetch(keys map[int][]string, mostBytes, expectedBytes int) error 
 		}
 		requests[partition] = out
 	}
-	patience := v.patience + exchange.TravelTime(expectedBytes)
-	return v.ask(exchange.Fetch, requests, patience, func(partition int, in *exchange.Reader) {
-		v.source(partition).noteRead(in.Number())
+	timeout := v.timeout + exchange.TravelTime(expectedBytes)
+	return v.ask(exchange.Fetch, requests, timeout, func(partition int, in *exchange.Reader) {
+		v.stateOf(partition).noteRead(in.Number())
 		for _, key := range keys[partition] {
 			v.fetched[key] = readValue(in)
 		}
@@ -135,7 +135,7 @@ func readValue(in *exchange.Reader) *fetchedValue {
 
 // fetch is the leader's side.
 func (s *Service) fetch(ctx context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
-	room := int64(min(in.Int(), maxValueBytes))
+	maxBytes := int64(min(in.Int(), maxValueBytes))
 	var keys [][]byte
 	for in.More() {
 		keys = append(keys, in.Bytes())
@@ -145,21 +145,21 @@ func (s *Service) fetch(ctx context.Context, p *node.Partition, in *exchange.Rea
 	}
 	out.Number(p.Complete())
 	for _, key := range keys {
-		appendKey(out, p.Table, key, &room)
+		appendKey(out, p.Table, key, &maxBytes)
 	}
 	return nil
 }
 
 // appendKey appends what readValue reads, and subtracts the value from room.
-func appendKey(out *exchange.Writer, t *store.Table, key []byte, room *int64) {
-	if large := appendValue(out, t, key, room); large != nil {
+func appendKey(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) {
+	if large := appendValue(out, t, key, maxBytes); large != nil {
 		appendParts(out, large)
 	}
 }
 
 // appendValue is the part of appendKey that needs the key's stripe. For a large collection, it returns
 // the value instead of its parts, because reading those must not block the stripe.
-func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) (large *store.DetachedValue) {
+func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) (large *store.DetachedValue) {
 	var e store.Entry
 	h := t.Hash(key)
 	stripe := t.Stripe(h)
@@ -170,7 +170,7 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) 
 		return nil
 	}
 	state := keyWithValue
-	if e.Bytes() > *room {
+	if e.Bytes() > *maxBytes {
 		state = keyWithoutValue
 	}
 	out.Int(state)
@@ -181,7 +181,7 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, room *int64) 
 	if state == keyWithoutValue {
 		return nil
 	}
-	*room -= e.Bytes()
+	*maxBytes -= e.Bytes()
 	if e.Large() {
 		return store.DetachValue(&e)
 	}

@@ -27,7 +27,7 @@ func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*st
 		out.Int(limit)
 		cursor = 0
 		requests := map[int]exchange.Writer{partition: out}
-		err = v.ask(exchange.List, requests, v.patience, func(_ int, in *exchange.Reader) {
+		err = v.ask(exchange.List, requests, v.timeout, func(_ int, in *exchange.Reader) {
 			cursor = in.Number()
 			for in.More() {
 				visit(&store.Entry{Key: in.Bytes(), Kind: uint8(in.Number()), ExpireAt: int64(in.Number())})
@@ -72,7 +72,7 @@ func (v *View) CountKeys(db int) (n int64, err error) {
 	for partition := range v.Slots.Len() {
 		requests[partition] = out
 	}
-	err = v.ask(exchange.Count, requests, v.patience, func(_ int, in *exchange.Reader) { n += int64(in.Number()) })
+	err = v.ask(exchange.Count, requests, v.timeout, func(_ int, in *exchange.Reader) { n += int64(in.Number()) })
 	return n, err
 }
 

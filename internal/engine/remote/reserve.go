@@ -23,12 +23,12 @@ const (
 	shortLease = 200 * time.Millisecond
 	// shortWait is how long such a batch waits for the reservation of another job.
 	shortWait = 20 * time.Millisecond
-	// patientWait replaces it for a slow job.
-	patientWait = reserve.Longest + time.Second
+	// slowWait replaces it for a slow job.
+	slowWait = reserve.Longest + time.Second
 )
 
-// Wish has the keys or partitions that a batch wants to reserve.
-type Wish struct {
+// LockRequest has the keys or partitions that a batch wants to reserve.
+type LockRequest struct {
 	// Keys has the keys of each partition. With Whole, only the partitions count.
 	Keys  map[int][]string
 	Whole bool
@@ -49,17 +49,17 @@ func (r *Refusal) Empty() bool { return len(r.Keys) == 0 && len(r.Partitions) ==
 
 // Reserve makes the leaders hold back other writes, and waits for those that are on their way. The
 // reservation ends with Commit or End. Partitions that do not answer have a Pause afterwards.
-func (v *View) Reserve(w *Wish) (refused Refusal) {
+func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 	if w.Whole && w.Slow {
-		turn := v.client.data.Node.Transactions().WholeTurn
-		turn <- struct{}{}
-		defer v.keepTurn(turn)
-		v.awaitTurns(w)
+		semaphore := v.client.data.Node.Transactions().WholeTurn
+		semaphore <- struct{}{}
+		defer v.limitSemaphore(semaphore)
+		v.awaitAllFree(w)
 	}
 	v.owner = v.client.lastOwner.Add(1)
-	lease, patience := shortLease+v.patience, v.patience
+	lease, timeout := shortLease+v.timeout, v.timeout
 	if w.Slow {
-		lease, patience = reserve.Longest, 2*reserve.Longest
+		lease, timeout = reserve.Longest, 2*reserve.Longest
 		if !w.MayWrite && !w.Whole { // for whole partitions, the leader sees whether a write waits
 			lease = reserve.Brief
 		}
@@ -75,16 +75,16 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 			out.String(keys[i])
 		}
 		requests[partition] = out
-		v.source(partition).reserved = true
+		v.stateOf(partition).reserved = true
 	}
 
 	refused = Refusal{Keys: map[string]bool{}, Partitions: map[int]bool{}}
 	now := v.client.data.Node.Now()
 	// After an error the checks decide, as without a reservation.
-	_ = v.ask(exchange.Reserve, requests, patience, func(partition int, in *exchange.Reader) {
+	_ = v.ask(exchange.Reserve, requests, timeout, func(partition int, in *exchange.Reader) {
 		index, clock := in.Number(), int64(in.Number())
-		v.source(partition).reservedAt = index
-		v.client.replicas[partition].raiseFloor(index)
+		v.stateOf(partition).reservedAt = index
+		v.client.replicas[partition].raiseLowWatermark(index)
 		if clock-now <= monoclock.Tolerance { // otherwise that leader refuses the batch
 			v.Clock = max(v.Clock, clock)
 		}
@@ -102,10 +102,10 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 	return refused
 }
 
-// awaitTurns waits until all partitions of a wish can be reserved, without stopping any write. Otherwise the
+// awaitAllFree waits until all partitions of a wish can be reserved, without stopping any write. Otherwise the
 // job would block the free partitions while it waits for the last one. Their writers would get as much time
 // afterwards, the next job would wait for that in the same way, and so on without an end.
-func (v *View) awaitTurns(w *Wish) {
+func (v *View) awaitAllFree(w *LockRequest) {
 	if len(w.Keys) == 1 {
 		return
 	}
@@ -117,13 +117,13 @@ func (v *View) awaitTurns(w *Wish) {
 	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 
-// keepTurn ends the View's node.Transactions.WholeTurn with its reservation, also if that expires.
+// limitSemaphore ends the View's node.Transactions.WholeTurn with its reservation, also if that expires.
 // Otherwise an endless script would keep out all flushes and backups.
-func (v *View) keepTurn(turn <-chan struct{}) {
-	expiry := time.AfterFunc(reserve.Longest, func() { <-turn })
-	v.endTurn = func() {
+func (v *View) limitSemaphore(semaphore <-chan struct{}) {
+	expiry := time.AfterFunc(reserve.Longest, func() { <-semaphore })
+	v.releaseSemaphore = func() {
 		if expiry.Stop() {
-			<-turn
+			<-semaphore
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (v *View) Overdue(conflict bool) bool {
 
 // release ends the reservations that no PREPARE has ended.
 func (v *View) release() {
-	for partition, s := range v.sources {
+	for partition, s := range v.partitions {
 		if s.reserved {
 			s.reserved = false
 			var out exchange.Writer
@@ -148,8 +148,8 @@ func (v *View) release() {
 			v.client.exchange().Notify(exchange.Request{Kind: exchange.Release, Partition: partition, Body: out})
 		}
 	}
-	if v.endTurn != nil {
-		v.endTurn()
+	if v.releaseSemaphore != nil {
+		v.releaseSemaphore()
 	}
 }
 
@@ -175,17 +175,17 @@ type lease struct {
 
 // leaseRequest is a decoded request Reserve.
 type leaseRequest struct {
-	duration       time.Duration
-	whole, patient bool
-	keys           map[string]struct{}
+	duration    time.Duration
+	whole, slow bool
+	keys        map[string]struct{}
 }
 
-// awaitTurn answers when a partition can be reserved whole.
-func (s *Service) awaitTurn(p *node.Partition, answer exchange.Answer) {
+// awaitFree answers when a partition can be reserved whole.
+func (s *Service) awaitFree(p *node.Partition, answer exchange.Answer) {
 	started := s.start(func() {
-		ctx, cancel := context.WithTimeout(s.data.Ctx, patientWait)
+		ctx, cancel := context.WithTimeout(s.data.Ctx, slowWait)
 		defer cancel()
-		s.reservations.AwaitTurn(ctx, p)
+		s.reservations.AwaitFree(ctx, p)
 		answer(nil, nil)
 	})
 	if !started {
@@ -198,7 +198,7 @@ func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Read
 	name := leaseName{in.Number(), p.Number}
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
 	r.whole = in.Bool()
-	r.patient = in.Bool()
+	r.slow = in.Bool()
 	for in.More() {
 		r.keys[string(in.Bytes())] = struct{}{}
 	}
@@ -252,16 +252,16 @@ func (s *Service) acquire(
 	ctx context.Context, p *node.Partition, l *lease, r *leaseRequest,
 ) (refused map[string]struct{}, allRefused bool, err error) {
 	wait := shortWait
-	if r.patient {
-		wait = patientWait
+	if r.slow {
+		wait = slowWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+longestRequest)
 	defer cancel()
-	turn, cancelTurn := context.WithTimeout(ctx, wait)
-	defer cancelTurn()
+	waitCtx, cancelWait := context.WithTimeout(ctx, wait)
+	defer cancelWait()
 	if r.whole {
-		l.partition, err = s.reservations.AddPartitions(ctx, turn.Done(), p)
-		if errors.Is(err, reserve.ErrNoTurn) {
+		l.partition, err = s.reservations.AddPartitions(ctx, waitCtx.Done(), p)
+		if errors.Is(err, reserve.ErrReserved) {
 			return nil, true, nil
 		}
 		return nil, false, err
@@ -270,14 +270,14 @@ func (s *Service) acquire(
 		return nil, true, nil
 	}
 
-	l.keys = &reserve.Keys{Names: r.keys, Home: p}
+	l.keys = &reserve.Keys{Names: r.keys, Partition: p}
 	s.reservations.Add(l.keys)
 	if !l.keys.Granted() {
-		refused = s.awaitKeys(turn, l.keys, r.patient)
+		refused = s.awaitKeys(waitCtx, l.keys, r.slow)
 	}
 	if len(refused) > 0 { // the batch's other jobs go on
 		l.keys.Release()
-		l.keys = &reserve.Keys{Names: maps.Clone(r.keys), Home: p}
+		l.keys = &reserve.Keys{Names: maps.Clone(r.keys), Partition: p}
 		maps.DeleteFunc(l.keys.Names, func(key string, _ struct{}) bool {
 			_, taken := refused[key]
 			return taken
@@ -288,12 +288,12 @@ func (s *Service) acquire(
 }
 
 // awaitKeys waits until a reservation is granted, or returns the keys that others have.
-func (s *Service) awaitKeys(ctx context.Context, own *reserve.Keys, patient bool) map[string]struct{} {
-	if ahead, age := s.reservations.Ahead(own); age > shortWait && !patient {
+func (s *Service) awaitKeys(ctx context.Context, own *reserve.Keys, slow bool) map[string]struct{} {
+	if ahead, age := s.reservations.Ahead(own); age > shortWait && !slow {
 		return ahead // it belongs to a slow job
 	}
 	select {
-	case <-own.Turn():
+	case <-own.Ready():
 		return nil
 	case <-ctx.Done():
 		ahead, _ := s.reservations.Ahead(own)

@@ -21,10 +21,10 @@ const longestRequest = 2 * time.Second
 // Service answers the requests of Views for the partitions that this node leads. It implements
 // node.LeaderService.
 type Service struct {
-	data         *dataset.Dataset
-	reservations *reserve.Table
-	redeem       func([]request.Check)
-	slowCommands sync.Map // that run now: see execute
+	data          *dataset.Dataset
+	reservations  *reserve.Table
+	resolveTokens func([]request.Check)
+	slowCommands  sync.Map // that run now: see execute
 
 	mu          sync.Mutex
 	leases      map[leaseName]*lease // guarded by mu
@@ -34,8 +34,10 @@ type Service struct {
 }
 
 // NewService returns the Service of an engine. redeem replaces the tickets of WATCH by versions.
-func NewService(data *dataset.Dataset, reservations *reserve.Table, redeem func([]request.Check)) *Service {
-	return &Service{data: data, reservations: reservations, redeem: redeem, leases: map[leaseName]*lease{}}
+func NewService(data *dataset.Dataset, reservations *reserve.Table, resolveTokens func([]request.Check)) *Service {
+	return &Service{
+		data: data, reservations: reservations, resolveTokens: resolveTokens, leases: map[leaseName]*lease{},
+	}
 }
 
 // Close waits for the requests in progress. The context of the Dataset has ended.
@@ -65,7 +67,7 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 		s.reserve(p, r.From, in, answer)
 		return
 	case exchange.AwaitTurn:
-		s.awaitTurn(p, answer)
+		s.awaitFree(p, answer)
 		return
 	case exchange.Release:
 		s.release(leaseName{in.Number(), p.Number})
@@ -75,7 +77,7 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 	case exchange.Confirm:
 		execute = s.confirm
 	case exchange.Redeem:
-		execute = s.redeemTickets
+		execute = s.resolveAbsenceTokens
 	case exchange.Sessions:
 		execute = s.lookUpSessions
 	case exchange.List:

@@ -19,13 +19,13 @@ type Lookup struct {
 	ReplyBytes int
 
 	// The answer. If New is false, Result is that of node.Node.Outcome.
-	New, HasRoom bool
-	Result       command.Result
+	New, ReplyFits bool
+	Result         command.Result
 }
 
 func (l *Lookup) execute(data *dataset.Dataset) {
 	l.Result, l.New = l.Partition.OutcomeAt(l.Session, data.Node.Now())
-	l.HasRoom = !l.New || data.Node.HasRoom(l.Partition, l.Session, l.ReplyBytes)
+	l.ReplyFits = !l.New || data.Node.HasRoom(l.Partition, l.Session, l.ReplyBytes)
 }
 
 func (l *Lookup) isLocked(locks *node.Locks) bool { return locks.HasSession(l.Session) }
@@ -55,9 +55,9 @@ func (v *View) LookUp(lookups []Lookup) error {
 		requests[l.Partition.Number] = out
 		asked[l.Partition.Number] = append(asked[l.Partition.Number], l)
 	}
-	return v.ask(exchange.Sessions, requests, v.patience, func(partition int, in *exchange.Reader) {
+	return v.ask(exchange.Sessions, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		for _, l := range asked[partition] {
-			l.New, l.HasRoom = in.Bool(), in.Bool()
+			l.New, l.ReplyFits = in.Bool(), in.Bool()
 			l.Result = command.Result{Status: wire.Status(in.Number()), Bytes: in.Bytes()}
 			l.Result.Kind = command.ResultKind(in.Number())
 		}
@@ -80,7 +80,7 @@ func (s *Service) lookUpSessions(
 		}
 		l.execute(s.data)
 		out.Bool(l.New)
-		out.Bool(l.HasRoom)
+		out.Bool(l.ReplyFits)
 		out.Number(uint64(l.Result.Status))
 		out.Bytes(l.Result.Bytes)
 		out.Number(uint64(l.Result.Kind))
@@ -88,9 +88,9 @@ func (s *Service) lookUpSessions(
 	return nil
 }
 
-// Redeem lets the leaders replace their tickets in checks: see request.FirstTicket. After an error, some
-// tickets remain.
-func (v *View) Redeem(checks []*request.Check) error {
+// ResolveAbsenceTokens lets the leaders replace their tickets in checks: see request.FirstAbsenceToken.
+// After an error, some tickets remain.
+func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	requests, asked := map[int]exchange.Writer{}, map[int][]*request.Check{}
 	for _, check := range checks {
 		partition := v.Slots.Of(check.Key)
@@ -100,7 +100,7 @@ func (v *View) Redeem(checks []*request.Check) error {
 		requests[partition] = out
 		asked[partition] = append(asked[partition], check)
 	}
-	return v.ask(exchange.Redeem, requests, v.patience, func(partition int, in *exchange.Reader) {
+	return v.ask(exchange.Redeem, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		for _, check := range asked[partition] {
 			if version := in.Number(); in.Err() == nil {
 				check.Version = version
@@ -109,13 +109,15 @@ func (v *View) Redeem(checks []*request.Check) error {
 	})
 }
 
-// redeemTickets is the leader's side.
-func (s *Service) redeemTickets(_ context.Context, _ *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+// resolveAbsenceTokens is the leader's side.
+func (s *Service) resolveAbsenceTokens(
+	_ context.Context, _ *node.Partition, in *exchange.Reader, out *exchange.Writer,
+) error {
 	var checks []request.Check
 	for in.More() {
 		checks = append(checks, request.Check{Key: in.Bytes(), Version: in.Number()})
 	}
-	s.redeem(checks)
+	s.resolveTokens(checks)
 	for _, check := range checks {
 		out.Number(check.Version)
 	}

@@ -10,28 +10,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// LongestPause is how long jobs wait for a stalled partition. Then they fail, and their clients try again.
-const LongestPause = time.Second
+// MaxDelay is how long jobs wait for a stalled partition. Then they fail, and their clients try again.
+const MaxDelay = time.Second
 
-// Pause is a time during which a job cannot run. It is safe for concurrent use.
-type Pause struct {
+// Delay is a time during which a job cannot run. It is safe for concurrent use.
+type Delay struct {
 	ended   atomic.Bool
 	failed  atomic.Bool
 	failure error
 }
 
 // Ended reports whether the job can run again.
-func (p *Pause) Ended() bool { return p.ended.Load() }
+func (p *Delay) Ended() bool { return p.ended.Load() }
 
 // Failed reports whether the Pause has ended without an answer of its partition.
-func (p *Pause) Failed() bool { return p.failed.Load() }
+func (p *Delay) Failed() bool { return p.failed.Load() }
 
 // Failure returns the error for a job that cannot wait any longer; nil: the Pause has a fixed length.
-func (p *Pause) Failure() error { return p.failure }
+func (p *Delay) Failure() error { return p.failure }
 
-// PauseFor returns a Pause of a fixed length.
-func (c *Client) PauseFor(d time.Duration) *Pause {
-	p := new(Pause)
+// NewDelay returns a Pause of a fixed length.
+func (c *Client) NewDelay(d time.Duration) *Delay {
+	p := new(Delay)
 	time.AfterFunc(d, func() {
 		p.ended.Store(true)
 		c.wake()
@@ -39,7 +39,7 @@ func (c *Client) PauseFor(d time.Duration) *Pause {
 	return p
 }
 
-func (c *Client) stallOf(partition int) *Pause {
+func (c *Client) stallOf(partition int) *Delay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.stalls[partition]
@@ -51,9 +51,9 @@ func (c *Client) hasStalls() bool {
 	return len(c.stalls) > 0
 }
 
-// patience returns how long a View waits for an answer. It doubles each time that a stalled partition
+// timeout returns how long a View waits for an answer. It doubles each time that a stalled partition
 // proves to be only slow, and halves every few seconds.
-func (c *Client) patience() time.Duration {
+func (c *Client) timeout() time.Duration {
 	const least, halfLife = 50 * time.Millisecond, 3 * time.Second
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,34 +65,34 @@ func (c *Client) patience() time.Duration {
 
 // stall returns the Pause of a partition that has not answered within patience. A goroutine of the engine
 // calls it.
-func (c *Client) stall(partition int, patience time.Duration) *Pause {
+func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stalls[partition] == nil {
 		text := (&coordinator.UnavailableError{Partition: partition}).Error()
-		p := &Pause{failure: wire.NewError(wire.Unavailable, text)}
+		p := &Delay{failure: wire.NewError(wire.Unavailable, text)}
 		c.stalls[partition] = p
-		c.data.Background.Go(func() { c.probe(partition, p, patience) })
+		c.data.Background.Go(func() { c.probe(partition, p, timeout) })
 	}
 	return c.stalls[partition]
 }
 
 // probe ends a Pause when the partition's leader has a majority and no pending batch.
-func (c *Client) probe(partition int, p *Pause, patience time.Duration) {
-	ctx, cancel := context.WithTimeout(c.data.Ctx, LongestPause)
+func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()
 	body := confirmHead{idle: true}.encode()
 	call := c.exchange().Start(exchange.Request{Kind: exchange.Confirm, Partition: partition, Body: body})
 	answer, err := call.Wait(ctx)
 	call.Drop()
 	if err == nil {
-		c.replicas[partition].floor.Store(exchange.NewReader(answer).Number())
+		c.replicas[partition].lowWatermark.Store(exchange.NewReader(answer).Number())
 	}
 
 	c.mu.Lock()
 	delete(c.stalls, partition)
 	if err == nil {
-		c.needed = min(2*patience, LongestPause)
+		c.needed = min(2*timeout, MaxDelay)
 		c.neededAt = time.Now()
 	}
 	c.mu.Unlock()

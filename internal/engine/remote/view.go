@@ -26,7 +26,7 @@ type Client struct {
 	lastOwner atomic.Uint64
 
 	mu     sync.Mutex
-	stalls map[int]*Pause // by partition; guarded by mu
+	stalls map[int]*Delay // by partition; guarded by mu
 	// needed is the patience that a slow partition has last needed, at the time neededAt. Guarded by mu.
 	needed   time.Duration
 	neededAt time.Time
@@ -34,27 +34,27 @@ type Client struct {
 
 // replica records whether this node's replica of a partition is recent enough to be read.
 type replica struct {
-	floor atomic.Uint64 // an index that its leader is known to have applied
+	lowWatermark atomic.Uint64 // an index that its leader is known to have applied
 	// laggingUntil is a time in unix ns. Until then, nobody waits for the replica to reach floor.
 	laggingUntil atomic.Int64
 }
 
-func (r *replica) raiseFloor(index uint64) {
-	if index > r.floor.Load() { // a lost race only costs a conflict
-		r.floor.Store(index)
+func (r *replica) raiseLowWatermark(index uint64) {
+	if index > r.lowWatermark.Load() { // a lost race only costs a conflict
+		r.lowWatermark.Store(index)
 	}
 }
 
 // NewClient returns the Client of an engine. wake is called when a Pause has ended.
 func NewClient(data *dataset.Dataset, wake func()) *Client {
-	c := &Client{data: data, wake: wake, replicas: make([]replica, len(data.Partitions)), stalls: map[int]*Pause{}}
+	c := &Client{data: data, wake: wake, replicas: make([]replica, len(data.Partitions)), stalls: map[int]*Delay{}}
 	c.lastOwner.Store(rand.Uint64() >> 1) // so that owners differ between nodes and restarts
 	return c
 }
 
 func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions().Exchange }
 
-// ErrStalled is the error of a View if a partition has not answered in time. View.PauseOf tells which.
+// ErrStalled is the error of a View if a partition has not answered in time. View.DelayOf tells which.
 var ErrStalled = errors.New("a partition does not answer")
 
 // View is the cluster as one attempt of a batch sees it. One goroutine at a time uses it.
@@ -66,24 +66,24 @@ type View struct {
 	// Waited is the time that the attempt has spent waiting for other nodes.
 	Waited time.Duration
 
-	workspace Workspace
-	distant   map[string]*distantKey
-	client    *Client
-	patience  time.Duration
-	sources   map[int]*source
-	fetched   map[string]*fetchedValue // see Prefetch
-	hasPauses bool
+	workspace  Workspace
+	remoteKeys map[string]*remoteKey
+	client     *Client
+	timeout    time.Duration
+	partitions map[int]*partitionState
+	fetched    map[string]*fetchedValue // see Prefetch
+	hasStalls  bool
 
-	owner      uint64    // of the reservations
-	slowSince  time.Time // when a slow job has got its reservation; zero: it has none
-	brief      bool      // reserve.Brief applies to it
-	endTurn    func()    // see keepTurn; nil: the View has no turn
-	movedBytes int       // of the entries of Move since Begin
+	owner            uint64    // of the reservations
+	slowSince        time.Time // when a slow job has got its reservation; zero: it has none
+	brief            bool      // reserve.Brief applies to it
+	releaseSemaphore func()    // see limitSemaphore; nil: the View has no turn
+	movedBytes       int       // of the entries of Move since Begin
 }
 
-// source is what a View knows of one partition.
-type source struct {
-	pause *Pause // nil: the partition has answered so far
+// partitionState is what a View knows of one partition.
+type partitionState struct {
+	delay *Delay // nil: the partition has answered so far
 
 	reserved   bool
 	reservedAt uint64 // index in the answer to Reserve
@@ -95,7 +95,7 @@ type source struct {
 	hasRead bool
 }
 
-func (s *source) noteRead(index uint64) {
+func (s *partitionState) noteRead(index uint64) {
 	if !s.hasRead || index < s.since {
 		s.since = index
 	}
@@ -105,11 +105,11 @@ func (s *source) noteRead(index uint64) {
 // NewView returns a View. Call Begin next.
 func (c *Client) NewView(w Workspace) *View {
 	return &View{
-		client:    c,
-		workspace: w,
-		sources:   map[int]*source{},
-		fetched:   map[string]*fetchedValue{},
-		distant:   map[string]*distantKey{},
+		client:     c,
+		workspace:  w,
+		partitions: map[int]*partitionState{},
+		fetched:    map[string]*fetchedValue{},
+		remoteKeys: map[string]*remoteKey{},
 	}
 }
 
@@ -118,44 +118,47 @@ func (v *View) Begin() {
 	v.movedBytes = 0
 	v.End()
 	v.Slots = v.client.data.Slots.Load()
-	v.patience = v.client.patience()
+	v.timeout = v.client.timeout()
 }
 
 // End ends an attempt, and its reservations.
 func (v *View) End() {
 	v.release()
-	clear(v.sources)
+	clear(v.partitions)
 	clear(v.fetched)
-	clear(v.distant)
-	*v = View{client: v.client, workspace: v.workspace, sources: v.sources, fetched: v.fetched, distant: v.distant}
+	clear(v.remoteKeys)
+	*v = View{
+		client: v.client, workspace: v.workspace,
+		partitions: v.partitions, fetched: v.fetched, remoteKeys: v.remoteKeys,
+	}
 }
 
-func (v *View) source(partition int) *source {
-	s := v.sources[partition]
+func (v *View) stateOf(partition int) *partitionState {
+	s := v.partitions[partition]
 	if s == nil {
-		s = &source{pause: v.client.stallOf(partition)}
-		v.sources[partition] = s
-		v.hasPauses = v.hasPauses || s.pause != nil
+		s = &partitionState{delay: v.client.stallOf(partition)}
+		v.partitions[partition] = s
+		v.hasStalls = v.hasStalls || s.delay != nil
 	}
 	return s
 }
 
-// PauseOf returns the Pause of a partition that does not answer; nil: it does, as far as is known.
-func (v *View) PauseOf(partition int) *Pause { return v.source(partition).pause }
+// DelayOf returns the Pause of a partition that does not answer; nil: it does, as far as is known.
+func (v *View) DelayOf(partition int) *Delay { return v.stateOf(partition).delay }
 
-// HasPauses reports whether PauseOf can return anything but nil.
-func (v *View) HasPauses() bool { return v.hasPauses || v.client.hasStalls() }
+// HasStalls reports whether DelayOf can return anything but nil.
+func (v *View) HasStalls() bool { return v.hasStalls || v.client.hasStalls() }
 
 func (v *View) stall(partition int) error {
-	v.hasPauses = true
-	v.source(partition).pause = v.client.stall(partition, v.patience)
+	v.hasStalls = true
+	v.stateOf(partition).delay = v.client.stall(partition, v.timeout)
 	return ErrStalled
 }
 
 // beginWait returns the context for waiting for other nodes. Call end afterwards.
-func (v *View) beginWait(patience time.Duration) (ctx context.Context, end func()) {
+func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(v.client.data.Ctx, patience)
+	ctx, cancel := context.WithTimeout(v.client.data.Ctx, timeout)
 	return ctx, func() {
 		cancel()
 		v.Waited += time.Since(began)
@@ -165,7 +168,7 @@ func (v *View) beginWait(patience time.Duration) (ctx context.Context, end func(
 // ask sends requests to the leaders of their partitions side by side, and calls read for each answer.
 // The error is ErrStalled, or that of a leader.
 func (v *View) ask(
-	kind exchange.Kind, requests map[int]exchange.Writer, patience time.Duration,
+	kind exchange.Kind, requests map[int]exchange.Writer, timeout time.Duration,
 	read func(partition int, in *exchange.Reader),
 ) (failure error) {
 	if len(requests) == 0 {
@@ -174,13 +177,13 @@ func (v *View) ask(
 	partitions := slices.Sorted(maps.Keys(requests))
 	calls := make([]*exchange.Call, len(partitions))
 	for i, partition := range partitions {
-		if v.PauseOf(partition) == nil {
-			patience += exchange.TravelTime(len(requests[partition]))
+		if v.DelayOf(partition) == nil {
+			timeout += exchange.TravelTime(len(requests[partition]))
 			request := exchange.Request{Kind: kind, Partition: partition, Body: requests[partition]}
 			calls[i] = v.client.exchange().Start(request)
 		}
 	}
-	ctx, end := v.beginWait(patience)
+	ctx, end := v.beginWait(timeout)
 	defer end()
 	for i, call := range calls {
 		if call == nil {
@@ -207,8 +210,8 @@ func (v *View) ask(
 // Open reports whether the attempt reads a partition from this node's replica. The replica has then
 // reached its floor. Otherwise its keys come from Copy. The error is ErrStalled.
 func (v *View) Open(p *node.Partition) (local bool, err error) {
-	s := v.source(p.Number)
-	if s.pause != nil {
+	s := v.stateOf(p.Number)
+	if s.delay != nil {
 		return false, ErrStalled
 	}
 	if s.opened {
@@ -231,16 +234,16 @@ func (v *View) Open(p *node.Partition) (local bool, err error) {
 func (v *View) catchUp(p *node.Partition) bool {
 	const lagTime = time.Second
 	r := &v.client.replicas[p.Number]
-	floor := max(r.floor.Load(), v.source(p.Number).reservedAt) // other goroutines may lower r.floor
-	if p.Complete() >= floor {
+	lowWatermark := max(r.lowWatermark.Load(), v.stateOf(p.Number).reservedAt) // other goroutines may lower r.floor
+	if p.Complete() >= lowWatermark {
 		return true
 	}
 	if time.Now().UnixNano() < r.laggingUntil.Load() {
 		return false
 	}
-	ctx, end := v.beginWait(v.patience)
+	ctx, end := v.beginWait(v.timeout)
 	defer end()
-	if v.client.data.AwaitIndex(ctx, p, floor) == nil {
+	if v.client.data.AwaitIndex(ctx, p, lowWatermark) == nil {
 		return true
 	}
 	r.laggingUntil.Store(time.Now().Add(lagTime).UnixNano())
@@ -256,13 +259,13 @@ func (v *View) awaitFinish(p *node.Partition, locks func(*node.Locks) bool) erro
 	if l := p.Locks(); l == nil || !locks(l) {
 		return nil
 	}
-	ctx, end := v.beginWait(v.patience)
+	ctx, end := v.beginWait(v.timeout)
 	defer end()
 	if awaitFinish(ctx, p, locks) == nil {
 		return nil
 	}
 	// Perhaps only this replica is cut off. Then the next attempt asks the leader.
-	v.client.replicas[p.Number].raiseFloor(p.Complete() + 1)
+	v.client.replicas[p.Number].raiseLowWatermark(p.Complete() + 1)
 	return v.stall(p.Number)
 }
 
@@ -270,7 +273,7 @@ func (v *View) awaitFinish(p *node.Partition, locks func(*node.Locks) bool) erro
 // Otherwise the attempt may have seen values that never existed.
 func (v *View) Intact() bool {
 	data := v.client.data
-	for partition, s := range v.sources {
+	for partition, s := range v.partitions {
 		if s.local && data.Node.EndRead(data.Partitions[partition], s.grant) != nil {
 			return false
 		}
@@ -278,8 +281,8 @@ func (v *View) Intact() bool {
 	return data.Slots.Load() == v.Slots
 }
 
-// votePatience is how many times its patience a View waits for votes. A vote needs a write to the disks.
-const votePatience = 4
+// voteTimeoutFactor is how many times its patience a View waits for votes. A vote needs a write to the disks.
+const voteTimeoutFactor = 4
 
 // Commit commits one entry of command.Commit for each partition, in ascending order. listed says that the
 // jobs depend on all keys: then all partitions are reserved whole, and each has an entry.
@@ -287,7 +290,7 @@ const votePatience = 4
 // If indexes is not nil, Commit waits until the entries are applied, and stores their indexes there; 0: not
 // known. The error is ErrStalled, ErrValueTooLarge, or one of node.Transactions.Commit.
 func (v *View) Commit(parts []node.Part, listed bool, indexes []uint64) error {
-	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: votePatience * v.patience}
+	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
 	b.Parts = make([]coordinator.Part, len(parts))
 	for i := range parts {
@@ -296,7 +299,7 @@ func (v *View) Commit(parts []node.Part, listed bool, indexes []uint64) error {
 		b.Parts[i] = coordinator.Part{Partition: partition, LastSlot: last, Body: parts[i].Entry}
 		if listed {
 			// If Reserve has failed, the vote must be no. But AfterIndex 0 would allow any index.
-			b.Parts[i].AfterIndex = max(v.source(partition).reservedAt, 1)
+			b.Parts[i].AfterIndex = max(v.stateOf(partition).reservedAt, 1)
 		}
 	}
 	err := v.client.data.Node.Transactions().Commit(v.client.data.Ctx, &b)
@@ -305,8 +308,8 @@ func (v *View) Commit(parts []node.Part, listed bool, indexes []uint64) error {
 			indexes[i] = part.Applied
 		}
 		if part.Index != 0 {
-			v.client.replicas[part.Partition].raiseFloor(part.Index)
-			v.source(part.Partition).reserved = false
+			v.client.replicas[part.Partition].raiseLowWatermark(part.Index)
+			v.stateOf(part.Partition).reserved = false
 		}
 	}
 	if silent, ok := errors.AsType[*coordinator.UnavailableError](err); ok {

@@ -16,8 +16,8 @@ func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	if !view.catchUp(empty) {
 		t.Fatal("the replica is refused without a reservation")
 	}
-	view.source(0).reservedAt = 7
-	client.replicas[0].floor.Store(0) // as the late answer to a probe does
+	view.stateOf(0).reservedAt = 7
+	client.replicas[0].lowWatermark.Store(0) // as the late answer to a probe does
 	if view.catchUp(empty) {
 		t.Error("the replica at index 0 is read under a reservation at index 7")
 	}

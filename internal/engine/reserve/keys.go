@@ -35,15 +35,15 @@ type Table struct {
 	active atomic.Int32 // len(keys), so that a write usually needs no lock
 	mu     sync.Mutex
 	keys   []*Keys // guarded by mu; in the order of their arrival
-	// turns has an element in the channel of a partition while it is reserved. On a single node, the
+	// semaphores has an element in the channel of a partition while it is reserved. On a single node, the
 	// partition is nil. Guarded by mu.
-	turns map[*node.Partition]chan struct{}
+	semaphores map[*node.Partition]chan struct{}
 }
 
 // New returns an empty Table. wake is called without a lock when a reservation has ended for which somebody
 // waits.
 func New(data *dataset.Dataset, wake func()) *Table {
-	t := &Table{data: data, wake: wake, turns: map[*node.Partition]chan struct{}{}}
+	t := &Table{data: data, wake: wake, semaphores: map[*node.Partition]chan struct{}{}}
 	t.SetLongest(Longest)
 	return t
 }
@@ -54,13 +54,13 @@ func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 // Keys is a reservation of keys. It is granted when no earlier one has any of them. So there is no
 // deadlock, and no job is overtaken for ever.
 type Keys struct {
-	Names map[string]struct{} // never changes after Add
-	Home  *node.Partition     // of the keys; nil on a single node, and for several partitions
+	Names     map[string]struct{} // never changes after Add
+	Partition *node.Partition     // of the keys; nil on a single node, and for several partitions
 
 	table *Table
 	since time.Time   // when it was granted; guarded by Table.mu
 	timer *time.Timer // nil until then; guarded by Table.mu
-	turn  chan struct{}
+	ready chan struct{}
 
 	granted atomic.Bool
 	wanted  atomic.Bool // a write has had to wait
@@ -68,8 +68,8 @@ type Keys struct {
 	expired atomic.Bool
 }
 
-// Turn returns a channel that is closed when the reservation is granted.
-func (k *Keys) Turn() <-chan struct{} { return k.turn }
+// Ready returns a channel that is closed when the reservation is granted.
+func (k *Keys) Ready() <-chan struct{} { return k.ready }
 
 // Granted reports whether the reservation has had its turn. It may have ended since.
 func (k *Keys) Granted() bool { return k.granted.Load() }
@@ -126,13 +126,13 @@ func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 }
 
 // HasKeysOf reports whether keys of a partition are reserved.
-func (t *Table) HasKeysOf(home *node.Partition) bool {
+func (t *Table) HasKeysOf(partition *node.Partition) bool {
 	if !t.Active() {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Home == home && !k.Ended() })
+	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Partition == partition && !k.Ended() })
 }
 
 // Ahead returns the keys for which a reservation waits, and for how long the oldest of them has been reserved.
@@ -157,7 +157,7 @@ func (t *Table) Ahead(own *Keys) (keys map[string]struct{}, age time.Duration) {
 // Add adds a reservation. It may be granted at once.
 func (t *Table) Add(own *Keys) {
 	own.table = t
-	own.turn = make(chan struct{})
+	own.ready = make(chan struct{})
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.keys = append(t.keys, own)
@@ -177,7 +177,7 @@ func (t *Table) tryToGrant(i int) (granted bool) {
 		k.Release()
 	})
 	k.granted.Store(true)
-	close(k.turn)
+	close(k.ready)
 	return true
 }
 
@@ -187,17 +187,17 @@ func (k *Keys) Release() {
 		return
 	}
 	t := k.table
-	if pause := t.pauseAfter(k); pause > 0 {
-		time.AfterFunc(pause, func() { t.remove(k) })
+	if gap := t.gapAfter(k); gap > 0 {
+		time.AfterFunc(gap, func() { t.remove(k) })
 		t.wake()
 		return
 	}
 	t.remove(k)
 }
 
-// pauseAfter returns how long the next reservation of the same keys must wait. The writes that have
+// gapAfter returns how long the next reservation of the same keys must wait. The writes that have
 // waited get a fifth of the time, or a queue of slow jobs would keep them out for ever.
-func (t *Table) pauseAfter(ended *Keys) time.Duration {
+func (t *Table) gapAfter(ended *Keys) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if ended.timer == nil {

@@ -14,7 +14,7 @@ import (
 // Partitions stops all other writes: on a single node to any partition, in a cluster to one.
 type Partitions struct {
 	*node.Hold
-	Home *node.Partition // nil on a single node
+	Partition *node.Partition // nil on a single node
 
 	deadline time.Time
 	timer    atomic.Pointer[time.Timer]
@@ -22,58 +22,60 @@ type Partitions struct {
 	end      func() // only its first call counts
 }
 
-// ErrNoTurn is an error of AddPartitions.
-var ErrNoTurn = errors.New("another job has reserved the partition")
+// ErrReserved is an error of AddPartitions.
+var ErrReserved = errors.New("another job has reserved the partition")
 
-// turnOf returns the channel that has an element while a partition is reserved.
-func (t *Table) turnOf(home *node.Partition) chan struct{} {
+// semaphoreOf returns the channel that has an element while a partition is reserved.
+func (t *Table) semaphoreOf(partition *node.Partition) chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.turns[home] == nil {
-		t.turns[home] = make(chan struct{}, 1)
+	if t.semaphores[partition] == nil {
+		t.semaphores[partition] = make(chan struct{}, 1)
 	}
-	return t.turns[home]
+	return t.semaphores[partition]
 }
 
-// AwaitTurn returns when no job has reserved a partition, and the other writers have had their time after
+// AwaitFree returns when no job has reserved a partition, and the other writers have had their time after
 // the last one, or when ctx ends. It reserves nothing.
-func (t *Table) AwaitTurn(ctx context.Context, home *node.Partition) {
-	turn := t.turnOf(home)
+func (t *Table) AwaitFree(ctx context.Context, partition *node.Partition) {
+	semaphore := t.semaphoreOf(partition)
 	select {
-	case turn <- struct{}{}:
-		<-turn
+	case semaphore <- struct{}{}:
+		<-semaphore
 	case <-ctx.Done():
 	}
 }
 
 // AddPartitions returns when the tables have all earlier writes. If giveUp is closed while another job
-// has the partitions, the error is ErrNoTurn.
-func (t *Table) AddPartitions(ctx context.Context, giveUp <-chan struct{}, home *node.Partition) (*Partitions, error) {
+// has the partitions, the error is ErrReserved.
+func (t *Table) AddPartitions(
+	ctx context.Context, giveUp <-chan struct{}, partition *node.Partition,
+) (*Partitions, error) {
 	partitions := t.data.Present()
-	if home != nil {
-		partitions = []*node.Partition{home}
+	if partition != nil {
+		partitions = []*node.Partition{partition}
 	}
-	turn := t.turnOf(home)
+	semaphore := t.semaphoreOf(partition)
 	select {
-	case turn <- struct{}{}:
+	case semaphore <- struct{}{}:
 	case <-giveUp:
-		return nil, ErrNoTurn
+		return nil, ErrReserved
 	}
 	began := time.Now()
 	hold, err := t.data.Node.HoldWrites(ctx, partitions)
 	if err != nil {
-		<-turn
+		<-semaphore
 		return nil, err
 	}
 	longest := time.Duration(t.longest.Load())
-	p := &Partitions{Hold: hold, Home: home, deadline: began.Add(longest)}
+	p := &Partitions{Hold: hold, Partition: partition, deadline: began.Add(longest)}
 	p.end = sync.OnceFunc(func() {
 		if !hold.Release() {
-			<-turn
+			<-semaphore
 			return
 		}
 		// The other writers get at least half of the time.
-		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-turn })
+		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-semaphore })
 	})
 	p.checkAfter(min(Brief, longest))
 	return p, nil

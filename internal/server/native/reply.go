@@ -128,7 +128,7 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		return
 	}
 	var retry uint32
-	if status == wire.Busy && !errors.Is(err, request.ErrNoReplyRoom) {
+	if status == wire.Busy && !errors.Is(err, request.ErrReplyBudgetFull) {
 		retry = busyRetryMs
 	}
 	s.conn.Out.Buf = wire.AppendErrorReply(s.conn.Out.Buf, id.id, status, retry, text)

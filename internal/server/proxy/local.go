@@ -109,7 +109,7 @@ func (e *localEngine) execute(p *part) (pending bool) {
 	*r = request.Request{Commands: e.command[:], Frame: &p.req}
 	r.Now = c.nowMs
 	r.Clustered = true
-	r.HasTicket = c.blocked != nil && c.blocked.local != nil
+	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
 	switch {
 	case p.suitsFollower() && !c.own.Leads(p.partition):
 		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower
@@ -140,7 +140,7 @@ func (p *part) resumeHere() (complete bool) {
 	f, out := p.forward, &p.local.out
 	switch {
 	case out.Step == nil:
-	case out.InTurn && f.conn.closed(): // the read has not looked at its keys yet
+	case out.InOrder && f.conn.closed(): // the read has not looked at its keys yet
 		out.Err = context.Canceled
 	case !out.Step.Resume(out, f.conn.nowMs):
 		return false

@@ -71,7 +71,7 @@ func (s *frontEnd) awaitPermits(rest []byte) {
 			break
 		}
 		s.StoreKeys(spec, args)
-		more = s.conn.Engine.RequestPermit(&s.conn.Request, args[spec.FirstKey])
+		more = s.conn.Engine.RequestReadBarrier(&s.conn.Request, args[spec.FirstKey])
 	}
 	s.parser.Reset()
 	s.Release()
@@ -79,7 +79,7 @@ func (s *frontEnd) awaitPermits(rest []byte) {
 	w := s.conn.NewPendingReply() // it has no reply
 	s.conn.Queue.Push(w)
 	s.waitingSince = w.Began
-	s.conn.Engine.AwaitPermits(&w.Reply)
+	s.conn.Engine.AwaitReadBarriers(&w.Reply)
 }
 
 // waitForUnpause postpones a command during CLIENT PAUSE. A server that stops refuses the command instead,

@@ -187,7 +187,7 @@ func (s *Session) receive(w *PendingReply) {
 		return
 	}
 	reply := &w.Reply
-	if reply.Step != nil && (!reply.InTurn || w.Detached) && !reply.Step.Resume(reply, s.Now) {
+	if reply.Step != nil && (!reply.InOrder || w.Detached) && !reply.Step.Resume(reply, s.Now) {
 		return
 	}
 	s.MarkDone(w)
@@ -202,7 +202,7 @@ func (s *Session) MarkDone(w *PendingReply) {
 	switch {
 	case w.Detached:
 		s.endPending(w)
-	case w.Reply.InTurn && s.unordered:
+	case w.Reply.InOrder && s.unordered:
 		s.Queue.Push(w)
 	case s.unordered:
 		s.emit(w, len(s.Out.Buf))
@@ -231,7 +231,7 @@ func (s *Session) Drain() {
 	q.stalled = false
 	for q.Head != nil && q.Head.Done {
 		w, start := q.Head, len(s.Out.Buf)
-		if w.Reply.InTurn && !s.Closed() {
+		if w.Reply.InOrder && !s.Closed() {
 			if s.PauseIfOutputFull() {
 				q.stalled = true
 				break

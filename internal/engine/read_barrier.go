@@ -22,22 +22,22 @@ import (
 // Each read still checks the locks of transactions, the slots and the lease by itself.
 //
 // A RESP command waits for the permit in the input of its connection, with the commands behind it
-// (AwaitPermits). Then they all run as on a single node, without a copy. Other reads are deferred
+// (AwaitReadBarriers). Then they all run as on a single node, without a copy. Other reads are deferred
 // (read_pending.go). For example, a native connection must not stop, because many clients share it.
 
-// permit is the permission to read one partition. It implements node.ReadWaiter.
-type permit struct {
-	permitState
+// readBarrier is the permission to read one partition. It implements node.ReadWaiter.
+type readBarrier struct {
+	barrierState
 	// When arrived is set, err and waiters belong to the connection's goroutine.
 	arrived atomic.Bool
 	mu      sync.Mutex
-	err     error         // the permit was refused; guarded by mu
-	waiters []*permitWait // guarded by mu
+	err     error          // the permit was refused; guarded by mu
+	waiters []*barrierWait // guarded by mu
 }
 
-// permitState is the part of a permit that only the connection's goroutine uses.
-type permitState struct {
-	permitKey
+// barrierState is the part of a permit that only the connection's goroutine uses.
+type barrierState struct {
+	barrierKey
 	now     int64 // of the first read
 	grant   node.ReadGrant
 	renewed node.ReadGrant // see renew
@@ -45,8 +45,8 @@ type permitState struct {
 	used    bool           // a read has ended with it
 }
 
-// permitKey is equal for the reads that may share a permit.
-type permitKey struct {
+// barrierKey is equal for the reads that may share a permit.
+type barrierKey struct {
 	partition *node.Partition
 	input     uint64
 	level     wire.Consistency
@@ -54,10 +54,10 @@ type permitKey struct {
 }
 
 // Done is called when the partition may be read.
-func (p *permit) Done() { p.Failed(nil) }
+func (p *readBarrier) Done() { p.Failed(nil) }
 
 // Failed is called when the partition may not be read.
-func (p *permit) Failed(err error) {
+func (p *readBarrier) Failed(err error) {
 	p.mu.Lock()
 	p.err = err
 	waiters := p.waiters
@@ -68,14 +68,14 @@ func (p *permit) Failed(err error) {
 	}
 }
 
-// permitWait completes a deferred reply when several permits have arrived.
-type permitWait struct {
+// barrierWait completes a deferred reply when several permits have arrived.
+type barrierWait struct {
 	later   *request.Reply
 	missing atomic.Int32 // permits that have not arrived, plus one until await ends
 }
 
 // await begins to wait. Elements of permits may be nil.
-func (w *permitWait) await(permits []*permit, later *request.Reply) {
+func (w *barrierWait) await(permits []*readBarrier, later *request.Reply) {
 	w.later = later
 	w.missing.Store(1)
 	for _, p := range permits {
@@ -92,7 +92,7 @@ func (w *permitWait) await(permits []*permit, later *request.Reply) {
 	w.arrived()
 }
 
-func (w *permitWait) arrived() {
+func (w *barrierWait) arrived() {
 	if w.missing.Add(-1) == 0 {
 		w.later.Done()
 	}
@@ -100,24 +100,26 @@ func (w *permitWait) arrived() {
 
 // mustWait reports whether a read cannot look at its keys now. While a long entry has locked the partition,
 // the connection's goroutine serves other clients.
-func (p *permit) mustWait() bool { return !p.arrived.Load() || p.err == nil && p.partition.Stalled() }
+func (p *readBarrier) mustWait() bool {
+	return !p.arrived.Load() || p.err == nil && p.partition.Stalled()
+}
 
-// permitFor returns the permit for a read of a partition. It asks the node, unless an earlier read of the
+// barrierFor returns the permit for a read of a partition. It asks the node, unless an earlier read of the
 // same input has done so. A permit that needed no wait is shared only for a moment, because a lease ends.
-func (c *Conn) permitFor(r *request.Request, partition *node.Partition) *permit {
-	for len(c.permits) <= partition.Number {
-		c.permits = append(c.permits, nil)
+func (c *Conn) barrierFor(r *request.Request, partition *node.Partition) *readBarrier {
+	for len(c.barriers) <= partition.Number {
+		c.barriers = append(c.barriers, nil)
 	}
 	level, arg := c.levelOf(r, partition)
-	key, p := permitKey{partition, c.state.Input, level, arg}, c.permits[partition.Number]
+	key, p := barrierKey{partition, c.state.Input, level, arg}, c.barriers[partition.Number]
 	switch {
-	case p != nil && p.permitKey == key && key.input != 0 && (p.grant.Wait || p.now == r.Now):
+	case p != nil && p.barrierKey == key && key.input != 0 && (p.grant.Wait || p.now == r.Now):
 		return p
 	case p == nil || p.holders > 0 || !p.arrived.Load():
-		p = new(permit)
-		c.permits[partition.Number] = p
+		p = new(readBarrier)
+		c.barriers[partition.Number] = p
 	}
-	p.permitState = permitState{permitKey: key, now: r.Now}
+	p.barrierState = barrierState{barrierKey: key, now: r.Now}
 	p.waiters = slices.Delete(p.waiters, 0, len(p.waiters))
 	p.arrived.Store(false)
 	err := node.ErrNotHere
@@ -132,15 +134,15 @@ func (c *Conn) permitFor(r *request.Request, partition *node.Partition) *permit 
 	return p
 }
 
-// RequestPermit implements request.LocalBackend.
-func (c *Conn) RequestPermit(r *request.Request, key []byte) (more bool) {
+// RequestReadBarrier implements request.LocalBackend.
+func (c *Conn) RequestReadBarrier(r *request.Request, key []byte) (more bool) {
 	slots := c.plan.Slots
-	p := c.permitFor(r, c.engine.Partitions[slots.Of(key)])
+	p := c.barrierFor(r, c.engine.Partitions[slots.Of(key)])
 	return slots.Len() > 1 && (!p.arrived.Load() || p.err == nil) // a proxy forwards from a refused read on
 }
 
-// AwaitPermits implements request.LocalBackend.
-func (c *Conn) AwaitPermits(later *request.Reply) { c.inputWait.await(c.permits, later) }
+// AwaitReadBarriers implements request.LocalBackend.
+func (c *Conn) AwaitReadBarriers(later *request.Reply) { c.inputWait.await(c.barriers, later) }
 
 // levelOf returns the consistency level of a read of p.
 func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consistency, arg uint64) {
@@ -193,7 +195,7 @@ func (c *Conn) noteSeen(p *node.Partition) {
 
 // renew prepares a read with a permit that has arrived. If the node no longer leads after a wait, a snapshot
 // may be replacing the replica's data. Otherwise the data is at least as new as permitted.
-func (c *Conn) renew(p *permit, r *request.Request) error {
+func (c *Conn) renew(p *readBarrier, r *request.Request) error {
 	if p.err == nil && p.grant.Wait && !p.used {
 		p.renewed, p.err = c.engine.Node.BeginRead(p.partition, wire.Local, 0, nil)
 	}
@@ -205,12 +207,12 @@ func (c *Conn) renew(p *permit, r *request.Request) error {
 
 // endRead returns an error if the values that were read with a permit must not be returned. slots is
 // the table by which the partition was chosen.
-func (e *Engine) endRead(p *permit, slots *ring.Table) error {
+func (e *Engine) endRead(p *readBarrier, slots *ring.Table) error {
 	if p.err != nil {
 		return nil // nothing was read
 	}
 	if now := e.Slots.Load(); now != slots && !ring.Keeps(slots, now, p.partition.Number) {
-		return dataset.ErrPermitEnded
+		return dataset.ErrReadBarrierExpired
 	}
 	grant := p.grant
 	if grant.Wait {
@@ -230,5 +232,5 @@ func (e *Engine) endRead(p *permit, slots *ring.Table) error {
 	if _, moved := errors.AsType[*node.NotLeaderError](err); moved {
 		return err
 	}
-	return dataset.ErrPermitEnded
+	return dataset.ErrReadBarrierExpired
 }

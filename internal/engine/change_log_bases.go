@@ -21,7 +21,7 @@ const (
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
 
 // inventory returns this node's changelog.Inventory as JSON.
-func (h *historyReader) inventory() ([]byte, error) {
+func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
 		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
 		h.engine.Node.HoldHistory(hold, h.WaitMs&wire.HoldBegin != 0)
@@ -34,7 +34,7 @@ func (h *historyReader) inventory() ([]byte, error) {
 }
 
 // basePiece returns a part of a base.
-func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
+func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	base := changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
 	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
 	if errors.Is(err, os.ErrNotExist) {
@@ -44,7 +44,7 @@ func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
 }
 
 // onlyEvents removes all records but flushes and swaps from a page. It extends the page until it has one.
-func (h *historyReader) onlyEvents(page *changelog.Page) {
+func (h *changeLogReader) onlyEvents(page *changelog.Page) {
 	for left := eventPages; ; left-- {
 		page.KeepEvents()
 		if len(page.Records) > 0 || left == 0 {

@@ -20,19 +20,19 @@ import (
 // limit has one implementation: that of the job.
 
 const (
-	// directSteps is the work of a direct attempt, in the steps of script.Quota: about a millisecond.
-	directSteps = 100_000
+	// inPlaceSteps is the work of a direct attempt, in the steps of script.Quota: about a millisecond.
+	inPlaceSteps = 100_000
 	// A command costs commandSteps, and elementSteps for each step of its command.Usage.Work.
 	commandSteps = 50
 	elementSteps = 2
-	// directBytes limits the reply of each command, and the data that all of them add beyond their arguments.
-	directBytes = 256 << 10
+	// inPlaceBytes limits the reply of each command, and the data that all of them add beyond their arguments.
+	inPlaceBytes = 256 << 10
 	// maxRequestAgeMs limits how far the time of an attempt may be behind the clock: see Conn.timeIsOld.
 	maxRequestAgeMs = 10
 )
 
-// directRun is a workspace for direct attempts, with everything that an attempt needs.
-type directRun struct {
+// inPlaceAttempt is a workspace for direct attempts, with everything that an attempt needs.
+type inPlaceAttempt struct {
 	ws     *workspace
 	tables *inplace.Transaction
 	job    job
@@ -42,8 +42,8 @@ type directRun struct {
 	failure error
 }
 
-func newDirectRun(e *Runner) *directRun {
-	d := &directRun{ws: newWorkspace(e), tables: inplace.New(e.Dataset)}
+func newInPlaceAttempt(e *Runner) *inPlaceAttempt {
+	d := &inPlaceAttempt{ws: newWorkspace(e), tables: inplace.New(e.Dataset)}
 	d.job.w = &d.reply
 	ws := d.ws
 	ws.direct = d
@@ -57,16 +57,16 @@ func newDirectRun(e *Runner) *directRun {
 	return d
 }
 
-// TryDirect executes a request on a single node at once, if that is possible. If it returns false, nothing
+// TryInPlace executes a request on a single node at once, if that is possible. If it returns false, nothing
 // has changed, and Start must follow. No earlier request of the connection may be pending, unless r has
 // no order.
-func (c *Conn) TryDirect(r *request.Request, out *request.Reply) (done bool) {
+func (c *Conn) TryInPlace(r *request.Request, out *request.Reply) (done bool) {
 	e := c.runner
 	// Eviction locks partitions, so it comes first. A job decides about requests at the limit.
 	if e.Node.MemoryFull() || r.IsReplay() || c.timeIsOld(r) {
 		return false
 	}
-	d := e.directRuns.Get().(*directRun)
+	d := e.inPlaceAttempts.Get().(*inPlaceAttempt)
 	d.begin(c, r)
 	d.reply.Proto = out.W.Proto
 	err := d.run(r)
@@ -77,12 +77,12 @@ func (c *Conn) TryDirect(r *request.Request, out *request.Reply) (done bool) {
 	}
 	if err == nil {
 		d.finish(out)
-		c.uncheckedSteps += directSteps - d.quota.Steps
+		c.uncheckedSteps += inPlaceSteps - d.quota.Steps
 	} else {
 		e.undone.Add(1)
 	}
 	d.release()
-	e.directRuns.Put(d)
+	e.inPlaceAttempts.Put(d)
 	return err == nil
 }
 
@@ -90,7 +90,7 @@ func (c *Conn) TryDirect(r *request.Request, out *request.Reply) (done bool) {
 // of one read have the same time, so a long pipeline would set expiry times that have passed already.
 // A job gets a new time. The clock is read only after about a millisecond of work.
 func (c *Conn) timeIsOld(r *request.Request) bool {
-	if c.uncheckedSteps < directSteps {
+	if c.uncheckedSteps < inPlaceSteps {
 		return false
 	}
 	old := c.runner.Node.Now()-r.Now > maxRequestAgeMs
@@ -103,14 +103,14 @@ func (c *Conn) timeIsOld(r *request.Request) bool {
 // UndoneAttempts returns how many direct attempts have become jobs.
 func (e *Runner) UndoneAttempts() uint64 { return e.undone.Load() }
 
-func (d *directRun) begin(c *Conn, r *request.Request) {
+func (d *inPlaceAttempt) begin(c *Conn, r *request.Request) {
 	ws, j := d.ws, &d.job
 	j.conn = c
 	j.request.Request = *r
 	j.request.Tracker = trackerOf(r)
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	d.reply.Buf = d.reply.Buf[:0]
-	d.quota = script.Quota{Steps: directSteps, Time: slowAfter} // a few kinds of step are slow
+	d.quota = script.Quota{Steps: inPlaceSteps, Time: slowAfter} // a few kinds of step are slow
 	d.failure = nil
 	d.tables.Begin(r)
 
@@ -123,7 +123,7 @@ func (d *directRun) begin(c *Conn, r *request.Request) {
 }
 
 // run executes the request. After an error, its changes must be undone.
-func (d *directRun) run(r *request.Request) error {
+func (d *inPlaceAttempt) run(r *request.Request) error {
 	ws, j := d.ws, &d.job
 	err := runRequest(ws, j)
 	switch {
@@ -138,15 +138,15 @@ func (d *directRun) run(r *request.Request) error {
 	if !repeatable || !ws.mayWrite {
 		return nil
 	}
-	recorder := ws.runner.Partitions[0] // the same as that of a job
+	sessionPartition := ws.runner.Partitions[0] // the same as that of a job
 	if key, ok := j.firstKey(); ok {
-		recorder = ws.runner.Partition(key)
+		sessionPartition = ws.runner.Partition(key)
 	}
-	return d.tables.StoreReply(recorder, id, d.reply.Buf)
+	return d.tables.StoreReply(sessionPartition, id, d.reply.Buf)
 }
 
 // finish completes the reply of an attempt that has committed.
-func (d *directRun) finish(out *request.Reply) {
+func (d *inPlaceAttempt) finish(out *request.Reply) {
 	ws, j := d.ws, &d.job
 	ws.runner.publish(ws.messages, j.position)
 	j.reportKeys(d.tables.VersionOf)
@@ -156,7 +156,7 @@ func (d *directRun) finish(out *request.Reply) {
 }
 
 // release drops the references to the request.
-func (d *directRun) release() {
+func (d *inPlaceAttempt) release() {
 	const keepKeys, keepBytes = 1 << 10, 2 * budget.Small
 	ws := d.ws
 	d.job.conn = nil
@@ -174,17 +174,17 @@ func (d *directRun) release() {
 }
 
 // fail ends the attempt, also if a script catches the error. It returns the first reason.
-func (d *directRun) fail(err error) error {
+func (d *inPlaceAttempt) fail(err error) error {
 	if d.failure == nil {
 		d.failure = err
 	}
-	d.ws.broken = d.failure
+	d.ws.abortErr = d.failure
 	d.quota.Cancel()
 	return d.failure
 }
 
 // use locks a key of a command.
-func (d *directRun) use(key []byte, write bool) error {
+func (d *inPlaceAttempt) use(key []byte, write bool) error {
 	err := inplace.ErrBusy
 	if !write || d.ws.runner.reservations.OwnerOf(key, nil) == nil {
 		err = d.tables.Use(key, write)
@@ -196,7 +196,7 @@ func (d *directRun) use(key []byte, write bool) error {
 }
 
 // unchanged reports whether keys still have their versions.
-func (d *directRun) unchanged(checks []request.Check) (bool, error) {
+func (d *inPlaceAttempt) unchanged(checks []request.Check) (bool, error) {
 	e := &d.ws.entry
 	for _, check := range checks {
 		if err := d.use(check.Key, false); err != nil {
@@ -214,7 +214,7 @@ func (d *directRun) unchanged(checks []request.Check) (bool, error) {
 
 // admits returns false for a command that needs a job. It could wait, lock partitions, or have an
 // effect that cannot be undone.
-func (d *directRun) admits(cmd request.Command) bool {
+func (d *inPlaceAttempt) admits(cmd request.Command) bool {
 	spec := cmd.Spec
 	switch {
 	case spec.Access == command.AccessAdmin:
@@ -231,10 +231,10 @@ func (d *directRun) admits(cmd request.Command) bool {
 }
 
 // limit lowers the limits of a command to those of an attempt.
-func (d *directRun) limit(l *command.Limits) {
+func (d *inPlaceAttempt) limit(l *command.Limits) {
 	l.Work = lowerLimit(l.Work, int64(d.quota.Steps/elementSteps))
-	l.Reply = lowerLimit(l.Reply, directBytes)
-	l.Growth = lowerLimit(l.Growth, directBytes-d.ws.spent.Growth)
+	l.Reply = lowerLimit(l.Reply, inPlaceBytes)
+	l.Growth = lowerLimit(l.Growth, inPlaceBytes-d.ws.spent.Growth)
 }
 
 // lowerLimit returns the smaller of two limits. Only the first one may be 0, which means none.
@@ -246,7 +246,7 @@ func lowerLimit(limit, other int64) int64 {
 }
 
 // executed charges a command, whose reply is given.
-func (d *directRun) executed(reply []byte) {
+func (d *inPlaceAttempt) executed(reply []byte) {
 	work := d.ws.work
 	d.ws.work = 0
 	if reply[0] == '-' || !d.quota.Charge(commandSteps+elementSteps*int(work)) {
@@ -255,7 +255,7 @@ func (d *directRun) executed(reply []byte) {
 }
 
 // runLua is workspace.runLua without the means to stop a script from outside: the quota ends it first.
-func (d *directRun) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
+func (d *inPlaceAttempt) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
 	e, id := d.ws.runner, scriptID(s)
 	backoff := &e.backoffs[id%uint64(len(e.backoffs))]
 	if backoff.skip(id) {

@@ -22,16 +22,16 @@ import (
 var errAhead = wire.NewError(wire.Compacted,
 	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
 
-// historyReader answers one request.
-type historyReader struct {
+// changeLogReader answers one request.
+type changeLogReader struct {
 	engine    *Engine
 	partition *node.Partition
 	flags     uint8
 	wire.HistoryBody
 }
 
-// readHistory executes a native HISTORY.
-func (c *Conn) readHistory(r *request.Request) (pending bool, err error) {
+// readChangeLog executes a native HISTORY.
+func (c *Conn) readChangeLog(r *request.Request) (pending bool, err error) {
 	e := c.engine
 	body, err := r.DecodeHistory()
 	if err != nil {
@@ -41,9 +41,9 @@ func (c *Conn) readHistory(r *request.Request) (pending bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	h := &historyReader{engine: e, partition: p, flags: r.Frame.OpFlags, HistoryBody: body}
+	h := &changeLogReader{engine: e, partition: p, flags: r.Frame.OpFlags, HistoryBody: body}
 	if !c.client.Take(feedRequestBytes) {
-		return false, errFeedRoom
+		return false, errFeedMemory
 	}
 	c.inBackground(func(later *request.Reply) (err error) {
 		defer c.client.Give(feedRequestBytes)
@@ -56,7 +56,7 @@ func (c *Conn) readHistory(r *request.Request) (pending bool, err error) {
 }
 
 // reply returns an encoded wire.HistoryPiece.
-func (h *historyReader) reply() ([]byte, error) {
+func (h *changeLogReader) reply() ([]byte, error) {
 	e := h.engine
 	piece, err := h.piece()
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
@@ -71,7 +71,7 @@ func (h *historyReader) reply() ([]byte, error) {
 }
 
 // piece returns the bytes from the requested offset on.
-func (h *historyReader) piece() (piece wire.HistoryPiece, err error) {
+func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	if h.flags&wire.HistoryBase != 0 {
 		return h.basePiece()
 	}
@@ -82,13 +82,13 @@ func (h *historyReader) piece() (piece wire.HistoryPiece, err error) {
 		all = large.find(key)
 	}
 	if all == nil {
-		if all, err = h.content(historyPieceBytes); err != nil {
+		if all, err = h.content(changeLogPieceBytes); err != nil {
 			return piece, err
 		}
 	}
 	piece = wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
-	if len(piece.Data) > historyPieceBytes {
-		piece.Data = piece.Data[:historyPieceBytes]
+	if len(piece.Data) > changeLogPieceBytes {
+		piece.Data = piece.Data[:changeLogPieceBytes]
 		large.keep(key, all)
 	} else if h.Offset > 0 {
 		large.drop(key)
@@ -97,7 +97,7 @@ func (h *historyReader) piece() (piece wire.HistoryPiece, err error) {
 }
 
 // content returns an encoded inventory, end or page. A page above room bytes has only one record.
-func (h *historyReader) content(room uint64) ([]byte, error) {
+func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 	if h.flags&wire.HistoryInventory != 0 {
 		return h.inventory()
 	}
@@ -123,7 +123,7 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 		return nil, err
 	}
 	encoded := page.Append(nil)
-	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > room || h.Offset > 0); {
+	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > maxBytes || h.Offset > 0); {
 		n = max(n/2, 1)
 		page.Last, page.Complete = page.Records[n-1].Index, 0
 		page.Records = page.Records[:n]
@@ -136,7 +136,7 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 }
 
 // page returns the records after the index. If there are none, it waits for the first one.
-func (h *historyReader) page() (changelog.Page, error) {
+func (h *changeLogReader) page() (changelog.Page, error) {
 	track, end, err := h.partition.History()
 	if err != nil {
 		return changelog.Page{}, err
@@ -174,7 +174,7 @@ func (h *historyReader) page() (changelog.Page, error) {
 }
 
 // await waits for news, but not beyond the time limit, and only while this node leads the partition.
-func (h *historyReader) await(news <-chan struct{}) error {
+func (h *changeLogReader) await(news <-chan struct{}) error {
 	e := h.engine
 	end := time.NewTimer(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
 	defer end.Stop()
@@ -195,10 +195,10 @@ func (h *historyReader) await(news <-chan struct{}) error {
 }
 
 // confirm returns a time in unix ms. This replica has now applied every write that was acknowledged before it.
-func (h *historyReader) confirm() (complete int64, err error) {
+func (h *changeLogReader) confirm() (complete int64, err error) {
 	e := h.engine
 	complete = e.Node.Now()
-	if _, err := e.AwaitPermit(h.partition); err != nil {
+	if _, err := e.AwaitReadBarrier(h.partition); err != nil {
 		return 0, err
 	}
 	if h.partition.Locks() != nil { // a batch is acknowledged before it is applied

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// historyPieceBytes limits a reply to HISTORY. Only a page with one large record has more.
-	historyPieceBytes = 4 << 20
+	// changeLogPieceBytes limits a reply to HISTORY. Only a page with one large record has more.
+	changeLogPieceBytes = 4 << 20
 	// keptPagesBytes limits largePages, except for its first page.
 	keptPagesBytes = 256 << 20
 	keptPageTime   = 10 * time.Second // after its last use
