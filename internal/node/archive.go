@@ -154,12 +154,12 @@ type OpenedBase struct {
 // OpenBase opens the newest snapshot of a partition. It first writes one if that has an index below atLeast.
 func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b OpenedBase, err error) {
 	p := n.partitions[partition]
-	if p.snapshotIndex.Load() < atLeast {
+	if n.files.newest(p.Number) < atLeast {
 		if _, err := n.files.writePartition(ctx, p); err != nil {
 			return b, err
 		}
 	}
-	index := p.snapshotIndex.Load()
+	index := n.files.newest(p.Number)
 	if index < atLeast {
 		return b, errors.New("its replica is being split or replaced")
 	}

@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // A backup is the state of all partitions at one moment. A single node locks all partitions for an instant,
@@ -54,44 +52,31 @@ func (n *Node) BeginBackup(ctx context.Context, replaced uint64) (token uint64, 
 	if n.clustered.Load() {
 		return n.beginBarrier(ctx)
 	}
-	all := n.present()
-	token, err = n.backups.begin(all, &n.clustered)
-	return token, len(all), err
+	return n.backups.begin(n.BackupViews)
 }
 
-// begin takes the images of partitions at one moment, unless the node gets a peer before they are locked.
-func (b *backups) begin(partitions []*Partition, clustered *atomic.Bool) (uint64, error) {
-	token, err := b.newToken()
-	if err != nil {
-		return 0, err
+// begin opens a backup of the views that capture returns.
+func (b *backups) begin(capture func() ([]*BackupView, error)) (token uint64, partitions int, err error) {
+	if token, err = b.newToken(); err != nil {
+		return 0, 0, err
 	}
 	if err := b.reserve(); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	parts := new(backupParts)
-	for _, p := range partitions {
-		p.mu.Lock()
-	}
-	if clustered.Load() {
-		err = wal.ErrBusy
-	}
-	for _, p := range partitions {
-		if part := b.capture(p); part != nil {
-			parts.add(part)
-		} else {
-			err = ErrNoLeader
-		}
-		p.mu.Unlock()
+	views, err := capture()
+	for _, view := range views {
+		parts.add(b.newPart(view))
 	}
 	if err := b.open.Add(&openBackup{Token: token, Files: parts}, err, b.files.opts.Clock()); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	for _, p := range partitions {
-		if part := parts.get(p.Number); part != nil {
+	for _, view := range views {
+		if part := parts.get(view.Partition); part != nil {
 			b.writeSoon(part)
 		}
 	}
-	return token, nil
+	return token, len(views), nil
 }
 
 func (b *backups) reserve() error { return b.open.Reserve(maxBackups, b.files.opts.Clock()) }
@@ -104,11 +89,8 @@ func barrierToken(id txn.ID) uint64 {
 
 // atBarrier takes the image of a partition whose leader has just applied the Finish of a barrier. p.mu is held.
 // Without an image, the client gets ErrBackupGone, and begins again.
-func (b *backups) atBarrier(p *Partition, id txn.ID) {
-	part := b.capture(p)
-	if part == nil {
-		return
-	}
+func (b *backups) atBarrier(id txn.ID, view *BackupView) {
+	part := b.newPart(view)
 	b.adding.Lock()
 	defer b.adding.Unlock()
 	token, now := barrierToken(id), b.files.opts.Clock()

@@ -12,16 +12,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// The files of a backup. At the backup's moment, each partition gets an image (store.Image), which takes
+// The files of a backup. At the backup's moment, each partition gets an image (store.TableView), which takes
 // microseconds. An image needs memory for each key that changes before it is read. So a node with a disk
 // writes all images to temporary files at once, and does not wait for the client. A node without a disk
 // writes a file when the client asks for it.
@@ -34,12 +32,9 @@ type backupFile interface {
 
 // backupPart is one partition of a backup.
 type backupPart struct {
-	partition *Partition
-	meta      snapshot.Meta
-	timeline  changelog.Timeline // of meta.Index
-	image     partialImage
-	ctx       context.Context // ends with close
-	cancel    context.CancelFunc
+	view   *BackupView
+	ctx    context.Context // ends with close
+	cancel context.CancelFunc
 
 	start   sync.Once     // writes the file, or closes the image unread
 	written chan struct{} // closed when the following fields are set
@@ -52,27 +47,9 @@ type backupPart struct {
 	file backupFile     // guarded by mu; nil after an error or close
 }
 
-// capture takes the image of p; nil: its table is incomplete. p.mu is held.
-func (b *backups) capture(p *Partition) *backupPart {
-	if p.replacing {
-		return nil
-	}
-	state, moved := p.group.State(), p.group.Moved()
-	omits := func(key []byte) bool { return moved(key) || database.IsStaging(key) }
-	part := &backupPart{
-		partition: p,
-		image:     partialImage{p.Table.NewView(), omits},
-		written:   make(chan struct{}),
-		timeline:  p.group.Lineage().Newest(),
-		meta: snapshot.Meta{
-			Group:      groupID(p.Number),
-			Term:       state.Term,
-			Index:      state.Index,
-			Timestamp:  state.Stamp,
-			Partitions: uint32(b.files.opts.Partitions),
-			Cluster:    b.clusterID,
-		},
-	}
+// newPart takes over a view.
+func (b *backups) newPart(view *BackupView) *backupPart {
+	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(b.ctx)
 	return part
 }
@@ -123,7 +100,7 @@ func (part *backupPart) result() error {
 func (b *backups) writeOnce(part *backupPart) {
 	part.start.Do(func() {
 		defer close(part.written)
-		defer part.image.Close()
+		defer part.view.Close()
 		part.err = b.write(part)
 		if part.ctx.Err() != nil {
 			part.err = ErrBackupGone
@@ -132,13 +109,14 @@ func (b *backups) writeOnce(part *backupPart) {
 }
 
 func (b *backups) write(part *backupPart) error {
-	f, m := b.files, part.meta
+	f, m := b.files, part.view.Meta
+	m.Partitions, m.Cluster = uint32(f.opts.Partitions), b.clusterID
 	use := func(file io.ReadCloser, size int64, entries uint64) {
 		part.mu.Lock()
 		defer part.mu.Unlock()
 		part.file = file.(backupFile)
-		part.info = nodeapi.BackupInfo{Partition: part.partition.Number, Size: size, Index: m.Index, Entries: entries,
-			Timeline: uint32(part.timeline)}
+		part.info = nodeapi.BackupInfo{Partition: part.view.Partition, Size: size, Index: m.Index, Entries: entries,
+			Timeline: uint32(part.view.Timeline)}
 	}
 	fs, dir := f.fs, "/"
 	options := snapshot.WriteOptions{Now: f.opts.Clock}
@@ -149,7 +127,7 @@ func (b *backups) write(part *backupPart) error {
 	} else {
 		dir = f.dir.SnapshotDir()
 		options.Pacer, options.DutyCycle = f.pacer, snapshot.NewDutyCycle(time.Now)
-		if newest := part.partition.snapshotIndex.Load(); servesAsBackup(newest, m.Index) {
+		if newest := f.newest(part.view.Partition); servesAsBackup(newest, m.Index) {
 			path := filepath.Join(dir, snapshot.FileName(m.Group, newest))
 			if file, size, found, err := snapshot.OpenForSend(fs, path); err == nil { // or it was just pruned
 				m.Index = found.Index
@@ -161,13 +139,13 @@ func (b *backups) write(part *backupPart) error {
 			return err
 		}
 	}
-	f.makeRoomFor(part.partition)
-	file, info, err := snapshot.WriteForSend(part.ctx, fs, dir, m, part.image, options)
+	f.makeRoomFor(f.partitions[part.view.Partition])
+	file, info, err := snapshot.WriteForSend(part.ctx, fs, dir, m, part.view, options)
 	switch {
 	case f.dir == nil && errors.Is(err, syscall.ENOSPC):
 		return ErrBackupMemory
 	case err != nil:
-		return fmt.Errorf("write partition %d for a backup: %w", part.partition.Number, err)
+		return fmt.Errorf("write partition %d for a backup: %w", part.view.Partition, err)
 	}
 	use(file, info.Bytes, info.Entries)
 	return nil
@@ -187,7 +165,7 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	}
 	read, err := part.file.ReadAt(buf, off)
 	if read < len(buf) {
-		return 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", part.partition.Number, off, err)
+		return 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", part.view.Partition, off, err)
 	}
 	return read, nil // also at the end of the file
 }
@@ -196,7 +174,7 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 func (part *backupPart) close() {
 	part.cancel()
 	part.start.Do(func() {
-		part.image.Close()
+		part.view.Close()
 		part.err = ErrBackupGone
 		close(part.written)
 	})
@@ -220,7 +198,7 @@ func (s *backupParts) add(part *backupPart) {
 	if s.all == nil {
 		s.all = map[int]*backupPart{}
 	}
-	s.all[part.partition.Number] = part
+	s.all[part.view.Partition] = part
 }
 
 func (s *backupParts) get(partition int) *backupPart {

@@ -80,7 +80,7 @@ func (r *remover) quarantine(
 	}
 	p := r.partitions[g.Group()-1]
 	p.open()
-	p.reset()
+	g.Reset()
 	r.lost.setDamaged(g.Group(), lost)
 	r.logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",
 		"partition", p.Number, "replica", hard.Replica, "files", files, "err", why)

@@ -148,8 +148,8 @@
 //
 // # Order of locks
 //
-//	Partition.snapshotting → Partition.publishing → Partition.mu
-//	Partition.snapshotting → Partition.publishing → snapshotFiles.truncating
+//	snapshotState.writing → snapshotState.publishing → Partition.mu
+//	snapshotState.writing → snapshotState.publishing → snapshotFiles.truncating
 //	evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	movedKeys.mu → store stripe locks

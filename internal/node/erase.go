@@ -108,11 +108,9 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 // withCopies returns the partitions that have replies or watched changes up to a log time.
 func (n *Node) withCopies(upTo int64) (found []*Partition) {
 	for _, p := range n.present() {
-		p.mu.Lock()
-		if p.group.OldestCopy() <= upTo {
+		if p.OldestCopy() <= upTo {
 			found = append(found, p)
 		}
-		p.mu.Unlock()
 	}
 	return found
 }

@@ -78,7 +78,7 @@ func (n *Node) SetEviction(name string) {
 }
 
 // enabled is false on a standby, which deletes only what its source deletes.
-func (e *evictor) enabled() bool { return e.policy.Load() != nil && !e.n.standby.on.Load() }
+func (e *evictor) enabled() bool { return e.policy.Load() != nil && !e.n.standby.On() }
 
 // canEvict reports whether a write can expect eviction to free memory.
 func (e *evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }

@@ -30,8 +30,7 @@ func (n *Node) groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	if m.Cluster != n.dir.Cluster {
 		return nil, snapshot.ErrForeign
 	}
-	state := statemachine.State{Term: m.Term, Index: m.Index, Stamp: m.Timestamp}
-	return statemachine.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
+	return RestoreGroup(n.opts.Commands, m)
 }
 
 func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.BaseSnapshot {
@@ -168,7 +167,7 @@ func (s *snapshotter) wantsBase() bool {
 			continue // a stray file
 		}
 		if p := f.partitions[number]; p.mode.Load() != modeAbsent {
-			changed = changed || span.Last > p.snapshotIndex.Load()
+			changed = changed || span.Last > f.newest(p.Number)
 			lacks = lacks || span.Since == changelog.NoBaseSnapshot && span.Last > 0
 		}
 	}

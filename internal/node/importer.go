@@ -138,13 +138,13 @@ func (i *importer) run(ctx context.Context, loaded []snapshot.Loaded) error {
 // publish writes the snapshot of a partition.
 func (i *importer) publish(ctx context.Context, p *Partition, loaded *snapshot.Loaded) error {
 	p.group.SetConfiguration(raftgroup.Alone(i.dir.Node))
-	m, img := i.files.imageOf(p, noSnapshot)
+	m, img := i.files.imageOf(p, NoSnapshot)
 	defer img.Close()
 	info, err := snapshot.Write(ctx, i.fs, i.dir.SnapshotDir(), m, img, snapshot.WriteOptions{Now: i.files.opts.Clock})
 	if err != nil {
 		return err
 	}
-	p.snapshotIndex.Store(m.Index)
+	i.files.setNewest(p.Number, m.Index)
 	loaded.Meta = m
 	loaded.Path = info.Path
 	loaded.MustReach = m.Index

@@ -25,7 +25,7 @@ func (n *Node) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bo
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	if p.mode.Load() != modeSolo || n.admit() != nil || p.hold != nil || n.standby.on.Load() ||
+	if p.mode.Load() != modeSolo || n.admit() != nil || p.hold != nil || n.standby.On() ||
 		p.group.LogTime().Ahead(now) || n.limit.strained() || n.solo.needsTimeline(p) {
 		p.mu.Unlock()
 		return 0, false

@@ -255,7 +255,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 			p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{Term: 1, Index: 1})
 		}
 		p.group.SetConfiguration(self)
-		p.snapshotIndex.Store(0)
+		f.setNewest(p.Number, 0)
 		if _, err := f.writePartition(ctx, p); err != nil {
 			return err
 		}

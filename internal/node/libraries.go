@@ -46,7 +46,7 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 func (n *Node) SetLibraries(
 	ctx context.Context, by *command.Session, seen *Libraries, all []Library, replayed bool,
 ) error {
-	if replayed && !n.standby.on.Load() {
+	if replayed && !n.standby.On() {
 		return errNoStandby
 	}
 	op := &meta.SetLibraries{Libraries: all, Replayed: replayed}

@@ -205,7 +205,6 @@ func (n *Node) makeParts() {
 	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory
 		n.solo.timeline = n.timeline
 	}
-	n.standby.now = n.Now
 	n.sweeper.n = n
 	n.evictor.init(n)
 	n.restorer = restorer{
@@ -220,9 +219,11 @@ func (n *Node) makeParts() {
 		opts:       &n.opts,
 		partitions: n.partitions,
 		meta:       n.meta,
+		states:     make([]snapshotState, len(n.partitions)),
 		pacer:      snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
 		sideloaded: sideload.New(),
 	}
+	n.restorer.files = n.files
 	n.snapshots.init(n)
 	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
 	n.backups = backups{files: n.files, clusterID: cluster, ctx: n.snapshots.ctx}

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -41,15 +41,6 @@ type Partition struct {
 	reserved  reservations       // guarded by proposing
 	writes    atomic.Uint64      // requests that were proposed to this partition alone
 
-	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
-	// partition, the node holds both snapshotting and publishing.
-	snapshotting longlock.Mutex
-	// publishing is held from just before a received snapshot is put in place until the worker has decided
-	// whether to use it.
-	publishing longlock.Mutex
-	// snapshotIndex is the index of the newest snapshot on disk.
-	snapshotIndex atomic.Uint64
-
 	// mode determines how writes are ordered. It changes only with mu held, and only by setMode.
 	mode atomic.Int32
 	// reading is the leadership state that reads check. Only the worker writes it, and its times
@@ -59,7 +50,7 @@ type Partition struct {
 
 	clientBytes      clientBytes // changed under mu: see countClientBytes
 	nodeClientMemory *clientMemory
-	backups          *backups
+	atBarrier        func(txn.ID, *BackupView) // called by the leader with mu held
 	standby          *standby
 	solo             *soloWriter
 	sweepList        *sweepList
@@ -160,10 +151,4 @@ type Waiter interface {
 	// that the write may still take effect. All other errors, such as *NotLeaderError, ErrNoLeader and
 	// those of Submit, mean that it was not executed and will not be.
 	Failed(err error)
-}
-
-// SinceSnapshot returns how many entries p has applied that its newest snapshot does not contain.
-func (p *Partition) SinceSnapshot() uint64 {
-	applied := p.State().Index
-	return applied - min(applied, p.snapshotIndex.Load())
 }

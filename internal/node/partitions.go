@@ -35,7 +35,7 @@ func (n *Node) makePartitions(count int) {
 			tables:           tables,
 			group:            unused,
 			commands:         n.opts.Commands,
-			backups:          &n.backups,
+			atBarrier:        n.backups.atBarrier,
 			nodeClientMemory: &n.clientMemory,
 			sweepList:        &n.sweepList,
 		}

@@ -20,6 +20,7 @@ type restorer struct {
 	partitions []*Partition
 	meta       *metaReplica
 	progress   *loadProgress
+	files      *snapshotFiles
 }
 
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
@@ -58,14 +59,15 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		if p.Table == p.tables.unused {
 			continue
 		}
-		p.group, err = statemachine.RestoreGroup(p.commands, l.Group, state, l.Meta.State)
+		l.Meta.Group = l.Group // also if there is no snapshot
+		p.group, err = RestoreGroup(p.commands, l.Meta)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
 		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
 			p.group.SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
-		p.snapshotIndex.Store(l.Meta.Index)
+		r.files.setNewest(p.Number, l.Meta.Index)
 	}
 	return loaded, nil
 }
@@ -102,7 +104,10 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 			continue
 		}
 		p := r.partitions[group-1]
-		groups[i].Apply, groups[i].Reset = p.replay, p.reset
+		groups[i].Apply, groups[i].Reset = p.replay, func() {
+			p.reset()
+			r.files.setNewest(p.Number, 0)
+		}
 	}
 	return groups
 }
@@ -127,7 +132,6 @@ func (p *Partition) reset() {
 	p.Table.SetTime(0)
 	p.group = statemachine.NewGroup(p.commands, p.group.ID(), statemachine.State{})
 	p.batch.update(p.group)
-	p.snapshotIndex.Store(0)
 }
 
 // replay applies a log entry during recovery. No other goroutine may use p.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
@@ -35,6 +34,7 @@ type snapshotFiles struct {
 	*disk
 	opts       *Options
 	partitions []*Partition
+	states     []snapshotState // index: partition
 	meta       *metaReplica
 	pacer      *snapshot.Pacer
 	sizes      snapshotSizes
@@ -46,12 +46,43 @@ type snapshotFiles struct {
 	truncating longlock.Mutex
 }
 
+// snapshotState belongs to the snapshots of one partition. To remove the replica, drop holds both locks.
+type snapshotState struct {
+	// writing is held while a snapshot is written.
+	writing longlock.Mutex
+	// publishing is held from just before a received snapshot is put in place until the worker has decided
+	// whether to use it.
+	publishing longlock.Mutex
+	// newest is the index of the newest snapshot on disk.
+	newest atomic.Uint64
+}
+
+// newest returns the index of a partition's newest snapshot, or 0 if it has none.
+func (f *snapshotFiles) newest(partition int) uint64 { return f.states[partition].newest.Load() }
+
+// setNewest records the index of a partition's newest snapshot.
+func (f *snapshotFiles) setNewest(partition int, index uint64) {
+	f.states[partition].newest.Store(index)
+}
+
+// Unsaved returns how many entries the replicas on this node have applied since their newest snapshots.
+func (n *Node) Unsaved() (entries uint64) {
+	for _, p := range n.present() {
+		if n.Holds(p) {
+			applied := p.State().Index
+			entries += applied - min(applied, n.files.newest(p.Number))
+		}
+	}
+	return entries
+}
+
 // writePartition writes a snapshot of p and returns its size in bytes. It skips p if nothing has changed
 // since the newest snapshot.
 func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64, error) {
-	p.snapshotting.Lock()
-	defer p.snapshotting.Unlock()
-	m, img := f.imageOf(p, p.snapshotIndex.Load())
+	state := &f.states[p.Number]
+	state.writing.Lock()
+	defer state.writing.Unlock()
+	m, img := f.imageOf(p, f.newest(p.Number))
 	if img == nil {
 		return 0, nil
 	}
@@ -76,7 +107,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 	if err != nil {
 		return 0, err
 	}
-	p.snapshotIndex.Store(m.Index)
+	f.setNewest(p.Number, m.Index)
 	return info.Bytes, f.prune(groupID(p.Number))
 }
 
@@ -95,35 +126,12 @@ func (f *snapshotFiles) retire(group uint32, keep int) error {
 	return snapshot.Prune(f.fs, f.dir.SnapshotDir(), group, keep, remove)
 }
 
-const noSnapshot = math.MaxUint64
-
-// imageOf returns a consistent image of p and its metadata. It returns no image while p is being
-// replaced or split, or if p is still at index known, for which a snapshot exists. Pass noSnapshot
-// for an image that does not stay on this node. p.snapshotting is held until the image is closed.
+// imageOf is Partition.Capture, with the fields that tie a snapshot to this cluster. The caller holds the
+// partition's writing lock until it has closed the image.
 func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.TableView) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	state := p.group.State()
-	logNeeded := known != noSnapshot && p.unsaved.Load() > 0 && !mutant.On(mutant.EarlyParentSnapshot)
-	if p.replacing || p.splitting.Load() > 0 || logNeeded || state.Index == known {
-		return snapshot.Meta{}, nil
-	}
-	if known != noSnapshot {
-		p.track().Cut()
-	}
-	// At the index of its split, the first hard state of a new replica may not be in the log yet.
-	raft := p.mode.Load() == modeRaft && (state.Index != p.forkedAt || known == noSnapshot)
-	return snapshot.Meta{
-		Group:       groupID(p.Number),
-		Term:        state.Term,
-		Index:       state.Index,
-		Timestamp:   state.Stamp,
-		Partitions:  uint32(f.opts.Partitions),
-		Cluster:     f.dir.Cluster,
-		State:       p.group.AppendState(nil),
-		Raft:        raft,
-		KeepExpired: p.group.Watched() != nil,
-	}, p.Table.NewView()
+	m, img := p.Capture(known)
+	m.Partitions, m.Cluster = uint32(f.opts.Partitions), f.dir.Cluster
+	return m, img
 }
 
 // writeMeta writes a snapshot of the meta group, unless nothing has changed since the newest one.
@@ -187,9 +195,10 @@ func (f *snapshotFiles) open(path string) (file io.ReadCloser, size int64, index
 func (f *snapshotFiles) writeForSend(
 	ctx context.Context, p *Partition,
 ) (file io.ReadCloser, size int64, index uint64, err error) {
-	p.snapshotting.Lock()
-	defer p.snapshotting.Unlock()
-	m, img := f.imageOf(p, noSnapshot)
+	state := &f.states[p.Number]
+	state.writing.Lock()
+	defer state.writing.Unlock()
+	m, img := f.imageOf(p, NoSnapshot)
 	if img == nil {
 		return nil, 0, 0, fmt.Errorf("partition %d is being replaced or split here", p.Number)
 	}
@@ -204,15 +213,13 @@ func (f *snapshotFiles) writeForSend(
 // drop empties a partition and deletes its files. The log already records durably that the replica is gone. No
 // snapshot of it is being written or received any more.
 func (f *snapshotFiles) drop(p *Partition) error {
-	p.snapshotting.Lock()
-	defer p.snapshotting.Unlock()
-	p.publishing.Lock()
-	defer p.publishing.Unlock()
-	p.mu.Lock()
-	p.reset()
-	p.mu.Unlock()
-	// Readers that lag may need the history, if there is one, because the new replica begins later.
-	p.history.Load().Seal(context.Background())
+	state := &f.states[p.Number]
+	state.writing.Lock()
+	defer state.writing.Unlock()
+	state.publishing.Lock()
+	defer state.publishing.Unlock()
+	p.Clear()
+	f.setNewest(p.Number, 0)
 	f.truncating.Lock()
 	defer f.truncating.Unlock()
 	group := groupID(p.Number)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -54,7 +53,7 @@ func (t *snapshotReceiver) receive(
 	if term == offerTerm {
 		return t.adopt(ctx, group, to, size, body)
 	}
-	if err := t.checkWanted(group, to, term, math.MaxUint64); err != nil {
+	if err := t.checkWanted(group, to, term, NoSnapshot); err != nil {
 		return err
 	}
 	var conf *raftgroup.Configuration
@@ -65,9 +64,9 @@ func (t *snapshotReceiver) receive(
 			return err
 		}
 		if group > 0 {
-			p := t.partitions[group-1]
-			p.publishing.Lock()
-			release = p.publishing.Unlock
+			publishing := &t.files.states[group-1].publishing
+			publishing.Lock()
+			release = publishing.Unlock
 		}
 		if err := t.checkWanted(group, to, term, info.Index); err != nil {
 			return err
@@ -141,13 +140,8 @@ func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) err
 		st, ok := t.worker.host.Status(group)
 		wanted = ok && st.Replica == to && !st.Installing && st.Term <= term
 		upToDate = wanted && st.Commit >= index
-		if !wanted || upToDate || waits || group == 0 {
-			return
-		}
-		p := t.partitions[group-1]
-		logNeeded = p.unsaved.Load() > 0
-		if !logNeeded && index != math.MaxUint64 {
-			p.receivedUpTo = max(p.receivedUpTo, index)
+		if wanted && !upToDate && !waits && group > 0 {
+			logNeeded = !t.partitions[group-1].AcceptSnapshot(index)
 		}
 	})
 	switch {
@@ -217,33 +211,17 @@ func (t *snapshotReceiver) load(a receivedSnapshot) error {
 		return t.meta.restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
 	}
 	p := t.partitions[m.Group-1]
-	p.mu.Lock()
-	p.replacing = true
-	p.mu.Unlock()
-	p.Table.Clear()
-	p.Table.SetTime(m.Timestamp)
-	// No cancellation: the table must not stay half loaded.
-	put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
-	if _, err := snapshot.Load(vfs.WaitingForDescriptors(t.ctx, t.fs), a.path,
-		func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
+	err := p.Replace(m, func() error {
+		// No cancellation: the table must not stay half loaded.
+		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
+		_, err := snapshot.Load(vfs.WaitingForDescriptors(t.ctx, t.fs), a.path,
+			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
 		return err
-	}
-	g, err := statemachine.RestoreGroup(p.commands, m.Group,
-		statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
+	}, t.addSplit)
 	if err != nil {
 		return err
 	}
-	for _, split := range g.Splits() { // first, so that requests for the moved slots find their new partition
-		t.addSplit(split)
-	}
-	p.mu.Lock()
-	p.group, p.replacing = g, false
-	p.batch.update(g)
-	logTime := g.LogTime()
-	p.mu.Unlock()
-	p.reading.EndApply(logTime)
-	p.reading.SetApplied(m.Index)
-	p.snapshotIndex.Store(m.Index)
+	t.files.setNewest(p.Number, m.Index)
 	t.now.Reached(m.Timestamp)
 	if o := p.Table.Observer(); o != nil {
 		o.Cleared()

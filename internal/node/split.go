@@ -34,8 +34,8 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 		p.updateMirror(f)
 	}
 	if _, ok := command.TransactionOf(entry); ok {
-		if id := p.group.Barrier(); !id.IsZero() && p.reading.Leads() {
-			p.backups.atBarrier(p, id)
+		if id := p.group.Barrier(); !id.IsZero() && p.reading.Leads() && !p.replacing {
+			p.atBarrier(id, p.backupView())
 		}
 		p.batch.update(p.group)
 	}

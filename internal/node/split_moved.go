@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -155,26 +154,6 @@ func (m *movedKeys) delete(t *store.Table, keys [][]byte) {
 			m.change(t.GenerationLocked(key), removed)
 		}
 		s.Unlock()
-	}
-}
-
-// partialImage is an image without some keys. Its Len includes them.
-type partialImage struct {
-	*store.TableView
-	omits func(key []byte) bool
-}
-
-// Next is store.Image.Next.
-func (i partialImage) Next(dst []store.Entry) []store.Entry {
-	for {
-		dst = i.TableView.Next(dst)
-		if len(dst) == 0 {
-			return dst
-		}
-		dst = slices.DeleteFunc(dst, func(e store.Entry) bool { return i.omits(e.Key) })
-		if len(dst) > 0 {
-			return dst
-		}
 	}
 }
 

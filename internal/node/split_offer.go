@@ -102,7 +102,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 		return err
 	}
 	q := t.partitions[group-1]
-	q.snapshotIndex.Store(0) // load has counted the offered file
+	t.files.setNewest(q.Number, 0) // load has counted the offered file
 	if !t.splitter.writeFirst(q) ||
 		!t.splitter.run(q, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
 		return ErrClosed

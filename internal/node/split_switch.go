@@ -116,7 +116,7 @@ func (s *splitter) form(parent, q *Partition, f *fork, hard raftgroup.HardState)
 func (s *splitter) writeFirst(q *Partition) bool {
 	for {
 		_, err := s.files.writePartition(s.ctx, q)
-		if err == nil && q.snapshotIndex.Load() > 0 || q.mode.Load() == modeAbsent {
+		if err == nil && s.files.newest(q.Number) > 0 || q.mode.Load() == modeAbsent {
 			return true
 		}
 		pause := pollAtLeast // it is being replaced or split itself

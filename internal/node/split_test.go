@@ -282,7 +282,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			_, err := n.meta.propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.view.Load().Placements) > into
 		})
-		m, img := n.files.imageOf(n.partitions[parent], noSnapshot)
+		m, img := n.files.imageOf(n.partitions[parent], NoSnapshot)
 		m.Group = groupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
 		size := written.Bytes

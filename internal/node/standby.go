@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -45,14 +44,16 @@ type standby struct {
 	complete atomic.Int64
 	// problem is why the follower cannot keep the standby usable; nil: it has made progress since it said so.
 	problem atomic.Pointer[string]
-	now     func() int64 // unix ms
 }
 
 // maxStandbyLag is the lag from which a standby counts as unusable. A failover at either site takes less.
 const maxStandbyLag = 10 * time.Second
 
 // IsStandby reports whether the cluster refuses the writes of clients.
-func (n *Node) IsStandby() bool { return n.standby.on.Load() }
+func (n *Node) IsStandby() bool { return n.standby.On() }
+
+// On reports whether the cluster is a standby.
+func (s *standby) On() bool { return s.on.Load() }
 
 // update takes the setting from the meta state, which may be nil.
 func (s *standby) update(view *meta.State) {
@@ -77,13 +78,13 @@ func (s *standby) report(complete int64, problem string) {
 }
 
 // status returns nil unless the cluster is a standby.
-func (s *standby) status() *wire.StandbyStatus {
+func (s *standby) status(now int64) *wire.StandbyStatus {
 	if !s.on.Load() {
 		return nil
 	}
 	const advice = "does vega-client follow run, and what does it print?"
 	status := &wire.StandbyStatus{CompleteMs: s.complete.Load()}
-	lag := time.Duration(s.now()-status.CompleteMs) * time.Millisecond
+	lag := time.Duration(now-status.CompleteMs) * time.Millisecond
 	switch problem := s.problem.Load(); {
 	case problem != nil:
 		status.Problem = *problem
@@ -120,17 +121,6 @@ func (s *standby) admit(replayed bool) error {
 		return errNoStandby
 	}
 	return nil
-}
-
-// admitPart is admit for any entry. The node's own entries have no sink, and change only what has expired.
-func (s *standby) admitPart(part *Part) error {
-	if !s.on.Load() && !part.Replayed {
-		return nil
-	}
-	if _, watches := command.WatchOf(part.Entry); watches || part.Sink == nil {
-		return nil
-	}
-	return s.admit(part.Replayed)
 }
 
 // standbyCall is the body of callStandby. The reply is a wire.StandbyStatus, or null.
@@ -170,7 +160,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		}
 	}
 	all.Wait()
-	reply := wire.AdminStandbyReply{Standby: n.standby.status()}
+	reply := wire.AdminStandbyReply{Standby: n.standby.status(n.Now())}
 	reply.Promoted = view.Setting(meta.SettingStandby) == switchOff
 	for i := range members {
 		if errs[i] != nil {
@@ -213,7 +203,7 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+MaxLockWait)
 	defer cancel()
-	for call.Await != "" && n.standby.on.Load() != (call.Await == switchOn) {
+	for call.Await != "" && n.standby.On() != (call.Await == switchOn) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return nil, errors.New("the setting has not arrived in time")
 		}
@@ -226,7 +216,7 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 		}
 	}
 	n.standby.report(call.Complete, call.Problem)
-	return json.Marshal(n.standby.status())
+	return json.Marshal(n.standby.status(n.Now()))
 }
 
 // finishWrites waits for the writes that p has admitted so far.

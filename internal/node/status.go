@@ -234,7 +234,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.ChangeLog = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
-	s.Standby = c.standby.status()
+	s.Standby = c.standby.status(c.meta.now())
 	s.MovesWaiting = meta.Waiting(view)
 	s.TargetsChange = !meta.KeepsTargets(view, wantsLeadersTogether(view))
 	s.Splits = splitStatus(view, reports)

@@ -45,7 +45,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	part := &parts[0]
 	part.Partition = p
 	part.Entry, part.Sink = entry, sink
-	if err := n.standby.admitPart(part); err != nil {
+	if err := part.checkStandby(); err != nil {
 		return 0, err
 	}
 	if p.hold != nil {
@@ -110,7 +110,7 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 	if err := n.admit(); err != nil || len(parts) == 0 {
 		return 0, err
 	}
-	if err := n.standby.admitPart(&parts[0]); err != nil {
+	if err := parts[0].checkStandby(); err != nil {
 		return 0, err
 	}
 	if err := checkHolds(parts); err != nil {
@@ -191,4 +191,17 @@ func (n *Node) HasRoom(p *Partition, id command.Session, bytes int) bool {
 		_, _ = n.Submit(p, n.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again
 	}
 	return ok
+}
+
+// checkStandby returns an error unless an entry fits the cluster's role. It always allows the node's own entries,
+// which have no sink, because they change only what has expired.
+func (part *Part) checkStandby() error {
+	s := part.Partition.standby
+	if !s.On() && !part.Replayed {
+		return nil
+	}
+	if _, watches := command.WatchOf(part.Entry); watches || part.Sink == nil {
+		return nil
+	}
+	return s.admit(part.Replayed)
 }

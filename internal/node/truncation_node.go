@@ -38,10 +38,8 @@ func (k *truncatorAdapter) Idle(group uint32) (index uint64, peers, idle bool) {
 		return state.Index, false, state.Index == k.meta.snapshotIndex.Load()
 	}
 	p := k.partitions[group-1]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	index = p.group.State().Index
-	return index, p.mode.Load() == modeRaft, index == p.snapshotIndex.Load()
+	index = p.State().Index
+	return index, p.mode.Load() == modeRaft, index == k.files.newest(p.Number)
 }
 
 func (k *truncatorAdapter) WriteSnapshot(group uint32) (bytes int64, err error) {

@@ -24,6 +24,7 @@ type Node interface {
 	StartSnapshot() (<-chan error, error)
 	StartErase() (<-chan error, error)
 	CancelSnapshot() bool
+	Unsaved() (entries uint64)
 	SnapshotStatus() stats.Snapshot
 	BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
 	ReadBackup(ctx context.Context, token uint64, partition int, off int64, buf []byte) (nodeapi.BackupInfo, int, error)
@@ -79,12 +80,7 @@ func (s snapshots) Unsaved() (entries uint64) {
 	if !s.node.Ready() {
 		return 0
 	}
-	for _, p := range s.node.Partitions()[:s.node.Slots().Load().Len()] {
-		if s.node.Holds(p) {
-			entries += p.SinceSnapshot()
-		}
-	}
-	return entries
+	return s.node.Unsaved()
 }
 
 func (s snapshots) Write(ctx context.Context) error { return withStatus(s.node.Snapshot(ctx)) }
