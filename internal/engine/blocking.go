@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -92,7 +92,7 @@ func (w *blockedCommand) look(now int64) (args [][]byte, refusal []byte) {
 	rd := &w.conn.reader
 	spec := w.cmd.Spec
 	if spec.Kind == command.KindWrite && e.Node.IsStandby() { // so a worker leaves the old site after a switch
-		return nil, errorReply(dataset.ClientError(node.ErrReadOnly, request.NoSlot))
+		return nil, errorReply(dataset.ClientError(standby.ErrReadOnly, request.NoSlot))
 	}
 	rd.out = &rd.unused
 	rd.now = now

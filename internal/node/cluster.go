@@ -459,11 +459,11 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	}
 	n.meta.changed = func() {
 		n.seeVersionOffset(n.meta.view.Load().VersionOffset()) // before a promoted standby takes writes
-		n.standby.update(n.meta.view.Load())
+		n.standby.Update(n.meta.view.Load())
 		n.cluster.metaChanged()
 	}
 	n.seeVersionOffset(n.meta.view.Load().VersionOffset())
-	n.standby.update(n.meta.view.Load())
+	n.standby.Update(n.meta.view.Load())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	if n.clustered.Load() {
 		n.sharding.beginCounting()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -47,7 +48,7 @@ func (n *Node) SetLibraries(
 	ctx context.Context, by *command.Session, seen *Libraries, all []Library, replayed bool,
 ) error {
 	if replayed && !n.standby.On() {
-		return errNoStandby
+		return standby.ErrNotStandby
 	}
 	op := &meta.SetLibraries{Libraries: all, Replayed: replayed}
 	if seen != nil {
@@ -75,7 +76,7 @@ func (n *Node) SetLibraries(
 		return wire.NewError(wire.UnknownOutcome, err.Error())
 	}
 	if result.Code != meta.OK && !replayed && n.meta.view.Load().Standby() {
-		return ErrReadOnly
+		return standby.ErrReadOnly
 	}
 	if err = libraryError(result); err == nil {
 		n.cluster.awaitPeers(ctx)

@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -121,7 +122,7 @@ type Node struct {
 	solo         soloWriter
 	sweeper      sweeper
 	evictor      evictor
-	standby      standby
+	standby      standby.State
 	// versionOffset is that of the meta group. An in-memory node has only this copy.
 	versionOffset atomic.Uint64
 	// observation reports changes of keys to the server.

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -58,7 +59,7 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 		if err != nil {
 			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
 		}
-		replayed = parts.Time == ReplayTime
+		replayed = parts.Time == standby.ReplayTime
 		if parts.Time-now > monoclock.Tolerance {
 			return ErrClockBehind
 		}
@@ -75,7 +76,7 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 	case !prepares:
 		return n.requests.proposeUnlimited(p, now, entry, &messageWaiter{done: done})
 	}
-	if err := n.standby.admit(replayed); err != nil && body != nil { // a barrier has none
+	if err := n.standby.Admit(replayed); err != nil && body != nil { // a barrier has none
 		return err
 	}
 	if err := checkHolds([]Part{{Partition: p, Hold: hold}}); err != nil {

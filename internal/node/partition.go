@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -51,7 +52,7 @@ type Partition struct {
 	clientBytes      clientBytes // changed under mu: see countClientBytes
 	nodeClientMemory *clientMemory
 	atBarrier        func(txn.ID, *BackupView) // called by the leader with mu held
-	standby          *standby
+	standby          *standby.State
 	solo             *soloWriter
 	sweepList        *sweepList
 

@@ -98,7 +98,7 @@ func (r *raftRequests) proposeUnlimited(p *Partition, now int64, entry []byte, s
 // stamp gives an entry of a Raft group its log time.
 func (p *Partition) stamp(entry []byte, now int64) {
 	logTime := p.reading.LogTime()
-	now = p.standby.stampTime(logTime, now)
+	now = p.standby.Timestamp(logTime, now)
 	logTime.StampEntry(entry, now, logTime.Ahead(now))
 	if logTime.Behind(now) {
 		command.MarkClockJump(entry)

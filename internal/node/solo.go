@@ -185,7 +185,7 @@ func unlockTables(parts []Part) {
 
 // prepare sets the time stamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
-	p.group.Prepare(&p.rec, p.standby.stampTime(p.group.LogTime(), now), entry)
+	p.group.Prepare(&p.rec, p.standby.Timestamp(p.group.LogTime(), now), entry)
 	if p.needsRoom(entry) {
 		p.setRoom(entry)
 	}

@@ -27,7 +27,7 @@ func (n *Node) Stats() stats.Facts {
 		Cluster:  n.ClusterStats(),
 	}
 	st := &f.Node
-	if s := n.standby.status(n.Now()); s != nil {
+	if s := n.standby.Status(n.Now()); s != nil {
 		st.StandbyLag = new(float64(max(n.Now()-cmp.Or(s.CompleteMs, n.startedAt.UnixMilli()), 0)) / 1000)
 	}
 	if !n.Ready() {
@@ -77,7 +77,7 @@ func (n *Node) unusableNets(history *stats.ChangeLog) map[string]int64 {
 			add("archive", s.Problem != "")
 		}
 	}
-	if s := n.standby.status(n.Now()); s != nil {
+	if s := n.standby.Status(n.Now()); s != nil {
 		add("standby", s.Problem != "")
 	}
 	return nets

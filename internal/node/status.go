@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -22,7 +23,7 @@ type statusCollector struct {
 	sender     *snapshotSender
 	receiver   *snapshotReceiver
 	clockJumps *atomic.Uint64 // of the node
-	standby    *standby
+	standby    *standby.State
 	crossings  *Crossings
 }
 
@@ -234,7 +235,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.ChangeLog = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
-	s.Standby = c.standby.status(c.meta.now())
+	s.Standby = c.standby.Status(c.meta.now())
 	s.MovesWaiting = meta.Waiting(view)
 	s.TargetsChange = !meta.KeepsTargets(view, wantsLeadersTogether(view))
 	s.Splits = splitStatus(view, reports)

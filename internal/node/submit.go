@@ -203,5 +203,5 @@ func (part *Part) checkStandby() error {
 	if _, watches := command.WatchOf(part.Entry); watches || part.Sink == nil {
 		return nil
 	}
-	return s.admit(part.Replayed)
+	return s.Admit(part.Replayed)
 }

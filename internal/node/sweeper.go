@@ -117,7 +117,7 @@ func (l *sweepList) update(all []*Partition, round int) []*Partition {
 func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) {
 	n := s.n
 	now := n.Now()
-	due := n.standby.expiryTime(now)
+	due := n.standby.ExpiryTime(now)
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
 	stale := p.group.LogTime().Ahead(now) && p.Locks() == nil || p.group.NeedsPurge(due)
@@ -188,7 +188,7 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 	if !n.Leads(p) {
 		return
 	}
-	found, fields := p.Table.ExpiredFields(n.standby.expiryTime(now), sweepBatch)
+	found, fields := p.Table.ExpiredFields(n.standby.ExpiryTime(now), sweepBatch)
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return fields > 0 && bytes.Equal(key, found) })
 	for range min((fields+command.ExpiredAtOnce-1)/command.ExpiredAtOnce, fieldWrites) {
 		keys = append(keys, found)

@@ -55,7 +55,7 @@ var mayImport = map[string]string{
 	"auth/...": "command",
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
-		"changelog/... node/monoclock node request script storage/store storage/wal",
+		"changelog/... node/monoclock node/standby node request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -65,6 +65,8 @@ var mayImport = map[string]string{
 	// Replication and storage.
 	"node":     "node/... cluster/... command changelog/... storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
+
+	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 
 	"cluster/...":          "cluster/ring",
 	"cluster/coordinator":  "cluster/exchange cluster/txn",

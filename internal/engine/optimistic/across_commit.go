@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -75,7 +76,7 @@ func (b *batch) prepareEntries() error {
 	case refused && refusal.Status == wire.MemoryLimit:
 		return node.ErrMemoryLimit
 	case refused && refusal.Status == wire.ReadOnly:
-		return node.ErrReadOnly
+		return standby.ErrReadOnly
 	}
 	return err
 }
@@ -97,7 +98,7 @@ func (b *batch) confirmAll() error {
 	// If the clocks disagree about an expiry, only an entry with the time of the batch ends the conflicts.
 	hopeless := func(j *job) bool { return j.conflicts > 2*reservePartitionsAfter }
 	if len(ws.used) > 0 && slices.ContainsFunc(b.jobs, hopeless) {
-		if err := b.prepareEntries(); !errors.Is(err, node.ErrReadOnly) {
+		if err := b.prepareEntries(); !errors.Is(err, standby.ErrReadOnly) {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -154,7 +155,7 @@ func (b *batch) commitHere(again bool) error {
 func (b *batch) isRefusal(err error) bool {
 	_, coded := errors.AsType[*wire.Error](err)
 	return coded && b.ws.view != nil && err != errSplitMeanwhile ||
-		errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrReadOnly) ||
+		errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, standby.ErrReadOnly) ||
 		errors.Is(err, node.ErrMemoryLimit) || errors.Is(err, remote.ErrValueTooLarge)
 }
 

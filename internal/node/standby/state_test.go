@@ -1,0 +1,41 @@
+package standby
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+)
+
+func standbyState() *State {
+	s := new(State)
+	s.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
+	return s
+}
+
+func TestState_AdmitsOnlyTheWritesThatFitTheRole(t *testing.T) {
+	s := standbyState()
+	if !errors.Is(s.Admit(false), ErrReadOnly) || s.Admit(true) != nil {
+		t.Errorf("standby: a client gets %v, a follower %v", s.Admit(false), s.Admit(true))
+	}
+	s.Update(nil)
+	if s.Admit(false) != nil || s.Admit(true) == nil {
+		t.Errorf("promoted: a client gets %v, a follower %v", s.Admit(false), s.Admit(true))
+	}
+}
+
+func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
+	const now, complete = 1_000_000, 900_000
+	s := standbyState()
+	if got := s.ExpiryTime(now); got != ReplayTime || s.Status(now).Problem == "" {
+		t.Errorf("without a report: keys expire up to %d, status %+v", got, s.Status(now))
+	}
+	s.Report(complete, "")
+	s.Report(complete-1, "") // a late report
+	if got := s.ExpiryTime(now); got != complete-marginMs {
+		t.Errorf("keys expire up to %d", got)
+	}
+	if s.Status(complete).Problem != "" || s.Status(now).Problem == "" {
+		t.Errorf("without lag: %+v; with lag: %+v", s.Status(complete), s.Status(now))
+	}
+}
