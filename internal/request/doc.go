@@ -2,7 +2,7 @@
 //
 //	RESP    (server/redis)  ─┐                ┌─▶ engine.Conn   the data of this node
 //	                         ├─▶  Request  ───┤
-//	native  (server/native) ─┘                └─▶ proxy.Conn    the data of a whole cluster
+//	native  (server/native) ─┘                └─▶ proxy.ConnBackend  the data of a whole cluster
 //
 // A front end turns whatever its client sends for data into a Request, and shows the Reply in its own
 // protocol. It does not know which Backend it has:

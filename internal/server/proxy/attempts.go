@@ -36,28 +36,28 @@ const (
 
 // attempts is the history of a part.
 type attempts struct {
-	phase     phase
-	count     int
-	retriable bool // another attempt may get another answer than the last one
-	turned    bool // the reply to the last attempt has asked for the coordinator
-	streamed  bool // the last attempt has named a predecessor
-	// detours is set if the last attempt has gone to the coordinator without need: see changesOften.
-	detours, detourFailed bool
-	divides               bool // the worker begins with the pieces: see refusedAsBundle
-	// doubt is set if an attempt may have executed the write, and doubtBefore if that was so before the
+	phase            phase
+	count            int
+	retriable        bool // another attempt may get another answer than the last one
+	needsCoordinator bool // the reply to the last attempt has asked for the coordinator
+	streamed         bool // the last attempt has named a predecessor
+	// viaCoordinator is set if the last attempt has gone to the coordinator without need: see changesDestinationOften.
+	viaCoordinator, failedViaCoordinator bool
+	startsUnbundled                      bool // the worker begins with the pieces: see refusedAsBundle
+	// mayHaveExecuted is set if an attempt may have executed the write, and doubtBefore if that was so before the
 	// last attempt.
-	doubt, doubtBefore bool
-	refusal            *wire.Error // of the attempt before the worker's, if its partition was unavailable
-	key                writeKey    // none if the Go client or a native client numbers the write
+	mayHaveExecuted, mayHaveExecutedBefore bool
+	unavailableErr                         *wire.Error // of the attempt before the worker's, if its partition was unavailable
+	key                                    writeKey    // none if the Go client or a native client numbers the write
 }
 
 // begin makes an attempt of a part that waits for no other request.
-func (p *part) begin() {
-	f := p.forward
-	detours := p.mayDetour() && f.changesOften()
-	p.chooseNode(detours)
-	if detours || f.isFollowed() || f.program != nil && f.mayStream() && f.conn.streamsScripts {
-		p.chooseForm()
+func (p *partitionRequest) begin() {
+	f := p.parent
+	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
+	p.chooseNode(viaCoordinator)
+	if viaCoordinator || f.hasStreamSuccessor() || f.program != nil && f.mayStream() && f.conn.streamsScripts {
+		p.chooseJobOrDirect()
 	}
 	if p.count > 0 {
 		f.conn.shortenStreams()
@@ -65,27 +65,27 @@ func (p *part) begin() {
 	switch {
 	case f.onWorker, p.partition == AnyPartition, f.conn.closed():
 		p.retry()
-	case p.req.Writes() && !p.number(writeKey{}):
+	case p.req.Writes() && !p.setIdempotencyKey(writeKey{}):
 		p.retry()
 	default:
 		f.depth = 0
 		p.attempt()
-		f.sendFollowers()
+		f.sendSuccessors()
 	}
 }
 
-// attempt sends req once. The part comes back through Conn.post.
-func (p *part) attempt() {
-	f := p.forward
+// attempt sends req once. The part comes back through ConnBackend.post.
+func (p *partitionRequest) attempt() {
+	f := p.parent
 	c := f.conn
 	p.phase = sent
 	p.count++
 	p.streamed = f.prev != nil
-	p.turned = false
-	p.doubtBefore = p.doubt
+	p.needsCoordinator = false
+	p.mayHaveExecutedBefore = p.mayHaveExecuted
 	p.dropReply()
 	if len(f.parts) == 1 {
-		p.reply.Body = f.later.W.Buf[:0]
+		p.reply.Body = f.clientReply.W.Buf[:0]
 	}
 	if len(f.members) > 0 { // the reply of a bundle would otherwise grow in many small steps
 		expected := (1 + len(f.members)) * c.window.Largest
@@ -96,94 +96,94 @@ func (p *part) attempt() {
 		p.req.DeadlineMs = c.cluster.timeoutMs()
 	}
 	if p.isForThisNode() {
-		p.executeHere()
+		p.executeLocally()
 		return
 	}
-	(*c.cluster.client.Load()).Send(c.ctx, p.partition, c.lane, &p.req, &p.reply, p)
+	(*c.cluster.client.Load()).Send(c.ctx, p.partition, c.clientLane, &p.req, &p.reply, p)
 }
 
 // Receive implements Receiver.
-func (p *part) Receive(err error, retriable bool) {
+func (p *partitionRequest) Receive(err error, retriable bool) {
 	p.err, p.retriable = err, retriable
 	p.chargeReply()
-	p.forward.conn.post(p)
+	p.parent.conn.post(p)
 }
 
-// arrive handles a part that has come back, on the connection's goroutine.
-func (p *part) arrive() {
-	f := p.forward
+// handleReturn handles a part that has come back, on the connection's goroutine.
+func (p *partitionRequest) handleReturn() {
+	f := p.parent
 	if p.phase == retrying {
 		p.accept()
 		return
 	}
-	if p.local.running && !p.resumeHere() {
+	if p.local.running && !p.resumeLocally() {
 		return
 	}
 	p.phase = answered
-	f.conn.cluster.sessions.settle(&f.held)
+	f.conn.cluster.sessions.release(&f.prevKey)
 	if !p.executed() {
-		p.noteFailure()
+		p.recordFailure()
 	}
 	if f.prev == nil {
-		p.decide()
-	} else if f.follow() {
-		f.sendFollowers()
+		p.acceptOrRetry()
+	} else if f.sendBehindPredecessor() {
+		f.sendSuccessors()
 	}
 }
 
 // executed reports whether the last attempt has the reply of the command. For a write, the partition has
 // stored that reply.
-func (p *part) executed() bool {
+func (p *partitionRequest) executed() bool {
 	return p.err == nil && p.reply.Status == wire.OK && p.reply.Flags&wire.ReplyRetryAfter == 0
 }
 
-// noteFailure records what a failed attempt says about the write, its session and the cluster.
-func (p *part) noteFailure() {
-	c, status := p.forward.conn, statusOf(&p.reply, p.err)
+// recordFailure records what a failed attempt says about the write, its session and the cluster.
+func (p *partitionRequest) recordFailure() {
+	c, status := p.parent.conn, statusOf(&p.reply, p.err)
 	switch {
 	case status == wire.SessionExpired:
 		c.cluster.sessions.retire(p.key.session)
-	case status == wire.NeedsCoordinator && !p.across():
-		p.turned = true
-		p.turnToCoordinator()
+	case status == wire.NeedsCoordinator && !p.goesToCoordinator():
+		p.needsCoordinator = true
+		p.redirectToCoordinator()
 	case status.Retry() == wire.RetryUnknown && p.req.Writes():
-		p.doubt = !mutant.On(mutant.ResentAsNew)
+		p.mayHaveExecuted = !mutant.On(mutant.ResentAsNew)
 	}
-	if p.detours && status != wire.Busy {
-		p.detourFailed = true
+	if p.viaCoordinator && status != wire.Busy {
+		p.failedViaCoordinator = true
 	}
-	if !p.doubt { // its number would delay the acknowledgement of later writes
-		c.cluster.sessions.settle(&p.key)
+	if !p.mayHaveExecuted { // its number would delay the acknowledgement of later writes
+		c.cluster.sessions.release(&p.key)
 	}
 }
 
-// decided reports whether the last attempt has the result of the part.
-func (p *part) decided() bool {
+// hasFinalResult reports whether the last attempt has the result of the part.
+func (p *partitionRequest) hasFinalResult() bool {
 	if p.executed() {
 		return !p.refusedAsBundle()
 	}
 	switch status := statusOf(&p.reply, p.err); {
-	case p.doubtBefore, p.retriable, p.turned:
+	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator:
 		return false
 	case p.streamed: // any other refusal may have its cause in the predecessor
-		return status == wire.TooLarge && len(p.forward.members) == 0
+		return status == wire.TooLarge && len(p.parent.members) == 0
 	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
 		return false
 	}
 	return !p.refusedAsBundle()
 }
 
-// decide goes on with an answered part that waits for no other request.
-func (p *part) decide() {
+// acceptOrRetry goes on with an answered part that waits for no other request.
+func (p *partitionRequest) acceptOrRetry() {
 	switch {
-	case p.decided():
+	case p.hasFinalResult():
 		p.accept()
-	case p.forward.skipped:
+	case p.parent.skipped:
 		p.giveUp(errSkipped)
 		p.finish()
-	case p.streamed, p.turned:
+	case p.streamed, p.needsCoordinator:
 		p.begin()
-	case p.isRefusedForGood():
+	case p.lacksTimeToRetry():
 		p.accept()
 	default:
 		p.retry()
@@ -192,30 +192,30 @@ func (p *part) decide() {
 
 // isUnavailable reports whether a node has refused the part for want of a leader, and no attempt may have
 // executed it.
-func (p *part) isUnavailable() bool {
-	return p.phase == answered && !p.doubt && p.err == nil && p.reply.Status == wire.Unavailable
+func (p *partitionRequest) isUnavailable() bool {
+	return p.phase == answered && !p.mayHaveExecuted && p.err == nil && p.reply.Status == wire.Unavailable
 }
 
-// isRefusedForGood reports whether an unavailable write has no time for the answer to another attempt.
-func (p *part) isRefusedForGood() bool {
+// lacksTimeToRetry reports whether an unavailable write has no time for the answer to another attempt.
+func (p *partitionRequest) lacksTimeToRetry() bool {
 	if !p.isUnavailable() || !p.req.Writes() {
 		return false
 	}
-	timeout, left := p.forward.conn.cluster.RequestTimeout(), time.Until(p.forward.deadline)
+	timeout, left := p.parent.conn.cluster.RequestTimeout(), time.Until(p.parent.deadline)
 	return left < retry.TimeForAnswer(timeout, timeout-left)
 }
 
 // accept ends a part with its present result, unless the node needs the source of a script.
-func (p *part) accept() {
-	f := p.forward
+func (p *partitionRequest) accept() {
+	f := p.parent
 	p.cutReports()
 	if !p.addMissingSource() {
 		p.finish()
 		return
 	}
 	// This is a new request, because the partition has stored NOSCRIPT under the old key.
-	p.doubt = false
-	f.conn.cluster.sessions.settle(&p.key)
+	p.mayHaveExecuted = false
+	f.conn.cluster.sessions.release(&p.key)
 	if f.skipped {
 		p.giveUp(errSkipped)
 		p.finish()
@@ -226,8 +226,8 @@ func (p *part) accept() {
 
 // cutReports removes what the proxy has asked for from the end of a reply: the commands of scripts for
 // MONITOR, and the used keys.
-func (p *part) cutReports() {
-	f := p.forward
+func (p *partitionRequest) cutReports() {
+	f := p.parent
 	monitored := f.program != nil && f.program.ScriptCalls != nil
 	if f.tracker == nil && !monitored || p.failure() != nil {
 		return
@@ -244,10 +244,10 @@ func (p *part) cutReports() {
 }
 
 // giveUp ends the attempts of a part with err, which says that nothing was executed.
-func (p *part) giveUp(err *wire.Error) {
+func (p *partitionRequest) giveUp(err *wire.Error) {
 	p.dropReply()
 	p.err = err
-	if p.doubt {
+	if p.mayHaveExecuted {
 		p.err = errUnanswered
 	}
 }
@@ -259,73 +259,73 @@ var (
 )
 
 // retry passes the part to a worker.
-func (p *part) retry() {
-	f := p.forward
-	p.divides = p.phase == answered && !p.streamed && !p.turned && p.refusedAsBundle()
-	p.refusal = nil
+func (p *partitionRequest) retry() {
+	f := p.parent
+	p.startsUnbundled = p.phase == answered && !p.streamed && !p.needsCoordinator && p.refusedAsBundle()
+	p.unavailableErr = nil
 	if p.isUnavailable() {
-		p.refusal, _ = errors.AsType[*wire.Error](p.failure())
+		p.unavailableErr, _ = errors.AsType[*wire.Error](p.failure())
 	}
 	p.phase = retrying
-	if f.ordered { // the header of a native client stays as it is
+	if f.isRESP { // the header of a native client stays as it is
 		p.req.Flags &^= wire.FlagSession | wire.FlagAfter
 		p.chooseNode(false)
 	}
-	if p.doubt {
-		p.number(writeKey{})
+	if p.mayHaveExecuted {
+		p.setIdempotencyKey(writeKey{})
 	} else {
-		f.conn.cluster.sessions.settle(&p.key) // the Go client numbers it
+		f.conn.cluster.sessions.release(&p.key) // the Go client numbers it
 	}
-	if !p.divides {
+	if !p.startsUnbundled {
 		p.dropReply()
 	}
 	f.conn.cluster.Start(p)
 }
 
-// Run implements Job. It sends the part until it has a result, or its time is up.
-func (p *part) Run() {
-	f := p.forward
+// Run implements Task. It sends the part until it has a result, or its time is up.
+func (p *partitionRequest) Run() {
+	f := p.parent
 	if f.program != nil {
 		for _, cmd := range f.program.Commands {
 			f.conn.rememberSource(cmd)
 		}
 	}
-	if !p.divides {
+	if !p.startsUnbundled {
 		p.send()
 	}
 	if p.refusedAsBundle() {
-		p.sendApart()
+		p.sendUnbundled()
 	}
 	p.chargeReply()
 	f.conn.post(p)
 }
 
 // send sends req, waits, and sets reply or err.
-func (p *part) send() {
-	f := p.forward
+func (p *partitionRequest) send() {
+	f := p.parent
 	ctx, cluster := f.conn.ctx, f.conn.cluster
 	if !time.Now().Before(f.deadline) {
-		p.giveUp(cmp.Or(p.refusal, errLate))
+		p.giveUp(cmp.Or(p.unavailableErr, errLate))
 		return
 	}
-	if f.ownDeadline || f.ordered {
+	if f.ownDeadline || f.isRESP {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, f.deadline)
 		defer cancel()
 	}
-	wasAcross := p.across()
-	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.doubt)
-	if p.err != nil && p.refusal != nil && statusOf(&p.reply, p.err) == wire.Timeout {
-		p.err = p.refusal // it is still true, and has the reason
+	wasAtCoordinator := p.goesToCoordinator()
+	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
+	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {
+		p.err = p.unavailableErr // it is still true, and has the reason
 	}
-	if p.across() && !wasAcross {
-		p.turnToCoordinator()
+	if p.goesToCoordinator() && !wasAtCoordinator {
+		p.redirectToCoordinator()
 	}
 }
 
 // chargeReply counts a large reply against buffer-limit until the connection takes it.
-func (p *part) chargeReply() {
-	client := p.forward.conn.client
+func (p *partitionRequest) chargeReply() {
+	client := p.parent.conn.client
 	if len(p.reply.Body) > request.SmallReplyBytes && !client.ChargeOutput(&p.charged, len(p.reply.Body)) {
 		p.dropReply()
 		p.err = request.ErrReplyDropped
@@ -333,23 +333,23 @@ func (p *part) chargeReply() {
 }
 
 // dropReply forgets the result of the last attempt.
-func (p *part) dropReply() {
+func (p *partitionRequest) dropReply() {
 	if p.charged > 0 {
-		p.forward.conn.client.ChargeOutput(&p.charged, 0)
+		p.parent.conn.client.ChargeOutput(&p.charged, 0)
 	}
 	p.reply, p.usedKeys = wire.Response{}, nil
 	p.err, p.retriable = nil, false
 }
 
 // finish ends a part that has its result. The last one completes the request.
-func (p *part) finish() {
-	f := p.forward
+func (p *partitionRequest) finish() {
+	f := p.parent
 	cluster := f.conn.cluster
 	p.phase = finished
 	cluster.stats.forwarded.Add(1)
-	cluster.stats.noteStatus(statusOf(&p.reply, p.err))
-	f.holdKey()
-	cluster.sessions.settle(&p.key)
+	cluster.stats.countStatus(statusOf(&p.reply, p.err))
+	f.passKeyToNext()
+	cluster.sessions.release(&p.key)
 	f.missing--
 	if f.missing == 0 {
 		f.conn.ended = append(f.conn.ended, f)

@@ -12,20 +12,20 @@ import (
 // dividedBatch is a GETBATCH or WRITEBATCH that is divided by partition. All shares keep the client's
 // session, because each partition remembers sessions separately.
 type dividedBatch struct {
-	reads   bool
-	results []wire.ItemResult // in the order of the request
-	shares  []*share
+	reads      bool
+	results    []wire.ItemResult // in the order of the request
+	subBatches []*subBatch
 }
 
-// share is the part of a batch for one partition.
-type share struct {
-	partition int
-	places    []int // of its items, ascending
-	body      []byte
+// subBatch is the part of a batch for one partition.
+type subBatch struct {
+	partition   int
+	itemIndexes []int // of its items, ascending
+	body        []byte
 }
 
 // forwardBatch sends a batch. If it has only one partition, it is sent unchanged.
-func (c *Conn) forwardBatch(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool) {
+func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool) {
 	b := &dividedBatch{reads: r.Frame.Op == wire.OpGetBatch, results: make([]wire.ItemResult, len(r.Ops))}
 	for i := range r.Ops {
 		op := &r.Ops[i]
@@ -36,17 +36,17 @@ func (c *Conn) forwardBatch(r *request.Request, slots *ring.Table, out *request.
 		}
 	}
 	switch {
-	case len(b.shares) == 0:
+	case len(b.subBatches) == 0:
 		out.W.Buf = b.appendBody(out.W.Buf)
 		return false
-	case len(b.shares) == 1 && len(b.shares[0].places) == len(r.Ops):
-		c.sendFrame(r.Frame, b.shares[0].partition, completeFrame)
+	case len(b.subBatches) == 1 && len(b.subBatches[0].itemIndexes) == len(r.Ops):
+		c.sendFrame(r.Frame, b.subBatches[0].partition, completeFrame)
 		return true
 	}
-	c.cluster.NoteDivided()
-	f := c.newFrameForward(r.Frame, len(b.shares))
-	for i, s := range b.shares {
-		wire.FinishBatch(s.body, 0, len(s.places))
+	c.cluster.CountDivided()
+	f := c.newForwardedFrame(r.Frame, len(b.subBatches))
+	for i, s := range b.subBatches {
+		wire.FinishBatch(s.body, 0, len(s.itemIndexes))
 		p := &f.parts[i]
 		p.partition = s.partition
 		p.req = *r.Frame
@@ -59,14 +59,14 @@ func (c *Conn) forwardBatch(r *request.Request, slots *ring.Table, out *request.
 }
 
 // add appends an op to the share of its partition.
-func (b *dividedBatch) add(place int, op *request.Op, partition int) {
-	i := slices.IndexFunc(b.shares, func(s *share) bool { return s.partition == partition })
+func (b *dividedBatch) add(index int, op *request.Op, partition int) {
+	i := slices.IndexFunc(b.subBatches, func(s *subBatch) bool { return s.partition == partition })
 	if i < 0 {
-		i = len(b.shares)
-		b.shares = append(b.shares, &share{partition: partition, body: wire.BeginBatch(nil)})
+		i = len(b.subBatches)
+		b.subBatches = append(b.subBatches, &subBatch{partition: partition, body: wire.BeginBatch(nil)})
 	}
-	s := b.shares[i]
-	s.places = append(s.places, place)
+	s := b.subBatches[i]
+	s.itemIndexes = append(s.itemIndexes, index)
 	if b.reads {
 		s.body = wire.AppendBatchKey(s.body, op.Key)
 		return
@@ -78,11 +78,11 @@ func (b *dividedBatch) add(place int, op *request.Op, partition int) {
 
 // complete joins the replies of the shares. If a share has failed, all its items get its status. The
 // batch itself fails only if all shares have failed.
-func (b *dividedBatch) complete(f *forward) {
+func (b *dividedBatch) complete(f *forwardedRequest) {
 	var head wire.Response
 	var firstFailure error
 	answered := 0
-	for i, s := range b.shares {
+	for i, s := range b.subBatches {
 		p := &f.parts[i]
 		err := p.failure()
 		if err == nil {
@@ -95,7 +95,7 @@ func (b *dividedBatch) complete(f *forward) {
 		}
 		firstFailure = cmp.Or(firstFailure, err)
 		status, _ := StatusOf(err)
-		for _, at := range s.places {
+		for _, at := range s.itemIndexes {
 			b.results[at] = wire.ItemResult{Status: status}
 		}
 	}
@@ -106,29 +106,29 @@ func (b *dividedBatch) complete(f *forward) {
 	tooLarge := size > int(f.conn.proxy.Limits.MaxFrame)-wire.FrameOverhead
 	switch {
 	case answered == 0:
-		f.later.Err = NativeError(firstFailure)
+		f.clientReply.Err = NativeError(firstFailure)
 	case tooLarge && b.reads:
-		f.later.Err = request.ErrFrameSize
+		f.clientReply.Err = request.ErrFrameSize
 	case tooLarge:
-		f.later.Err = request.ErrOldValues
+		f.clientReply.Err = request.ErrOldValues
 	default:
-		f.later.Head = head
-		f.later.W.Buf = b.appendBody(f.later.W.Buf)
+		f.clientReply.Head = head
+		f.clientReply.W.Buf = b.appendBody(f.clientReply.W.Buf)
 	}
 }
 
-// errShareReply is the error if a node sends an invalid reply. Never change it.
-var errShareReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
+// errSubBatchReply is the error if a node sends an invalid reply. Never change it.
+var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
 
 // decode stores the results of a share's items.
-func (b *dividedBatch) decode(s *share, body []byte) error {
+func (b *dividedBatch) decode(s *subBatch, body []byte) error {
 	var results wire.ItemResults
-	if results.Decode(body) != nil || results.Len() != len(s.places) {
-		return errShareReply
+	if results.Decode(body) != nil || results.Len() != len(s.itemIndexes) {
+		return errSubBatchReply
 	}
-	for _, at := range s.places {
+	for _, at := range s.itemIndexes {
 		if ok, err := results.Next(&b.results[at]); err != nil || !ok {
-			return errShareReply
+			return errSubBatchReply
 		}
 	}
 	return nil

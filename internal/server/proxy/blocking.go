@@ -36,9 +36,9 @@ const (
 	withdrawTime = time.Second
 )
 
-// waiter is a blocking command at a proxy. It implements request.Waiter, and Job for resolveIDs.
+// waiter is a blocking command at a proxy. It implements request.Waiter, and Task for resolveIDs.
 type waiter struct {
-	conn   *Conn
+	conn   *ConnBackend
 	cmd    request.Command
 	wake   func()
 	ctx    context.Context
@@ -54,9 +54,9 @@ type waiter struct {
 	local request.Waiter
 
 	// sources has the command's keys by partition, the first key's first. It is valid for among partitions.
-	sources     []*source
-	among       int
-	dropSources context.CancelFunc
+	sources        []*source
+	partitionCount int
+	dropSources    context.CancelFunc
 	// shortcut is the command with only the first keys; nil: it has none.
 	shortcut [][]byte
 
@@ -64,16 +64,16 @@ type waiter struct {
 	tried                   bool // Next has returned the whole command
 }
 
-// source waits for the keys of one partition. It implements Job.
+// source waits for the keys of one partition. It implements Task.
 type source struct {
 	waiter *waiter
 	ctx    context.Context
 	args   [][]byte // the command with only these keys
 	key    []byte   // one of them
-	// keeps is set if the leader must be told when the attempt after its answer is over.
-	keeps     bool
-	attempted chan struct{} // closed at that time; it is replaced before each Run
-	state     atomic.Uint32
+	// reservesElement is set if the leader must be told when the attempt after its answer is over.
+	reservesElement bool
+	attempted       chan struct{} // closed at that time; it is replaced before each Run
+	state           atomic.Uint32
 }
 
 // States of a source.
@@ -84,7 +84,7 @@ const (
 )
 
 // Await implements request.Backend.
-func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
+func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	cmd := r.Commands[0]
 	w := &waiter{conn: c, wake: wake, cmd: request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
@@ -108,8 +108,8 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.conn.cluster.Start(w)
 		return nil, nil
 	}
-	if w.local == nil && w.among == 0 && w.isForThisNode() {
-		w.local = w.conn.own.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
+	if w.local == nil && w.partitionCount == 0 && w.isForThisNode() {
+		w.local = w.conn.nodeBackend.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
 	}
 	if w.local != nil {
 		// The check comes last, because the engine reports a change of leader only to those in its queues.
@@ -119,7 +119,7 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.local.Leave(false)
 		w.local = nil
 	}
-	if slots := w.conn.Slots(); slots.Len() != w.among {
+	if slots := w.conn.Slots(); slots.Len() != w.partitionCount {
 		w.findSources(slots)
 	}
 	if !w.commandDue {
@@ -139,7 +139,7 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 
 // isForThisNode reports whether all keys are in one partition, which this node leads.
 func (w *waiter) isForThisNode() bool {
-	own := w.conn.own
+	own := w.conn.nodeBackend
 	if own == nil {
 		return false
 	}
@@ -155,7 +155,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	var ctx context.Context
 	ctx, w.dropSources = context.WithCancel(w.ctx)
-	w.among, w.sources = slots.Len(), nil
+	w.partitionCount, w.sources = slots.Len(), nil
 	spec, args := w.cmd.Spec, w.cmd.Args
 	keys := spec.KeysOf(args)
 	if keys.Len() == 0 {
@@ -179,7 +179,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	for _, group := range groups {
 		s := &source{waiter: w, ctx: ctx, args: spec.Wait.Narrow(spec, args, group), key: keys.At(group[0])}
-		s.keeps = spec.Kind == command.KindWrite
+		s.reservesElement = spec.Kind == command.KindWrite
 		w.sources = append(w.sources, s)
 	}
 	if spec.Wait.UsesOneKey() {
@@ -209,7 +209,7 @@ func (w *waiter) pollSources() {
 		if s.attempted != nil {
 			close(s.attempted)
 		}
-		if s.keeps {
+		if s.reservesElement {
 			s.attempted = make(chan struct{})
 		}
 		w.conn.cluster.Start(s)
@@ -238,7 +238,7 @@ func (w *waiter) Leave(served bool) {
 	w.cancel()
 }
 
-// Run implements Job.
+// Run implements Task.
 func (w *waiter) Run() {
 	if err := w.resolveIDs(); err != nil {
 		var reply resp.Writer
@@ -249,7 +249,7 @@ func (w *waiter) Run() {
 	w.wake()
 }
 
-// Run implements Job. The source is answered when the leader has something for the command, or after
+// Run implements Task. The source is answered when the leader has something for the command, or after
 // awaitTime.
 func (s *source) Run() {
 	w, attempted := s.waiter, s.attempted
@@ -264,7 +264,7 @@ func (s *source) Run() {
 	}
 	s.state.Store(sourceAnswered)
 	w.wake()
-	if err == nil && s.keeps {
+	if err == nil && s.reservesElement {
 		select {
 		case <-attempted:
 		case <-s.ctx.Done():
@@ -316,7 +316,7 @@ func (w *waiter) send(ctx context.Context, timeout time.Duration, key []byte, re
 	if cluster.awaitView(ctx) == nil {
 		return nil, ErrNotConnected
 	}
-	p := part{req: req}
+	p := partitionRequest{req: req}
 	p.err = cluster.Forward(ctx, w.conn.Slots().Of(key), &p.req, &p.reply)
 	return p.reply.Body, p.failure()
 }

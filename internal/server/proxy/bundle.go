@@ -32,10 +32,10 @@ type bundle struct {
 	members []*request.Reply
 	args    int // of the transaction
 	reads   int // the sum of readsOf for its commands
-	// apart has the replies of all commands if they were sent apart, and stopped is set if one of them was
+	// unbundledReplies has the replies of all commands if they were sent apart, and stopped is set if one of them was
 	// interrupted.
-	apart   [][]byte
-	stopped bool
+	unbundledReplies [][]byte
+	unbundledFailed  bool
 }
 
 const (
@@ -51,7 +51,7 @@ const (
 
 // mayBundle reports whether a request is a command that needs nothing but its reply.
 func mayBundle(r *request.Request, to route) bool {
-	if r.Form != request.Single || to.scope < 0 && !to.spans && !to.joins || r.AtLeader {
+	if r.Form != request.Single || to.scope < 0 && !to.crossPartition && !to.joinedScripts || r.AtLeader {
 		return false
 	}
 	switch spec, args := r.Commands[0].Spec, r.Commands[0].Args; {
@@ -70,7 +70,7 @@ func readsOf(cmd *request.Command, to route) int {
 	switch {
 	case cmd.Spec.Kind == command.KindWrite:
 		return 0
-	case to.spans, cmd.Spec.IsLongRead():
+	case to.crossPartition, cmd.Spec.IsLongRead():
 		return request.MaxReadsInEntry + 1
 	case cmd.Spec.OneKey():
 		return 1
@@ -89,7 +89,7 @@ func returnsData(spec *command.Spec, args [][]byte) bool {
 
 // addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns
 // false if there is none that can take it.
-func (c *Conn) addToBundle(r *request.Request, to route) bool {
+func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	f := c.order.last[to.scope]
 	if f == nil || !f.open || f.parts[0].phase != unsent || f.level != levelOf(r) {
 		return false
@@ -100,7 +100,7 @@ func (c *Conn) addToBundle(r *request.Request, to route) bool {
 		size += len(arg)
 	}
 	count, reads := len(f.members)+2, f.reads+readsOf(cmd, to)
-	writes := f.streams || cmd.Spec.Kind == command.KindWrite
+	writes := f.streamable || cmd.Spec.Kind == command.KindWrite
 	switch {
 	case size > maxBundledBytes:
 		return false
@@ -109,7 +109,7 @@ func (c *Conn) addToBundle(r *request.Request, to route) bool {
 	case writes && (count > maxBundled || reads > request.MaxReadsInEntry || reads*c.window.Largest > maxBundledBytes):
 		return false
 	case writes:
-		f.streams = true
+		f.streamable = true
 		req.OpFlags &^= wire.CommandReads
 		req.Flags &^= wire.FlagConsistency
 	}
@@ -131,10 +131,10 @@ func (c *Conn) addToBundle(r *request.Request, to route) bool {
 }
 
 // beginEnvelope puts the command of a forward into a transaction.
-func (f *forward) beginEnvelope() {
+func (f *forwardedRequest) beginEnvelope() {
 	req := &f.parts[0].req
-	var room [8][]byte
-	first, _ := decodeArgs(bytes.Clone(req.Body), room[:0]) // this process has encoded them
+	var buffer [8][]byte
+	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // this process has encoded them
 	body := wire.BeginCommand(req.Body[:0], uint8(f.proto))
 	for _, arg := range [envelopeArgs]string{"vega", request.BundleName, "0"} {
 		body = wire.AppendCommandArg(body, arg)
@@ -156,9 +156,9 @@ func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 }
 
 // Flush implements request.Backend. It sends the requests that were kept back.
-func (c *Conn) Flush() {
+func (c *ConnBackend) Flush() {
 	for _, f := range c.unsent {
-		f.launch()
+		f.sendIfAllowed()
 	}
 	clear(c.unsent)
 	c.unsent = c.unsent[:0]
@@ -173,12 +173,12 @@ var sharedLimits = [][]byte{[]byte(command.ErrReplyLimit.Text), []byte(command.E
 
 // refusedAsBundle reports whether the commands of a bundle may get better replies apart. No write of it
 // has been executed then. Examples: the memory is full and one of them is a DEL, or the partition was split.
-func (p *part) refusedAsBundle() bool {
+func (p *partitionRequest) refusedAsBundle() bool {
 	switch {
-	case len(p.forward.members) == 0, p.doubt, p.err != nil:
+	case len(p.parent.members) == 0, p.mayHaveExecuted, p.err != nil:
 		return false
 	case !p.executed():
-		return !p.interrupted() && !isRedirect(p.reply.Status)
+		return !p.failedTransiently() && !isRedirect(p.reply.Status)
 	case p.req.Writes():
 		return false
 	}
@@ -186,9 +186,9 @@ func (p *part) refusedAsBundle() bool {
 	return request.ErrorCode(p.reply.Body) != "" || slices.ContainsFunc(sharedLimits, inReply)
 }
 
-// sendApart sends the commands of a bundle one after the other.
-func (p *part) sendApart() {
-	f := p.forward
+// sendUnbundled sends the commands of a bundle one after the other.
+func (p *partitionRequest) sendUnbundled() {
+	f := p.parent
 	c := f.conn
 	p.dropReply()
 	envelope, err := c.commandOf(p.req.Body, nil)
@@ -201,10 +201,10 @@ func (p *part) sendApart() {
 		one := &request.Request{Commands: []request.Command{cmd}}
 		one.Level = wire.Linearizable // enough for any connection
 		partition, _ := one.Locate(c.Slots())
-		piece := part{forward: f, err: errSkipped}
+		piece := partitionRequest{parent: f, err: errSkipped}
 		piece.setCommand(one, partition, cmd.Args)
-		askForLevel(one, &piece.req)
-		if !f.stopped && err == nil {
+		setConsistency(one, &piece.req)
+		if !f.unbundledFailed && err == nil {
 			f.deadline = time.Now().Add(c.cluster.RequestTimeout())
 			piece.send()
 		}
@@ -212,22 +212,22 @@ func (p *part) sendApart() {
 			c.client.ChargeOutput(&p.charged, p.charged-len(piece.reply.Body))
 			piece.err = request.ErrReplyDropped
 		}
-		f.stopped = piece.interrupted()
-		f.apart = append(f.apart, piece.replyInRESP())
+		f.unbundledFailed = piece.failedTransiently()
+		f.unbundledReplies = append(f.unbundledReplies, piece.replyInRESP())
 	}
 }
 
 // completeBundle gives each command its reply. After a failure, all get the same error.
-func completeBundle(f *forward) {
-	replies := f.apart
+func completeBundle(f *forwardedRequest) {
+	replies := f.unbundledReplies
 	if len(replies) != 1+len(f.members) {
-		var room [maxBundled][]byte
-		replies = divideReply(room[:0], f.parts[0].replyInRESP(), 1+len(f.members))
+		var buffer [maxBundled][]byte
+		replies = divideReply(buffer[:0], f.parts[0].replyInRESP(), 1+len(f.members))
 	}
 	for i, member := range f.members {
 		setReply(member.W, replies[1+i])
 	}
-	setReply(f.later.W, replies[0]) // at last, because its buffer may hold all replies
+	setReply(f.clientReply.W, replies[0]) // at last, because its buffer may hold all replies
 }
 
 var errBundleReply = []byte("-ERR a node sent an invalid reply\r\n")

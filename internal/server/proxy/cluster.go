@@ -82,14 +82,14 @@ type Cluster struct {
 	begin sync.Once
 	began atomic.Int64 // unix ms of Connect
 
-	sessions sessions
-	crossing retry.CrossPartitionScripts
-	lanes    atomic.Uint32 // numbers the connections: see Client.Send
+	sessions              sessions
+	crossPartitionScripts retry.CrossPartitionScripts
+	lanes                 atomic.Uint32 // numbers the connections: see Client.Send
 
-	slots atomic.Int64 // requests in progress
-	jobs  chan Job     // to idle workers; unbuffered, so that no job is left in it
-	idle  atomic.Int64 // workers that wait for a job
-	stats counters
+	inProgress atomic.Int64 // requests in progress
+	tasks      chan Task    // to idle workers; unbuffered, so that no job is left in it
+	idle       atomic.Int64 // workers that wait for a job
+	stats      counters
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -97,8 +97,8 @@ type Cluster struct {
 }
 
 const (
-	pollEvery    = time.Second
-	pollPatience = 2 * time.Second
+	pollEvery   = time.Second
+	pollTimeout = 2 * time.Second
 	// Pauses between attempts to connect: the first one, doubled up to the last.
 	connectFirst = 100 * time.Millisecond
 	connectLast  = 5 * time.Second
@@ -113,7 +113,7 @@ func New(o Options) *Cluster {
 	if o.Poll == 0 {
 		o.Poll = pollEvery
 	}
-	c := &Cluster{o: o, jobs: make(chan Job)}
+	c := &Cluster{o: o, tasks: make(chan Task)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -176,7 +176,7 @@ func (c *Cluster) connect() {
 		client, err := c.o.Open(c.ctx)
 		if err == nil {
 			c.client.Store(&client)
-			c.watch(client)
+			c.pollView(client)
 			return
 		}
 		if c.ctx.Err() != nil {
@@ -189,20 +189,20 @@ func (c *Cluster) connect() {
 	}
 }
 
-func (c *Cluster) watch(client Client) {
+func (c *Cluster) pollView(client Client) {
 	for c.ctx.Err() == nil {
-		ctx, cancel := context.WithTimeout(c.ctx, pollPatience)
+		ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 		v, err := client.View(ctx)
 		cancel()
 		if c.ctx.Err() == nil {
-			c.note(v, err)
+			c.storeView(v, err)
 		}
 		timeutil.Sleep(c.ctx, c.o.Poll)
 	}
 }
 
-// note stores the result of Client.View and logs changes.
-func (c *Cluster) note(v *View, err error) {
+// storeView stores the result of Client.View and logs changes.
+func (c *Cluster) storeView(v *View, err error) {
 	before := c.failure.Load()
 	if err != nil {
 		if before == nil {

@@ -25,23 +25,23 @@ func noStableLeader(partition int, req *wire.Request) error {
 	return wire.NewError(wire.Unavailable, name+" has no stable leader; nothing was executed, try again")
 }
 
-// Job is a request to the cluster. Run sends it and waits for the reply.
-type Job interface{ Run() }
+// Task is a request to the cluster. Run sends it and waits for the reply.
+type Task interface{ Run() }
 
 // maxIdleWorkers is the maximum number of goroutines that wait for further jobs. Reusing them is
 // faster, because their stacks have already grown.
 const maxIdleWorkers = 1024
 
 // Start runs a job on a separate goroutine.
-func (c *Cluster) Start(j Job) {
+func (c *Cluster) Start(j Task) {
 	select {
-	case c.jobs <- j:
+	case c.tasks <- j:
 	default:
 		c.work.Go(func() { c.runWorker(j) })
 	}
 }
 
-func (c *Cluster) runWorker(j Job) {
+func (c *Cluster) runWorker(j Task) {
 	for {
 		j.Run()
 		if c.idle.Add(1) > maxIdleWorkers {
@@ -50,7 +50,7 @@ func (c *Cluster) runWorker(j Job) {
 		}
 		j = nil // otherwise it would keep the connection's memory
 		select {
-		case j = <-c.jobs:
+		case j = <-c.tasks:
 			c.idle.Add(-1)
 		case <-c.ctx.Done():
 			return
@@ -60,7 +60,7 @@ func (c *Cluster) runWorker(j Job) {
 
 // Acquire takes a slot for one client request. It returns false if there is none.
 func (c *Cluster) Acquire() bool {
-	if c.slots.Add(1) > int64(c.o.MaxRequests) {
+	if c.inProgress.Add(1) > int64(c.o.MaxRequests) {
 		c.Release(1)
 		return false
 	}
@@ -68,7 +68,7 @@ func (c *Cluster) Acquire() bool {
 }
 
 // Release returns n slots.
-func (c *Cluster) Release(n int) { c.slots.Add(int64(-n)) }
+func (c *Cluster) Release(n int) { c.inProgress.Add(int64(-n)) }
 
 // AnyPartition is the partition of a script or transaction without declared keys: see client.AnyPartition.
 const AnyPartition = client.AnyPartition
@@ -78,18 +78,18 @@ const AnyPartition = client.AnyPartition
 func (c *Cluster) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	c.stats.forwarded.Add(1)
 	err := c.forward(ctx, partition, req, reply, false)
-	c.stats.noteStatus(statusOf(reply, err))
+	c.stats.countStatus(statusOf(reply, err))
 	return err
 }
 
-// forward is Forward without statistics. inDoubt says that an earlier attempt may have executed req.
+// forward is Forward without statistics. mayHaveExecuted says that an earlier attempt may have executed req.
 func (c *Cluster) forward(
-	ctx context.Context, partition int, req *wire.Request, reply *wire.Response, inDoubt bool,
+	ctx context.Context, partition int, req *wire.Request, reply *wire.Response, mayHaveExecuted bool,
 ) (err error) {
 	switch to := c.client.Load(); {
 	case to == nil:
 		return ErrNotConnected
-	case inDoubt:
+	case mayHaveExecuted:
 		err = (*to).ForwardAgain(ctx, partition, req, reply)
 	default:
 		err = (*to).Forward(ctx, partition, req, reply)

@@ -13,7 +13,7 @@ import (
 )
 
 // forwardCommands sends the request of a RESP client to the partitions of its keys.
-func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) {
+func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) {
 	failed := c.order.failed.includes(to.scope)
 	bundles := !failed && mayBundle(r, to)
 	if bundles && r.Commands[0].Spec.Kind == command.KindWrite {
@@ -21,11 +21,11 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 		// writes and disconnects at once would lose the writes that still wait for the window.
 		c.window.Widen()
 	}
-	bundles = bundles && !to.joins
+	bundles = bundles && !to.joinedScripts
 	if bundles && c.addToBundle(r, to) {
 		return
 	}
-	var f *forward
+	var f *forwardedRequest
 	if r.Form == request.Single && !request.IsScript(r.Commands[0].Spec) {
 		f = c.newCommand(r, to, slots)
 	} else {
@@ -35,16 +35,16 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 		f.track(r)
 	}
 	for i := range f.parts {
-		askForLevel(r, &f.parts[i].req)
+		setConsistency(r, &f.parts[i].req)
 	}
 	f.route, f.level = to, levelOf(r)
 	if f.level != wire.SessionReads {
-		c.seen = nil // it would lack the index of this request
+		c.sessionIndexes = nil // it would lack the index of this request
 	}
 	f.skipped = failed && f.parts[0].req.Writes()
 	f.countBytes()
-	f.ordered = true
-	f.streams = f.streams || to.joins
+	f.isRESP = true
+	f.streamable = f.streamable || to.joinedScripts
 	c.order.add(f)
 	if to.scope == allPartitions {
 		c.order.hasJobs = c.order.hasJobs && f.prev != nil || slices.ContainsFunc(r.Commands, needsJob)
@@ -56,22 +56,22 @@ func (c *Conn) forwardCommands(r *request.Request, to route, slots *ring.Table) 
 	if bundles || f.program != nil { // the rest of the input decides how it travels
 		c.unsent = append(c.unsent, f)
 	} else {
-		f.launch()
+		f.sendIfAllowed()
 	}
 }
 
 // newCommand makes the forward of one command.
-func (c *Conn) newCommand(r *request.Request, to route, slots *ring.Table) *forward {
-	if to.spans && r.AtLeader { // WATCH needs a ticket from the leader of each absent key
+func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table) *forwardedRequest {
+	if to.crossPartition && r.AtLeader { // WATCH needs a ticket from the leader of each absent key
 		return c.newDivided(r, slots)
 	}
 	spec := r.Commands[0].Spec
-	f := c.newForward(1)
+	f := c.newForwardedRequest(1)
 	f.parts[0].setCommand(r, max(to.partition, 0), r.Commands[0].Args)
-	f.complete = hidingArguments(r, completeWhole)
-	f.streams = spec.Kind == command.KindWrite
-	if to.spans {
-		f.span(r)
+	f.complete = hidingArguments(r, completeWithReply)
+	f.streamable = spec.Kind == command.KindWrite
+	if to.crossPartition {
+		f.markCrossPartition(r)
 	}
 	f.ownDeadline = spec.Kind == command.KindEngine
 	f.onWorker = to.partition == AnyPartition
@@ -79,7 +79,7 @@ func (c *Conn) newCommand(r *request.Request, to route, slots *ring.Table) *forw
 }
 
 // setCommand makes args, which are the command of r or a piece of it, the request of a part.
-func (p *part) setCommand(r *request.Request, partition int, args [][]byte) {
+func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
 	if r.Commands[0].Spec.Kind == command.KindRead {
@@ -88,15 +88,15 @@ func (p *part) setCommand(r *request.Request, partition int, args [][]byte) {
 	if r.AtLeader {
 		p.req.OpFlags |= wire.CommandWatch
 	}
-	p.req.Body = encodeCommand(p.req.Body, p.forward.proto, args)
+	p.req.Body = encodeCommand(p.req.Body, p.parent.proto, args)
 }
 
-func completeWhole(f *forward) { setReply(f.later.W, f.parts[0].replyInRESP()) }
+func completeWithReply(f *forwardedRequest) { setReply(f.clientReply.W, f.parts[0].replyInRESP()) }
 
 // newProgram makes the forward of a script or transaction.
-func (c *Conn) newProgram(r *request.Request, to route) *forward {
-	f := c.newForward(1)
-	f.program = f.spare
+func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest {
+	f := c.newForwardedRequest(1)
+	f.program = f.spareProgram
 	if f.program == nil {
 		f.program = new(request.Copy)
 	}
@@ -115,9 +115,9 @@ func (c *Conn) newProgram(r *request.Request, to route) *forward {
 		}
 	}
 	f.encodeProgram()
-	f.streams = r.Form == request.Single || !r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob)
-	if to.spans {
-		f.span(r)
+	f.streamable = r.Form == request.Single || !r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob)
+	if to.crossPartition {
+		f.markCrossPartition(r)
 	}
 	if r.Form != request.Single {
 		for _, cmd := range r.Commands {
@@ -127,12 +127,12 @@ func (c *Conn) newProgram(r *request.Request, to route) *forward {
 		f.complete = completeTransaction
 		return f
 	}
-	f.complete = completeWhole
+	f.complete = completeWithReply
 	return f
 }
 
 // encodeProgram sets the body of a script or transaction. A single EVALSHA goes without its source.
-func (f *forward) encodeProgram() {
+func (f *forwardedRequest) encodeProgram() {
 	c, r := f.conn, f.program.Request
 	if r.Form != request.Single {
 		r.Commands = slices.Clone(r.Commands)
@@ -149,8 +149,8 @@ func (f *forward) encodeProgram() {
 
 // addMissingSource changes an EVALSHA into an EVAL, if the node does not know the script, and this
 // process does. It reports whether it has.
-func (p *part) addMissingSource() bool {
-	f := p.forward
+func (p *partitionRequest) addMissingSource() bool {
+	f := p.parent
 	if f.program == nil || f.program.Form != request.Single || p.err != nil ||
 		request.ErrorCode(p.reply.Body) != request.ErrNoScript.Code || !f.conn.addSources(f.program.Commands) {
 		return false
@@ -167,7 +167,7 @@ func selectsDatabase(r *request.Request) bool {
 }
 
 // completeTransaction makes the reply of EXEC, and counts its commands.
-func completeTransaction(f *forward) {
+func completeTransaction(f *forwardedRequest) {
 	r, reply := &f.program.Request, f.parts[0].replyInRESP()
 	added := 0
 	if selectsDatabase(r) {
@@ -181,12 +181,12 @@ func completeTransaction(f *forward) {
 	for i := 0; executed && i < len(replies); i++ {
 		f.conn.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(replies[i]), false)
 	}
-	setReply(f.later.W, reply)
+	setReply(f.clientReply.W, reply)
 }
 
 // rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not
 // seen it.
-func (c *Conn) rememberSource(cmd request.Command) {
+func (c *ConnBackend) rememberSource(cmd request.Command) {
 	if hasSource(cmd) {
 		_, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
 	}
@@ -197,7 +197,7 @@ func hasSource(cmd request.Command) bool {
 }
 
 // takesLongToCompile reports whether rememberSource would delay the other connections of an event loop.
-func (c *Conn) takesLongToCompile(cmd request.Command) bool {
+func (c *ConnBackend) takesLongToCompile(cmd request.Command) bool {
 	const short, long = 2 << 10, 256 << 10 // bytes; even the digest of a long source takes too long
 	if !hasSource(cmd) || len(cmd.Args[1]) <= short {
 		return false
@@ -207,7 +207,7 @@ func (c *Conn) takesLongToCompile(cmd request.Command) bool {
 
 // addSources changes the first EVALSHA of each script into an EVAL, if the source is known here. It
 // reports whether it has changed any.
-func (c *Conn) addSources(commands []request.Command) (changed bool) {
+func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 	sent := map[string]bool{}
 	for i, cmd := range commands {
 		if !strings.HasPrefix(cmd.Spec.Name, "evalsha") || sent[string(cmd.Args[1])] {
@@ -228,7 +228,7 @@ func (c *Conn) addSources(commands []request.Command) (changed bool) {
 
 // wrap returns the arguments with which a node executes a script or transaction for the client. The
 // node trusts this process, so the request carries the user's rights.
-func (c *Conn) wrap(r *request.Request) [][]byte {
+func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 	args := r.Wrap()
 	if r.User == nil {
 		return args
@@ -237,7 +237,7 @@ func (c *Conn) wrap(r *request.Request) [][]byte {
 }
 
 // track reports the declared reads of a client with a cache, and prepares reportKeys.
-func (f *forward) track(r *request.Request) {
+func (f *forwardedRequest) track(r *request.Request) {
 	r.TrackReads()
 	f.tracker, f.written = r.Tracker, r.WrittenKeys()
 	f.parts[0].req.OpFlags |= wire.CommandUsedKeys
@@ -252,9 +252,9 @@ func levelOf(r *request.Request) wire.Consistency {
 	return r.Level
 }
 
-// askForLevel adds the connection's consistency level (VEGA CONSISTENCY) to a request. Without one, the
+// setConsistency adds the connection's consistency level (VEGA CONSISTENCY) to a request. Without one, the
 // node that executes the request uses its own setting.
-func askForLevel(r *request.Request, req *wire.Request) {
+func setConsistency(r *request.Request, req *wire.Request) {
 	switch level := levelOf(r); {
 	case level == wire.SessionReads:
 		req.Flags |= wire.FlagReceipt // the receipt has the index that the reply includes
@@ -264,32 +264,32 @@ func askForLevel(r *request.Request, req *wire.Request) {
 	}
 }
 
-// askForSeen adds the index that a read at the level SessionReads must include. If the connection has
+// requireSessionIndex adds the index that a read at the level SessionReads must include. If the connection has
 // not seen an index of the partition yet, the read goes to the leader. So it also includes the writes
 // that the connection has made at other levels.
-func (c *Conn) askForSeen(p *part) {
+func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 	if p.req.Writes() {
 		return
 	}
-	if n := c.Slots().Len(); n != c.seenAmong { // after a split, an index can belong to another partition
-		c.seen, c.seenAmong = nil, n
+	if n := c.Slots().Len(); n != c.sessionPartitions { // after a split, an index can belong to another partition
+		c.sessionIndexes, c.sessionPartitions = nil, n
 	}
 	p.req.Flags |= wire.FlagConsistency
 	p.req.Consistency, p.req.ConsistencyArg = wire.Linearizable, 0
-	if !p.forward.spans && p.partition < len(c.seen) && c.seen[p.partition] > 0 {
-		p.req.Consistency, p.req.ConsistencyArg = wire.SessionReads, c.seen[p.partition]
+	if !p.parent.crossPartition && p.partition < len(c.sessionIndexes) && c.sessionIndexes[p.partition] > 0 {
+		p.req.Consistency, p.req.ConsistencyArg = wire.SessionReads, c.sessionIndexes[p.partition]
 	}
 }
 
-// noteSeen records the index in a reply for later calls of askForSeen.
-func (c *Conn) noteSeen(p *part) {
-	f := p.forward
-	if p.partition == AnyPartition || f.spans || f.apart != nil || p.reply.Flags&wire.ReplyIndex == 0 {
-		c.seen = nil // the reply lacks the indexes, as that of every job does
+// recordSessionIndex records the index in a reply for later calls of requireSessionIndex.
+func (c *ConnBackend) recordSessionIndex(p *partitionRequest) {
+	f := p.parent
+	if p.partition == AnyPartition || f.crossPartition || f.unbundledReplies != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+		c.sessionIndexes = nil // the reply lacks the indexes, as that of every job does
 		return
 	}
-	if missing := p.partition + 1 - len(c.seen); missing > 0 {
-		c.seen = append(c.seen, make([]uint64, missing)...)
+	if missing := p.partition + 1 - len(c.sessionIndexes); missing > 0 {
+		c.sessionIndexes = append(c.sessionIndexes, make([]uint64, missing)...)
 	}
-	c.seen[p.partition] = max(c.seen[p.partition], p.reply.Index)
+	c.sessionIndexes[p.partition] = max(c.sessionIndexes[p.partition], p.reply.Index)
 }

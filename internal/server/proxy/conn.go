@@ -32,28 +32,28 @@ type Proxy struct {
 	Users *auth.Users
 }
 
-// Conn lets the leaders of the partitions execute the requests of one connection. It implements
+// ConnBackend lets the leaders of the partitions execute the requests of one connection. It implements
 // request.Backend.
-type Conn struct {
-	proxy   *Proxy
-	cluster *Cluster
-	client  request.Client
-	address string // of the client, for the audit log
-	lane    uint32 // see Client.Send
+type ConnBackend struct {
+	proxy      *Proxy
+	cluster    *Cluster
+	client     request.Client
+	address    string // of the client, for the audit log
+	clientLane uint32 // see Client.Send
 
-	engine  request.Engine       // nil in a router
-	own     request.LocalBackend // the client's backend there, which knows what the node leads
-	local   *localEngine         // nil until the first attempt on this node
-	blocked *waiter              // the client's blocking command; nil: none
-	nowMs   int64                // when the present input or the present replies arrived
+	engine      request.Engine       // nil in a router
+	nodeBackend request.LocalBackend // the client's backend there, which knows what the node leads
+	local       *localEngine         // nil until the first attempt on this node
+	blocked     *waiter              // the client's blocking command; nil: none
+	nowMs       int64                // when the present input or the present replies arrived
 
 	mu      sync.Mutex
-	arrived []*part // parts whose attempts have ended; guarded by mu
+	arrived []*partitionRequest // parts whose attempts have ended; guarded by mu
 	// awake is set from a call of wake to the end of receive, which must not call wake; guarded by mu.
-	awake bool
-	spare []*part    // the other buffer for arrived
-	wake  func()     // lets the connection's goroutine call receive
-	ended []*forward // whose parts have all finished
+	awake        bool
+	spareArrived []*partitionRequest // the other buffer for arrived
+	wake         func()              // lets the connection's goroutine call receive
+	ended        []*forwardedRequest // whose parts have all finished
 
 	ctx    context.Context // ends with the connection, because then no client waits for the replies
 	cancel context.CancelFunc
@@ -63,43 +63,45 @@ type Conn struct {
 	native       bool
 	window       request.Window
 
-	unsent   []*forward // the bundles, scripts and transactions of the present input, in their order
+	unsent   []*forwardedRequest // the bundles, scripts and transactions of the present input, in their order
 	order    order
 	reads    readRun
 	maxDepth int // of a stream: see firstMaxDepth
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
-	// seen has the highest log index of each partition that a reply has shown, at the level SessionReads.
-	seen      []uint64
-	seenAmong int // the number of partitions for which seen is valid
+	// sessionIndexes has the highest log index of each partition that a reply has shown, at the level SessionReads.
+	sessionIndexes    []uint64
+	sessionPartitions int // the number of partitions for which seen is valid
 }
 
 const (
 	// maxForwards and MaxNativeForwards are the numbers of requests that a connection may have pending.
 	maxForwards       = 1024
 	MaxNativeForwards = 4096
-	// firstWindow limits the requests before the first reply. The limit is lower, down to leastWindow,
+	// firstWindow limits the requests before the first reply. The limit is lower, down to minWindow,
 	// if replies with the largest possible values would exceed output-limit.
 	firstWindow = 32
-	leastWindow = 8
+	minWindow   = 8
 )
 
 // Connect returns the Backend of a new connection. address is that of its client. engine is that of
 // this node, and own is the client's backend there. Both are nil in a router.
-func (p *Proxy) Connect(client request.Client, address string, engine request.Engine, own request.LocalBackend) *Conn {
-	c := &Conn{proxy: p, cluster: p.Cluster, client: client, engine: engine, own: own, address: address}
-	c.lane = p.Cluster.lanes.Add(1)
+func (p *Proxy) Connect(
+	client request.Client, address string, engine request.Engine, own request.LocalBackend,
+) *ConnBackend {
+	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: own, address: address}
+	c.clientLane = p.Cluster.lanes.Add(1)
 	c.maxDepth = firstMaxDepth
 	c.wake = client.Signal(c.receive)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	settings := p.Live.Current()
 	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
-	c.window.Allowed = int(max(leastWindow, min(firstWindow, fitting)))
+	c.window.Allowed = int(max(minWindow, min(firstWindow, fitting)))
 	return c
 }
 
 // Admit implements request.Backend. The leader checks the memory limit.
-func (c *Conn) Admit(r *request.Request) error {
+func (c *ConnBackend) Admit(r *request.Request) error {
 	maxValue := c.proxy.Live.Current().MaxValueBytes
 	for _, cmd := range r.Commands {
 		if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
@@ -110,9 +112,9 @@ func (c *Conn) Admit(r *request.Request) error {
 		return nil
 	}
 	c.window.Widen() // QUEUED needs no room
-	if c.own != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
+	if c.nodeBackend != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
 		// As in Redis, the client learns of it before EXEC.
-		if key := r.FirstKey(); key != nil && c.own.LacksMemoryFor(key) {
+		if key := r.FirstKey(); key != nil && c.nodeBackend.LacksMemoryFor(key) {
 			return request.ErrOutOfMemory
 		}
 	}
@@ -124,8 +126,8 @@ var errTooManyRequests = wire.NewError(wire.Busy,
 	"as many requests as max-requests allows wait for the cluster; try again in a moment")
 
 // Execute implements request.Backend.
-func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
-	if c.readHere(r, out) {
+func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
+	if c.tryLocalRead(r, out) {
 		return false
 	}
 	c.nowMs = r.Now
@@ -137,7 +139,7 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	case view == nil:
 		err = ErrNotConnected
 	case c.cluster.Acquire():
-		pending, err = c.forward(r, view.Slots, out)
+		pending, err = c.startForwarding(r, view.Slots, out)
 		if !pending {
 			c.cluster.Release(1)
 		}
@@ -158,13 +160,15 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	return pending
 }
 
-// forward starts a request that has its slot among max-requests.
-func (c *Conn) forward(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
+// startForwarding starts a request that has its slot among max-requests.
+func (c *ConnBackend) startForwarding(
+	r *request.Request, slots *ring.Table, out *request.Reply,
+) (pending bool, err error) {
 	if !r.Ordered() {
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
-	c.join(r, &to)
+	c.joinScriptStream(r, &to)
 	switch {
 	case !c.mayEnter(to.scope, slots):
 		return false, request.ErrBusy // the front end repeats it after the earlier replies
@@ -176,7 +180,7 @@ func (c *Conn) forward(r *request.Request, slots *ring.Table, out *request.Reply
 }
 
 // post returns a part to the connection's goroutine. It is safe for concurrent use, and does not block.
-func (c *Conn) post(p *part) {
+func (c *ConnBackend) post(p *partitionRequest) {
 	c.mu.Lock()
 	c.arrived = append(c.arrived, p)
 	asleep := !c.awake
@@ -188,13 +192,13 @@ func (c *Conn) post(p *part) {
 }
 
 // receive handles the parts that have come back, and completes their requests.
-func (c *Conn) receive() {
+func (c *ConnBackend) receive() {
 	for arrived := c.takeArrived(nil); len(arrived) > 0; arrived = c.takeArrived(arrived) {
 		c.nowMs = c.proxy.NowMs()
 		for _, p := range arrived {
-			p.arrive()
+			p.handleReturn()
 			for i := 0; i < len(c.ended); i++ { // the end of one request may end the next
-				c.ended[i].end()
+				c.ended[i].completeAndStartNext()
 			}
 			clear(c.ended)
 			c.ended = c.ended[:0]
@@ -203,34 +207,34 @@ func (c *Conn) receive() {
 }
 
 // takeArrived returns the parts that have come back. handled is the result of the last call, or nil.
-func (c *Conn) takeArrived(handled []*part) (arrived []*part) {
+func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*partitionRequest) {
 	if handled != nil {
 		clear(handled)
-		c.spare = handled[:0]
+		c.spareArrived = handled[:0]
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awake = len(c.arrived) > 0
 	if c.awake {
 		arrived = c.arrived
-		c.arrived, c.spare = c.spare, nil
+		c.arrived, c.spareArrived = c.spareArrived, nil
 	}
 	return arrived
 }
 
 // closed reports whether the client has left. receive may then run on any goroutine, even while the node
 // holds its locks or stops. So it must not call the engine.
-func (c *Conn) closed() bool { return c.client.State().Closed.Load() }
+func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 
-// finish ends the counting of n pending requests.
-func (c *Conn) finish(n int) {
+// releasePending ends the counting of n pending requests.
+func (c *ConnBackend) releasePending(n int) {
 	c.cluster.Release(n)
 	c.pending -= n
 	c.client.State().Waiting.Add(int64(-n))
 }
 
 // Full implements request.Backend.
-func (c *Conn) Full() bool {
+func (c *ConnBackend) Full() bool {
 	most := maxForwards
 	if c.native {
 		most = MaxNativeForwards
@@ -247,20 +251,20 @@ func (c *Conn) Full() bool {
 var unknownSlots = ring.Even(1)
 
 // Slots implements request.Backend.
-func (c *Conn) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unknownSlots) }
+func (c *ConnBackend) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unknownSlots) }
 
 // Trim implements request.Backend.
-func (c *Conn) Trim() {
-	c.spare, c.ended = nil, nil
+func (c *ConnBackend) Trim() {
+	c.spareArrived, c.ended = nil, nil
 	c.unsent, c.order.last = nil, nil
 	c.local = nil
 }
 
 // Interrupt implements request.Backend. Native requests that wait end at their deadline.
-func (c *Conn) Interrupt() {}
+func (c *ConnBackend) Interrupt() {}
 
 // Close implements request.Backend.
-func (c *Conn) Close() {
+func (c *ConnBackend) Close() {
 	c.cancel()
 	if c.local != nil {
 		c.local.backend.Close()

@@ -18,35 +18,35 @@ import (
 // it makes a detour: the coordinator executes all its requests, also those within one partition, and commits
 // them together. After a failure there, a request goes to its own leader.
 
-// across reports whether the part goes to the coordinator.
-func (p *part) across() bool {
+// goesToCoordinator reports whether the part goes to the coordinator.
+func (p *partitionRequest) goesToCoordinator() bool {
 	return p.req.Op == wire.OpCommand && p.req.OpFlags&wire.CommandAcross != 0
 }
 
-// span prepares a request whose declared keys are in several partitions.
-func (f *forward) span(r *request.Request) {
+// markCrossPartition prepares a request whose declared keys are in several partitions.
+func (f *forwardedRequest) markCrossPartition(r *request.Request) {
 	if r.OnlyReads() {
-		f.streams = false // a stream would store its reply
+		f.streamable = false // a stream would store its reply
 	} else {
 		f.parts[0].req.OpFlags |= wire.CommandAcross
 	}
 }
 
-// isKnownToCross reports whether a request has a script that has recently needed the coordinator.
-func (c *Cluster) isKnownToCross(r *request.Request, nowMs int64) bool {
+// isKnownCrossPartition reports whether a request has a script that has recently needed the coordinator.
+func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 	for i := range r.Commands {
-		if cmd := &r.Commands[i]; request.IsScript(cmd.Spec) && c.crossing.Has(cmd.Args[1], nowMs) {
+		if cmd := &r.Commands[i]; request.IsScript(cmd.Spec) && c.crossPartitionScripts.Has(cmd.Args[1], nowMs) {
 			return true
 		}
 	}
 	return false
 }
 
-// noteCrossing records that a request has needed the coordinator. In a transaction, any command may be
+// recordCrossPartition records that a request has needed the coordinator. In a transaction, any command may be
 // the reason.
-func (c *Cluster) noteCrossing(r *request.Request, nowMs int64) {
+func (c *Cluster) recordCrossPartition(r *request.Request, nowMs int64) {
 	if r.Form == request.Single && request.IsScript(r.Commands[0].Spec) {
-		c.crossing.Add(r.Commands[0].Args[1], nowMs)
+		c.crossPartitionScripts.Add(r.Commands[0].Args[1], nowMs)
 	}
 }
 
@@ -55,56 +55,57 @@ const atCoordinator = ring.Slots
 
 // destination returns the partition whose leader can execute the part, or atCoordinator. A script goes
 // there at once if it will probably end there anyway.
-func (p *part) destination() int {
-	f, c := p.forward, p.forward.conn
-	if p.across() && !p.detours || f.program != nil && c.cluster.isKnownToCross(&f.program.Request, c.nowMs) {
+func (p *partitionRequest) destination() int {
+	f, c := p.parent, p.parent.conn
+	if p.goesToCoordinator() && !p.viaCoordinator ||
+		f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs) {
 		return atCoordinator
 	}
 	return p.partition
 }
 
 // chooseNode directs the next attempt to the part's destination, or with detour to the coordinator.
-func (p *part) chooseNode(detour bool) {
+func (p *partitionRequest) chooseNode(viaCoordinator bool) {
 	needed := p.destination() == atCoordinator
-	if p.detours {
+	if p.viaCoordinator {
 		p.req.OpFlags &^= wire.CommandAcross
 	}
-	if needed || detour {
+	if needed || viaCoordinator {
 		p.req.OpFlags |= wire.CommandAcross
 	}
-	p.detours = detour && !needed
+	p.viaCoordinator = viaCoordinator && !needed
 }
 
 const (
-	// A stream makes a detour if its destination changes leastChanges times within lookAhead requests.
-	leastChanges = 4
-	lookAhead    = 64
-	// maxDetour is the depth of a stream at which its detour ends. The next stream decides anew.
-	maxDetour = 256
+	// A stream makes a detour if its destination changes minChanges times within lookAhead requests.
+	minChanges = 4
+	lookAhead  = 64
+	// maxDepthViaCoordinator is the depth of a stream at which its detour ends. The next stream decides anew.
+	maxDepthViaCoordinator = 256
 )
 
-// changesOften reports whether the stream that begins with the request should make a detour.
-func (f *forward) changesOften() bool {
+// changesDestinationOften reports whether the stream that begins with the request should make a detour.
+func (f *forwardedRequest) changesDestinationOften() bool {
 	changes := 0
 	for n := 0; f.scope == allPartitions && n < lookAhead && f.next.continuesStream(); n++ {
-		if !f.isFollowed() {
+		if !f.hasStreamSuccessor() {
 			changes++
 		}
 		f = f.next
 	}
-	return changes >= leastChanges
+	return changes >= minChanges
 }
 
-// mayDetour reports whether the coordinator may execute a part that does not need it. That needs a job.
-func (p *part) mayDetour() bool {
-	return !p.detourFailed && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)
+// mayGoViaCoordinator reports whether the coordinator may execute a part that does not need it. That needs a job.
+func (p *partitionRequest) mayGoViaCoordinator() bool {
+	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)
 }
 
-// turnToCoordinator records that a node has asked for the coordinator. It is safe for a worker.
-func (p *part) turnToCoordinator() {
-	f := p.forward
+// redirectToCoordinator records that a node has asked for the coordinator. It is safe for a worker.
+func (p *partitionRequest) redirectToCoordinator() {
+	f := p.parent
 	p.req.OpFlags |= wire.CommandAcross
 	if f.program != nil {
-		f.conn.cluster.noteCrossing(&f.program.Request, f.conn.proxy.NowMs())
+		f.conn.cluster.recordCrossPartition(&f.program.Request, f.conn.proxy.NowMs())
 	}
 }

@@ -10,37 +10,37 @@ import (
 
 // newDivided makes the forward of a WATCH with keys in several partitions. It asks the leader of each
 // key for its version, with one VEGA VERSION for each partition.
-func (c *Conn) newDivided(r *request.Request, slots *ring.Table) *forward {
+func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name, keys := cmd.Args[:cmd.Spec.FirstKey], cmd.Args[cmd.Spec.FirstKey:]
-	places := make(map[int][]int) // in keys, by partition
+	indexes := make(map[int][]int) // in keys, by partition
 	for i, key := range keys {
 		partition := slots.Of(key)
-		places[partition] = append(places[partition], i)
+		indexes[partition] = append(indexes[partition], i)
 	}
-	f := c.newForward(len(places))
-	for i, partition := range slices.Sorted(maps.Keys(places)) {
+	f := c.newForwardedRequest(len(indexes))
+	for i, partition := range slices.Sorted(maps.Keys(indexes)) {
 		args := slices.Clone(name)
-		for _, at := range places[partition] {
+		for _, at := range indexes[partition] {
 			args = append(args, keys[at])
 		}
 		f.parts[i].setCommand(r, partition, args)
 	}
 	versions := make([][]byte, len(keys))
-	f.complete = func(f *forward) {
+	f.complete = func(f *forwardedRequest) {
 		for i := range f.parts {
 			p := &f.parts[i]
 			reply := p.replyInRESP()
-			own, ok := request.Elements(reply, len(places[p.partition]))
+			own, ok := request.Elements(reply, len(indexes[p.partition]))
 			if !ok { // an error
-				setReply(f.later.W, reply)
+				setReply(f.clientReply.W, reply)
 				return
 			}
-			for n, at := range places[p.partition] {
+			for n, at := range indexes[p.partition] {
 				versions[at] = own[n]
 			}
 		}
-		setReply(f.later.W, request.Array(versions))
+		setReply(f.clientReply.W, request.Array(versions))
 	}
 	return f
 }

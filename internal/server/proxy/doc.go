@@ -12,7 +12,7 @@
 // same strategy as for its own clients.
 //
 //	                       ┌─▶ engine of this node, if it leads (local.go) ─┐
-//	Conn.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ Conn.post ─▶ Conn.receive
+//	ConnBackend.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ ConnBackend.post ─▶ ConnBackend.receive
 //	                       └─▶ worker, Client.Forward: retries ─────────────┘
 //
 // A plain read also goes to the engine of a follower (docs/decisions/0091). While no request is pending, it
@@ -36,8 +36,8 @@
 //	connect  opens the client, then requests the topology once a second (View)
 //	worker   one for each part that is retried; up to maxIdleWorkers of them wait for further parts
 //
-// Cluster.Close waits for all of them. A Conn belongs to the goroutine of its connection. Other goroutines
-// return their parts with Conn.post.
+// Cluster.Close waits for all of them. A ConnBackend belongs to the goroutine of its connection. Other goroutines
+// return their parts with ConnBackend.post.
 //
 // # Invariants
 //

@@ -34,14 +34,14 @@ func (k *failedScopes) includes(s scope) bool {
 }
 
 // forgetOldFailures forgets the failed scopes when the client's pipeline has ended.
-func (c *Conn) forgetOldFailures() {
+func (c *ConnBackend) forgetOldFailures() {
 	if now := c.client.State().Pipelines.Load(); c.order.failed.pipeline != now {
 		c.order.failed = failedScopes{pipeline: now}
 	}
 }
 
-// interrupted reports whether the part has failed for a reason that says nothing about its command.
-func (p *part) interrupted() bool {
+// failedTransiently reports whether the part has failed for a reason that says nothing about its command.
+func (p *partitionRequest) failedTransiently() bool {
 	err := p.failure()
 	if err == nil {
 		return false
@@ -54,13 +54,13 @@ func (p *part) interrupted() bool {
 	}
 }
 
-// skipFollowers lets the requests fail that follow an answered one, if it was interrupted.
-func (c *Conn) skipFollowers(f *forward) {
-	interrupted := f.stopped
+// skipSuccessors lets the requests fail that follow an answered one, if it was interrupted.
+func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
+	interrupted := f.unbundledFailed
 	for i := range f.parts {
-		interrupted = interrupted || f.parts[i].interrupted()
+		interrupted = interrupted || f.parts[i].failedTransiently()
 	}
-	if !interrupted || !f.ordered {
+	if !interrupted || !f.isRESP {
 		return
 	}
 	if f.next != nil {

@@ -11,23 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// forward is a request that the leaders of its partitions execute. It belongs to the connection's
+// forwardedRequest is a request that the leaders of its partitions execute. It belongs to the connection's
 // goroutine. During an attempt, the part belongs to the engine, the Go client or a worker.
-type forward struct {
+type forwardedRequest struct {
 	route // of a RESP client's request
-	link
+	streamLink
 	bundle
-	conn    *Conn
-	later   *request.Reply
-	proto   int  // the version of RESP
-	ordered bool // its client speaks RESP
+	conn        *ConnBackend
+	clientReply *request.Reply
+	proto       int  // the version of RESP
+	isRESP      bool // its client speaks RESP
 
-	parts   []part // one; for WATCH and native batches, one for each partition
-	first   [1]part
+	parts   []partitionRequest // one; for WATCH and native batches, one for each partition
+	first   [1]partitionRequest
 	missing int // parts without a result
 	bytes   int // of the requests of the parts
 	// complete makes the client's reply from those of the parts.
-	complete func(f *forward)
+	complete func(f *forwardedRequest)
 
 	arrived  time.Time
 	deadline time.Time
@@ -38,8 +38,8 @@ type forward struct {
 	level    wire.Consistency // of a RESP client's reads
 
 	// program is a script or a transaction; nil: a command.
-	program *request.Copy
-	spare   *request.Copy // the memory of an earlier program; may be nil
+	program      *request.Copy
+	spareProgram *request.Copy // the memory of an earlier program; may be nil
 	// written are the keys that a client with a cache writes.
 	written [][]byte
 	tracker request.Tracker
@@ -47,9 +47,9 @@ type forward struct {
 	skipped bool // it must get no further attempt: see errSkipped
 }
 
-// part is the request to one partition.
-type part struct {
-	forward   *forward
+// partitionRequest is the request to one partition.
+type partitionRequest struct {
+	parent    *forwardedRequest
 	partition int
 	req       wire.Request // with its own copy of the body
 	reply     wire.Response
@@ -63,47 +63,47 @@ type part struct {
 // workerBytes is the stack of the goroutine that may have to send a part.
 const workerBytes = 8 << 10
 
-var forwards = sync.Pool{New: func() any { return new(forward) }}
+var forwardedRequests = sync.Pool{New: func() any { return new(forwardedRequest) }}
 
-// newForward returns a forward with n parts, and defers its reply.
-func (c *Conn) newForward(n int) *forward {
-	f := forwards.Get().(*forward)
+// newForwardedRequest returns a forward with n parts, and defers its reply.
+func (c *ConnBackend) newForwardedRequest(n int) *forwardedRequest {
+	f := forwardedRequests.Get().(*forwardedRequest)
 	f.conn = c
 	f.arrived = time.Now()
-	f.later = c.client.Defer()
-	f.later.Memory = n * workerBytes
-	f.proto = f.later.W.Proto
+	f.clientReply = c.client.Defer()
+	f.clientReply.Memory = n * workerBytes
+	f.proto = f.clientReply.W.Proto
 	f.parts = f.first[:]
 	if n != 1 {
-		f.parts = make([]part, n)
+		f.parts = make([]partitionRequest, n)
 	}
 	for i := range f.parts {
-		f.parts[i].forward = f
+		f.parts[i].parent = f
 	}
 	f.missing = n
 	return f
 }
 
 // recycle keeps a forward that has its reply for another request, with its small buffers.
-func (f *forward) recycle() {
+func (f *forwardedRequest) recycle() {
 	const keepBytes = 8 << 10
 	body, members := f.first[0].req.Body, f.members
-	spare := cmp.Or(f.program, f.spare)
-	*f = forward{}
+	spare := cmp.Or(f.program, f.spareProgram)
+	*f = forwardedRequest{}
 	if spare != nil && spare.Size() <= keepBytes && len(spare.Commands)+len(spare.Checks) <= maxBundled {
 		spare.Caller = request.Caller{}
-		f.spare = spare
+		f.spareProgram = spare
 	}
 	if cap(body) <= keepBytes {
 		f.first[0].req.Body = body[:0]
 	}
 	clear(members)
 	f.members = members[:0]
-	forwards.Put(f)
+	forwardedRequests.Put(f)
 }
 
 // countBytes adds the request to those of its connection.
-func (f *forward) countBytes() {
+func (f *forwardedRequest) countBytes() {
 	for i := range f.parts {
 		f.bytes += len(f.parts[i].req.Body)
 	}
@@ -115,7 +115,7 @@ func (f *forward) countBytes() {
 
 // start goes on with a request that waits for no other one. request-timeout begins now, so the time
 // behind earlier requests of the connection does not count.
-func (f *forward) start(now time.Time) {
+func (f *forwardedRequest) start(now time.Time) {
 	c := f.conn
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(c.cluster.RequestTimeout())
@@ -124,21 +124,21 @@ func (f *forward) start(now time.Time) {
 		switch p := &f.parts[i]; {
 		case p.phase == sent:
 		case p.phase == answered:
-			p.decide()
+			p.acceptOrRetry()
 		case f.skipped:
 			p.phase, p.err = retrying, errSkipped
 			c.post(p) // Execute may not have returned yet
 		default:
 			if f.level == wire.SessionReads {
-				c.askForSeen(p)
+				c.requireSessionIndex(p)
 			}
 			p.begin()
 		}
 	}
 }
 
-// end makes the reply of a request whose parts have their results, and starts the next one.
-func (f *forward) end() {
+// completeAndStartNext makes the reply of a request whose parts have their results, and starts the next one.
+func (f *forwardedRequest) completeAndStartNext() {
 	c := f.conn
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -146,10 +146,10 @@ func (f *forward) end() {
 			c.client.ChargeOutput(&p.charged, 0)
 		}
 		if f.level == wire.SessionReads {
-			c.noteSeen(p)
+			c.recordSessionIndex(p)
 		}
 	}
-	c.skipFollowers(f)
+	c.skipSuccessors(f)
 	f.complete(f)
 	f.reportKeys()
 	f.leaveStream()
@@ -160,10 +160,10 @@ func (f *forward) end() {
 }
 
 // deliver passes the reply to the client.
-func (f *forward) deliver() {
-	c, later := f.conn, f.later
+func (f *forwardedRequest) deliver() {
+	c, later := f.conn, f.clientReply
 	c.pendingBytes -= f.bytes
-	c.finish(1 + len(f.members))
+	c.releasePending(1 + len(f.members))
 	c.window.Note(len(later.W.Buf))
 	c.client.Complete(later)
 	for _, member := range f.members {
@@ -185,7 +185,7 @@ func setReply(w *resp.Writer, reply []byte) {
 // reportKeys passes the keys that a request has used to its client, if that has a cache. After a job, the
 // node lists them. Any other request uses only its declared keys, and its reply has a version if it has
 // changed one.
-func (f *forward) reportKeys() {
+func (f *forwardedRequest) reportKeys() {
 	p := &f.parts[0]
 	switch {
 	case f.tracker == nil:
@@ -193,7 +193,7 @@ func (f *forward) reportKeys() {
 		request.ReportUsedKeys(p.usedKeys, f.tracker)
 	case p.reply.Version != 0:
 		index := p.reply.Version
-		if f.spans { // each partition of a single node has another one
+		if f.crossPartition { // each partition of a single node has another one
 			index = 0
 		}
 		for _, key := range f.written {
@@ -203,7 +203,7 @@ func (f *forward) reportKeys() {
 }
 
 // failure returns the error of a part: no node has answered, or a node has refused the request.
-func (p *part) failure() error {
+func (p *partitionRequest) failure() error {
 	if p.err != nil || p.reply.Status < wire.InvalidArgument {
 		return p.err
 	}
@@ -223,15 +223,15 @@ var (
 )
 
 // replyInRESP returns the reply to a COMMAND, or its failure as an error reply.
-func (p *part) replyInRESP() []byte {
+func (p *partitionRequest) replyInRESP() []byte {
 	err := p.failure()
 	switch code := request.ErrorCode(p.reply.Body); {
-	case p.scattered():
+	case p.refusedAsCrossSlot():
 		err = request.ErrCrossSlot
 	case err != nil:
 	case len(p.reply.Body) == 0:
 		err = errEmptyReply
-	case (code == "MOVED" || code == "ASK") && p.forward.program == nil: // a script may return any error
+	case (code == "MOVED" || code == "ASK") && p.parent.program == nil: // a script may return any error
 		err = errMoving
 	default:
 		return p.reply.Body
@@ -254,7 +254,7 @@ func encodeCommand(buffer []byte, proto int, args [][]byte) []byte {
 }
 
 // commandOf is the reverse of CommandBody. It appends the arguments to args.
-func (c *Conn) commandOf(body []byte, args [][]byte) (cmd request.Command, err error) {
+func (c *ConnBackend) commandOf(body []byte, args [][]byte) (cmd request.Command, err error) {
 	cmd.Args, err = decodeArgs(body, args)
 	if err == nil {
 		cmd.Spec, err = c.proxy.Commands.Resolve(cmd.Args)
@@ -277,9 +277,9 @@ func decodeArgs(body []byte, args [][]byte) ([][]byte, error) {
 	}
 }
 
-// scattered reports whether a node has refused a part because its keys are in several partitions.
+// refusedAsCrossSlot reports whether a node has refused a part because its keys are in several partitions.
 // Example: a split has separated the keys for which a client is blocked.
-func (p *part) scattered() bool {
+func (p *partitionRequest) refusedAsCrossSlot() bool {
 	refusal := request.ErrOnePartition
 	return p.err == nil && p.reply.Status == refusal.Status && string(p.reply.Body) == refusal.Text
 }

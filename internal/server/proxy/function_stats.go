@@ -9,12 +9,12 @@ import (
 
 // hidingArguments returns complete, with one more step if the request is FUNCTION STATS of a user who
 // is no administrator. The node trusts this process, so it shows the arguments of another client's call.
-func hidingArguments(r *request.Request, complete func(*forward)) func(*forward) {
+func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.Commands[0].Spec
 	if spec.Name != "stats" || spec.FullName() != "function|stats" || r.Rights().MayAdmin() {
 		return complete
 	}
-	return func(f *forward) {
+	return func(f *forwardedRequest) {
 		f.parts[0].reply.Body = withoutArguments(f.parts[0].reply.Body)
 		complete(f)
 	}

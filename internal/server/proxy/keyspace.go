@@ -17,7 +17,7 @@ import (
 // earlier requests.
 
 // forwardKeyspace executes a command without keys for a RESP client.
-func (c *Conn) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
+func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
 	spec, args := r.Commands[0].Spec, request.CloneArgs(r.Commands[0].Args)
 	caller := r.Caller
 	switch spec.Name {
@@ -54,9 +54,9 @@ func (c *Conn) forwardKeyspace(r *request.Request, to route, slots *ring.Table) 
 	return true, nil
 }
 
-// background is work about the whole cluster. It implements Job and request.Step.
+// background is work about the whole cluster. It implements Task and request.Step.
 type background struct {
-	conn    *Conn
+	conn    *ConnBackend
 	later   *request.Reply
 	forRESP bool
 	timeout time.Duration // 0: none
@@ -64,7 +64,9 @@ type background struct {
 }
 
 // inBackground defers the reply, and lets a worker write it. After an error, the reply is dropped.
-func (c *Conn) inBackground(r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error) {
+func (c *ConnBackend) inBackground(
+	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
+) {
 	b := &background{conn: c, later: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
 	b.later.Step = b
 	c.cluster.Start(b)
@@ -86,7 +88,7 @@ func (b *background) Run() {
 }
 
 func (b *background) Resume(*request.Reply, int64) (complete bool) {
-	b.conn.finish(1)
+	b.conn.releasePending(1)
 	return true
 }
 
@@ -103,7 +105,7 @@ type clusterKeys struct {
 func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ctx, cancel := context.WithTimeout(k.ctx, k.cluster.RequestTimeout())
 	defer cancel()
-	p := part{partition: request.CursorPartition(cursor)}
+	p := partitionRequest{partition: request.CursorPartition(cursor)}
 	p.req.Op = wire.OpScan
 	p.req.OpFlags = wire.ScanKeysOnly | wire.ScanOneDatabase
 	var entry store.Entry

@@ -25,7 +25,7 @@ type localEngine struct {
 	request.Client
 	backend request.LocalBackend
 	state   request.ClientState
-	present *part // whose attempt is being started
+	present *partitionRequest // whose attempt is being started
 
 	request request.Request
 	command [1]request.Command
@@ -52,16 +52,16 @@ func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, inScr
 }
 
 // Deliver is the owner's part of request.Reply.Done.
-func (p *part) Deliver() { p.forward.conn.post(p) }
+func (p *partitionRequest) Deliver() { p.parent.conn.post(p) }
 
 // isForThisNode reports whether the process has a node that can execute the part.
-func (p *part) isForThisNode() bool {
-	switch own := p.forward.conn.own; {
+func (p *partitionRequest) isForThisNode() bool {
+	switch own := p.parent.conn.nodeBackend; {
 	case own == nil:
 		return false
-	case p.across():
+	case p.goesToCoordinator():
 		return own.Leads(0)
-	case p.forward.spans && len(p.forward.parts) == 1:
+	case p.parent.crossPartition && len(p.parent.parts) == 1:
 		return own.InCluster()
 	default:
 		return own.Leads(p.partition) || p.suitsFollower() && own.Follows(p.partition)
@@ -70,14 +70,14 @@ func (p *part) isForThisNode() bool {
 
 // suitsFollower reports whether the part only reads keys that it names, in one partition. The Go client
 // chooses a replica for the weak levels. WATCH has another flag, because only the leader issues its tickets.
-func (p *part) suitsFollower() bool {
-	f := p.forward
+func (p *partitionRequest) suitsFollower() bool {
+	f := p.parent
 	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.scope >= 0 && f.level <= wire.Lease
 }
 
-// executeHere is Client.Send for a part that isForThisNode.
-func (p *part) executeHere() {
-	c := p.forward.conn
+// executeLocally is Client.Send for a part that isForThisNode.
+func (p *partitionRequest) executeLocally() {
+	c := p.parent.conn
 	if c.local == nil {
 		c.local = &localEngine{Client: c.client}
 		c.local.state.FromNode = true
@@ -85,7 +85,7 @@ func (p *part) executeHere() {
 	}
 	a := &p.local
 	a.running = true
-	a.body = resp.Writer{Buf: p.reply.Body, Proto: p.forward.proto}
+	a.body = resp.Writer{Buf: p.reply.Body, Proto: p.parent.proto}
 	a.out = request.Reply{W: &a.body, Owner: p}
 	if !c.local.execute(p) {
 		a.out.Step = nil
@@ -99,8 +99,8 @@ const maxPooledArgs = 512
 var argsPool = sync.Pool{New: func() any { return new([maxPooledArgs][]byte) }}
 
 // execute decodes the request of a part, and passes it to the engine.
-func (e *localEngine) execute(p *part) (pending bool) {
-	c := p.forward.conn
+func (e *localEngine) execute(p *partitionRequest) (pending bool) {
+	c := p.parent.conn
 	r, out := &e.request, &p.local.out
 	args := argsPool.Get().(*[maxPooledArgs][]byte)
 	defer argsPool.Put(args)
@@ -111,7 +111,7 @@ func (e *localEngine) execute(p *part) (pending bool) {
 	r.Clustered = true
 	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
 	switch {
-	case p.suitsFollower() && !c.own.Leads(p.partition):
+	case p.suitsFollower() && !c.nodeBackend.Leads(p.partition):
 		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower
 	case p.req.Flags&wire.FlagConsistency != 0:
 		r.Level, r.LevelArg = p.req.Consistency, p.req.ConsistencyArg
@@ -134,10 +134,10 @@ func (e *localEngine) execute(p *part) (pending bool) {
 	return pending
 }
 
-// resumeHere turns the engine's reply into the one that another node would have sent. It returns false
+// resumeLocally turns the engine's reply into the one that another node would have sent. It returns false
 // if the engine delivers the part once more.
-func (p *part) resumeHere() (complete bool) {
-	f, out := p.forward, &p.local.out
+func (p *partitionRequest) resumeLocally() (complete bool) {
+	f, out := p.parent, &p.local.out
 	switch {
 	case out.Step == nil:
 	case out.InOrder && f.conn.closed(): // the read has not looked at its keys yet
@@ -147,12 +147,12 @@ func (p *part) resumeHere() (complete bool) {
 	}
 	p.local.running = false
 	p.charged = out.Charged
-	f.later.Hits += out.Hits
-	f.later.Misses += out.Misses
+	f.clientReply.Hits += out.Hits
+	f.clientReply.Misses += out.Misses
 	p.reply = out.Head
 	p.reply.Body = out.W.Buf
 	if out.Err != nil {
-		p.refuseHere(out.Err)
+		p.setLocalRefusal(out.Err)
 	}
 	state := retry.State{Outcome: retry.Replied, Status: p.reply.Status}
 	p.retriable = state.Retriable(retry.Request{Writes: p.req.Writes(), Numbered: true}, true)
@@ -160,8 +160,8 @@ func (p *part) resumeHere() (complete bool) {
 	return true
 }
 
-// refuseHere makes an error of the engine the reply.
-func (p *part) refuseHere(err error) {
+// setLocalRefusal makes an error of the engine the reply.
+func (p *partitionRequest) setLocalRefusal(err error) {
 	p.dropReply()
 	if own, ok := errors.AsType[*resp.Error](err); ok {
 		var w resp.Writer

@@ -37,17 +37,17 @@ const (
 
 // route says where a request goes.
 type route struct {
-	partition int  // of its first key; AnyPartition: it has none
-	spans     bool // it names keys of other partitions, too
-	scope     scope
-	joins     bool // it is in the stream of allPartitions only because that was in progress: see join
+	partition      int  // of its first key; AnyPartition: it has none
+	crossPartition bool // it names keys of other partitions, too
+	scope          scope
+	joinedScripts  bool // it is in the stream of allPartitions only because that was in progress: see join
 }
 
 // routeOf returns the route of a RESP client's request. It knows no command by its name.
 func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	to.scope = exclusive
 	if r.Form != request.Single {
-		to.partition, to.spans = r.Locate(slots)
+		to.partition, to.crossPartition = r.Locate(slots)
 		if r.Tracker == nil {
 			to.scope = allPartitions
 		}
@@ -63,9 +63,9 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 		}
 		return to
 	}
-	to.partition, to.spans = r.Locate(slots)
+	to.partition, to.crossPartition = r.Locate(slots)
 	switch {
-	case onData && !to.spans && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
+	case onData && !to.crossPartition && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
 		to.scope = scope(to.partition)
 	case onData, request.IsScript(spec):
 		to.scope = allPartitions
@@ -75,8 +75,8 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 
 // order has the queues of one connection.
 type order struct {
-	last   map[scope]*forward // the end of each queue
-	newest scope              // of the latest request
+	last   map[scope]*forwardedRequest // the end of each queue
+	newest scope                       // of the latest request
 	// partitions is the number of partitions among which the scopes were chosen.
 	partitions int
 	failed     failedScopes
@@ -91,8 +91,8 @@ type order struct {
 // connection out of their bundles.
 const maxJoined = 16
 
-// join moves a command or a read into the stream of allPartitions, if that is in progress.
-func (c *Conn) join(r *request.Request, to *route) {
+// joinScriptStream moves a command or a read into the stream of allPartitions, if that is in progress.
+func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	o := &c.order
 	last := o.last[allPartitions]
 	if last == nil || !last.mayStream() || to.scope == exclusive || r.Tracker != nil {
@@ -108,7 +108,7 @@ func (c *Conn) join(r *request.Request, to *route) {
 	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
 	default:
 		o.joined++
-		to.scope, to.joins = allPartitions, true
+		to.scope, to.joinedScripts = allPartitions, true
 	}
 }
 
@@ -123,7 +123,7 @@ func needsJob(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWr
 
 // mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
 // ones. That is also so after a split, which has moved some of their keys into another scope.
-func (c *Conn) mayEnter(s scope, slots *ring.Table) bool {
+func (c *ConnBackend) mayEnter(s scope, slots *ring.Table) bool {
 	o := &c.order
 	sameKind := s != exclusive && min(s, 0) == min(o.newest, 0)
 	split := slots.Len() != o.partitions
@@ -139,9 +139,9 @@ func (c *Conn) mayEnter(s scope, slots *ring.Table) bool {
 }
 
 // add puts a request at the end of its queue.
-func (o *order) add(f *forward) {
+func (o *order) add(f *forwardedRequest) {
 	if o.last == nil {
-		o.last = map[scope]*forward{}
+		o.last = map[scope]*forwardedRequest{}
 	}
 	if prev := o.last[f.scope]; prev != nil {
 		f.prev, prev.next = prev, f
@@ -150,7 +150,7 @@ func (o *order) add(f *forward) {
 }
 
 // remove removes the first request of a queue, and returns the next one or nil.
-func (o *order) remove(f *forward) (next *forward) {
+func (o *order) remove(f *forwardedRequest) (next *forwardedRequest) {
 	if f.next != nil {
 		f.next.prev = nil
 	} else if o.last[f.scope] == f {
@@ -159,10 +159,10 @@ func (o *order) remove(f *forward) (next *forward) {
 	return f.next
 }
 
-// launch sends a new request if its place in the queue allows it. A second call has no effect.
-func (f *forward) launch() {
+// sendIfAllowed sends a new request if its place in the queue allows it. A second call has no effect.
+func (f *forwardedRequest) sendIfAllowed() {
 	if f.prev != nil {
-		f.prev.sendFollowers()
+		f.prev.sendSuccessors()
 	} else if f.parts[0].phase == unsent {
 		f.start(f.arrived)
 	}

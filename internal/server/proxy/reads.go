@@ -23,10 +23,10 @@ type readRun struct {
 // maxForwardedRun is the length at which reads stop joining the writes, and wait for their end instead.
 const maxForwardedRun = request.MaxReadsInEntry
 
-// readHere executes a read at once, or lets it wait with an error in out. It returns false if the request
+// tryLocalRead executes a read at once, or lets it wait with an error in out. It returns false if the request
 // must be forwarded. Only forwards keep the index of a session, and track the keys of a client's cache.
-func (c *Conn) readHere(r *request.Request, out *request.Reply) (handled bool) {
-	if c.own == nil || !r.Ordered() {
+func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (handled bool) {
+	if c.nodeBackend == nil || !r.Ordered() {
 		return false
 	}
 	run := &c.reads
@@ -35,14 +35,14 @@ func (c *Conn) readHere(r *request.Request, out *request.Reply) (handled bool) {
 	run.inInput = run.inInput || isRead
 	if isRead && c.pending == 0 && !run.mixed {
 		run.length = 0
-		if c.own.TryRead(r, out) {
-			c.seen = nil // it would lack the index of this read
+		if c.nodeBackend.TryRead(r, out) {
+			c.sessionIndexes = nil // it would lack the index of this read
 			return true
 		}
 	}
 	if isRead {
 		to := routeOf(r, c.Slots())
-		isRead = to.scope >= 0 && (c.own.Leads(to.partition) || c.own.Follows(to.partition))
+		isRead = to.scope >= 0 && (c.nodeBackend.Leads(to.partition) || c.nodeBackend.Follows(to.partition))
 	}
 	if !isRead {
 		run.mixed, run.length = run.inInput, 0
@@ -58,9 +58,11 @@ func (c *Conn) readHere(r *request.Request, out *request.Reply) (handled bool) {
 }
 
 // WantsPrefetch implements request.Backend. The engine prefetches the keys of a bundle itself.
-func (c *Conn) WantsPrefetch() bool {
-	return c.reads.inInput && c.pending == 0 && c.own.WantsPrefetch()
+func (c *ConnBackend) WantsPrefetch() bool {
+	return c.reads.inInput && c.pending == 0 && c.nodeBackend.WantsPrefetch()
 }
 
 // Prefetch implements request.Backend.
-func (c *Conn) Prefetch(commands []request.Command, _ []request.Op) { c.own.Prefetch(commands, nil) }
+func (c *ConnBackend) Prefetch(commands []request.Command, _ []request.Op) {
+	c.nodeBackend.Prefetch(commands, nil)
+}

@@ -49,8 +49,8 @@ func (s *sessions) acknowledged(of *retry.Session) uint64 {
 	return of.Acked()
 }
 
-// settle lets the partitions forget the result of a write, and clears its key.
-func (s *sessions) settle(key *writeKey) {
+// release lets the partitions forget the result of a write, and clears its key.
+func (s *sessions) release(key *writeKey) {
 	if key.session == nil {
 		return
 	}
@@ -69,15 +69,15 @@ func (s *sessions) retire(refused *retry.Session) {
 	}
 }
 
-// number puts an idempotency key into the header of a write. A write that may have been executed keeps its
+// setIdempotencyKey puts an idempotency key into the header of a write. A write that may have been executed keeps its
 // key. With a predecessor, it needs a later key of the same session; number reports whether it has one.
-func (p *part) number(predecessor writeKey) bool {
-	cluster := p.forward.conn.cluster
+func (p *partitionRequest) setIdempotencyKey(predecessor writeKey) bool {
+	cluster := p.parent.conn.cluster
 	p.req.Flags &^= wire.FlagSession | wire.FlagAfter
 	if p.key.session != nil {
 		p.req.Acknowledged = cluster.sessions.acknowledged(p.key.session)
 	} else if view := cluster.View(); view.Features&wire.FeatureSessions != 0 {
-		p.key, p.req.Acknowledged = cluster.sessions.take(predecessor.session, view, p.forward.arrived)
+		p.key, p.req.Acknowledged = cluster.sessions.take(predecessor.session, view, p.parent.arrived)
 	}
 	if p.key.session == nil {
 		return false

@@ -8,8 +8,8 @@ import (
 
 // Stats count what was sent to the cluster.
 type Stats struct {
-	Total uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
-	Cut   uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
+	Total   uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
+	Divided uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
 
 	Failed map[string]uint64 `json:"failed_total" metric:"forward_failures_total status" help:"Failed requests."`
 }
@@ -22,7 +22,7 @@ type counters struct {
 	failures           [statusCount]atomic.Uint64 // by status, from InvalidArgument on
 }
 
-func (c *counters) noteStatus(s wire.Status) {
+func (c *counters) countStatus(s wire.Status) {
 	if s < wire.InvalidArgument {
 		return
 	}
@@ -32,15 +32,15 @@ func (c *counters) noteStatus(s wire.Status) {
 	c.failures[s].Add(1)
 }
 
-// NoteDivided counts a request that was divided by partition.
-func (c *Cluster) NoteDivided() { c.stats.divided.Add(1) }
+// CountDivided counts a request that was divided by partition.
+func (c *Cluster) CountDivided() { c.stats.divided.Add(1) }
 
 // Stats returns the counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
-		Total:  c.stats.forwarded.Load(),
-		Cut:    c.stats.divided.Load(),
-		Failed: map[string]uint64{},
+		Total:   c.stats.forwarded.Load(),
+		Divided: c.stats.divided.Load(),
+		Failed:  map[string]uint64{},
 	}
 	for status := range c.stats.failures {
 		if n := c.stats.failures[status].Load(); n > 0 {

@@ -307,7 +307,7 @@ func okOrErr(ok bool) string {
 func infoForwarding(s infoView, b *infoText) {
 	st := s.Options.Cluster.Stats()
 	b.Field("requests_forwarded", st.Total)
-	b.Field("commands_cut_by_partition", st.Cut)
+	b.Field("commands_cut_by_partition", st.Divided)
 	b.Flag("cluster_reached", s.Options.Cluster.Err() == nil)
 	v := s.Options.Cluster.View()
 	if v == nil {
