@@ -14,44 +14,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// The connection's goroutine makes the first attempt of a part itself, and does not wait for it. Nearly
-// always that is the only one. After a failure, a worker lets the Go client repeat the request until
-// request-timeout.
+// The connection's goroutine makes the first attempt of a partition request itself, and does not wait for the
+// reply. Nearly always that attempt succeeds. After a failure, a worker passes the request to the Go client,
+// which retries it until request-timeout. Three kinds of repetition need no worker (the arrow back to sent):
+// sending a stream again, going to the coordinator, and adding the source of a script.
 //
 //	unsent ──▶ sent ──▶ answered ──▶ finished
 //	            ▲         │  │          ▲
 //	            └─────────┘  └▶ retrying┘
 //	       in a stream, at the coordinator, or with a script's source
 
-// phase is the state of a part.
+// phase is the state of a partitionRequest.
 type phase uint8
 
 const (
 	unsent   phase = iota
 	sent           // one attempt is in progress, at this node or at another
 	answered       // that attempt has ended, and its result is not accepted yet
-	retrying       // a worker has the part
+	retrying       // a worker owns the request
 	finished
 )
 
-// attempts is the history of a part.
+// attempts records what the earlier attempts of a partitionRequest have shown.
 type attempts struct {
 	phase            phase
 	count            int
 	retriable        bool // another attempt may get another answer than the last one
-	needsCoordinator bool // the reply to the last attempt has asked for the coordinator
+	needsCoordinator bool // the last reply was NEEDS_COORDINATOR
 	streamed         bool // the last attempt has named a predecessor
-	// viaCoordinator is set if the last attempt has gone to the coordinator without need: see changesDestinationOften.
+	// viaCoordinator is set if the last attempt has gone to the coordinator although one partition could
+	// execute it: see changesDestinationOften. failedViaCoordinator is set once such an attempt has failed.
 	viaCoordinator, failedViaCoordinator bool
-	startsUnbundled                      bool // the worker begins with the pieces: see refusedAsBundle
-	// mayHaveExecuted is set if an attempt may have executed the write, and doubtBefore if that was so before the
-	// last attempt.
+	// startsUnbundled tells the worker to send the commands of a bundle one by one: see refusedAsBundle.
+	startsUnbundled bool
+	// mayHaveExecuted is set if the outcome of an attempt is unknown, for example after a lost connection. The
+	// write must then keep its idempotency key. mayHaveExecutedBefore is its value before the last attempt.
 	mayHaveExecuted, mayHaveExecutedBefore bool
-	unavailableErr                         *wire.Error // of the attempt before the worker's, if its partition was unavailable
-	key                                    writeKey    // none if the Go client or a native client numbers the write
+	// unavailableErr is the last refusal before the worker took over, if the partition had no leader. If the
+	// worker then runs out of time, the client gets this error, which explains more than a timeout.
+	unavailableErr *wire.Error
+	// key is the idempotency key. It is zero if the Go client or a native client chooses the key.
+	key writeKey
 }
 
-// begin makes an attempt of a part that waits for no other request.
+// begin makes an attempt of a request that is the first of its queue, and sends the rest of its stream behind
+// it. A request that may block goes to a worker instead.
 func (p *partitionRequest) begin() {
 	f := p.parent
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
@@ -74,7 +81,7 @@ func (p *partitionRequest) begin() {
 	}
 }
 
-// attempt sends req once. The part comes back through ConnBackend.post.
+// attempt sends req once. The result comes back through ConnBackend.post.
 func (p *partitionRequest) attempt() {
 	f := p.parent
 	c := f.conn
@@ -109,7 +116,7 @@ func (p *partitionRequest) Receive(err error, retriable bool) {
 	p.parent.conn.post(p)
 }
 
-// handleReturn handles a part that has come back, on the connection's goroutine.
+// handleReturn runs on the connection's goroutine when an attempt or a worker has ended.
 func (p *partitionRequest) handleReturn() {
 	f := p.parent
 	if p.phase == retrying {
@@ -137,7 +144,8 @@ func (p *partitionRequest) executed() bool {
 	return p.err == nil && p.reply.Status == wire.OK && p.reply.Flags&wire.ReplyRetryAfter == 0
 }
 
-// recordFailure records what a failed attempt says about the write, its session and the cluster.
+// recordFailure draws the conclusions from a failed attempt: the session has expired, the request needs the
+// coordinator, or the write may have been executed.
 func (p *partitionRequest) recordFailure() {
 	c, status := p.parent.conn, statusOf(&p.reply, p.err)
 	switch {
@@ -152,12 +160,13 @@ func (p *partitionRequest) recordFailure() {
 	if p.viaCoordinator && status != wire.Busy {
 		p.failedViaCoordinator = true
 	}
-	if !p.mayHaveExecuted { // its number would delay the acknowledgement of later writes
+	if !p.mayHaveExecuted { // an unused key would delay the acknowledgement of later writes
 		c.cluster.sessions.release(&p.key)
 	}
 }
 
-// hasFinalResult reports whether the last attempt has the result of the part.
+// hasFinalResult reports whether the result of the last attempt is the one that the client should get. For
+// example, WRONGTYPE is final, but NOT_LEADER is not.
 func (p *partitionRequest) hasFinalResult() bool {
 	if p.executed() {
 		return !p.refusedAsBundle()
@@ -173,7 +182,7 @@ func (p *partitionRequest) hasFinalResult() bool {
 	return !p.refusedAsBundle()
 }
 
-// acceptOrRetry goes on with an answered part that waits for no other request.
+// acceptOrRetry decides how an answered request continues, once it is the first of its queue.
 func (p *partitionRequest) acceptOrRetry() {
 	switch {
 	case p.hasFinalResult():
@@ -190,13 +199,14 @@ func (p *partitionRequest) acceptOrRetry() {
 	}
 }
 
-// isUnavailable reports whether a node has refused the part for want of a leader, and no attempt may have
-// executed it.
+// isUnavailable reports whether a node has refused the request because the partition has no leader, and no
+// attempt may have executed it.
 func (p *partitionRequest) isUnavailable() bool {
 	return p.phase == answered && !p.mayHaveExecuted && p.err == nil && p.reply.Status == wire.Unavailable
 }
 
-// lacksTimeToRetry reports whether an unavailable write has no time for the answer to another attempt.
+// lacksTimeToRetry reports whether a write was refused as unavailable, and too little time is left for another
+// attempt. An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
 func (p *partitionRequest) lacksTimeToRetry() bool {
 	if !p.isUnavailable() || !p.req.Writes() {
 		return false
@@ -205,7 +215,8 @@ func (p *partitionRequest) lacksTimeToRetry() bool {
 	return left < retry.TimeForAnswer(timeout, timeout-left)
 }
 
-// accept ends a part with its present result, unless the node needs the source of a script.
+// accept finishes the request with its current result. The exception is NOSCRIPT for a script whose source this
+// process knows: then accept sends the request again as an EVAL.
 func (p *partitionRequest) accept() {
 	f := p.parent
 	p.cutReports()
@@ -224,8 +235,8 @@ func (p *partitionRequest) accept() {
 	p.begin()
 }
 
-// cutReports removes what the proxy has asked for from the end of a reply: the commands of scripts for
-// MONITOR, and the used keys.
+// cutReports removes the reports that the node has appended to a reply at the proxy's request: the commands
+// that a script has called (for MONITOR), and the keys that were used (for CLIENT TRACKING).
 func (p *partitionRequest) cutReports() {
 	f := p.parent
 	monitored := f.program != nil && f.program.ScriptCalls != nil
@@ -243,7 +254,8 @@ func (p *partitionRequest) cutReports() {
 	p.reply.Body, p.usedKeys = reply, rest
 }
 
-// giveUp ends the attempts of a part with err, which says that nothing was executed.
+// giveUp sets the result to err, which tells the client that nothing was executed. If an earlier attempt may
+// have executed the write, that would be untrue, so the result is UNKNOWN_OUTCOME instead.
 func (p *partitionRequest) giveUp(err *wire.Error) {
 	p.dropReply()
 	p.err = err
@@ -252,13 +264,13 @@ func (p *partitionRequest) giveUp(err *wire.Error) {
 	}
 }
 
-// Errors of parts. Never change them.
+// Errors of partition requests. Never change them.
 var (
 	errLate       = wire.NewError(wire.Timeout, wire.Timeout.Description())
 	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster has not answered"))
 )
 
-// retry passes the part to a worker.
+// retry passes the request to a worker, which continues in Run.
 func (p *partitionRequest) retry() {
 	f := p.parent
 	p.startsUnbundled = p.phase == answered && !p.streamed && !p.needsCoordinator && p.refusedAsBundle()
@@ -274,7 +286,7 @@ func (p *partitionRequest) retry() {
 	if p.mayHaveExecuted {
 		p.setIdempotencyKey(writeKey{})
 	} else {
-		f.conn.cluster.sessions.release(&p.key) // the Go client numbers it
+		f.conn.cluster.sessions.release(&p.key) // the Go client chooses a new key
 	}
 	if !p.startsUnbundled {
 		p.dropReply()
@@ -282,7 +294,7 @@ func (p *partitionRequest) retry() {
 	f.conn.cluster.Start(p)
 }
 
-// Run implements Task. It sends the part until it has a result, or its time is up.
+// Run implements Task. It repeats the request until there is a result or the deadline has passed.
 func (p *partitionRequest) Run() {
 	f := p.parent
 	if f.program != nil {
@@ -316,7 +328,7 @@ func (p *partitionRequest) send() {
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
 	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {
-		p.err = p.unavailableErr // it is still true, and has the reason
+		p.err = p.unavailableErr // still nothing was executed, and this error says why
 	}
 	if p.goesToCoordinator() && !wasAtCoordinator {
 		p.redirectToCoordinator()
@@ -341,7 +353,7 @@ func (p *partitionRequest) dropReply() {
 	p.err, p.retriable = nil, false
 }
 
-// finish ends a part that has its result. The last one completes the request.
+// finish records that the partition request has its result. After the last one, receive completes the parent.
 func (p *partitionRequest) finish() {
 	f := p.parent
 	cluster := f.conn.cluster

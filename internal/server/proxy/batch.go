@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// dividedBatch is a GETBATCH or WRITEBATCH that is divided by partition. All shares keep the client's
+// dividedBatch is a GETBATCH or WRITEBATCH that is divided by partition. All sub-batches keep the client's
 // session, because each partition remembers sessions separately.
 type dividedBatch struct {
 	reads      bool
@@ -17,10 +17,10 @@ type dividedBatch struct {
 	subBatches []*subBatch
 }
 
-// subBatch is the part of a batch for one partition.
+// subBatch has the items of a batch that belong to one partition.
 type subBatch struct {
 	partition   int
-	itemIndexes []int // of its items, ascending
+	itemIndexes []int // the positions of its items in the whole batch, ascending
 	body        []byte
 }
 
@@ -58,7 +58,7 @@ func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *r
 	return true
 }
 
-// add appends an op to the share of its partition.
+// add appends an op to the sub-batch of its partition.
 func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	i := slices.IndexFunc(b.subBatches, func(s *subBatch) bool { return s.partition == partition })
 	if i < 0 {
@@ -76,8 +76,8 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	wire.FinishWriteItem(s.body, start)
 }
 
-// complete joins the replies of the shares. If a share has failed, all its items get its status. The
-// batch itself fails only if all shares have failed.
+// complete joins the replies of the sub-batches. If a sub-batch has failed, all its items get its status. The
+// batch itself fails only if all sub-batches have failed.
 func (b *dividedBatch) complete(f *forwardedRequest) {
 	var head wire.Response
 	var firstFailure error
@@ -120,7 +120,7 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 // errSubBatchReply is the error if a node sends an invalid reply. Never change it.
 var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
 
-// decode stores the results of a share's items.
+// decode stores the results of a sub-batch's items.
 func (b *dividedBatch) decode(s *subBatch, body []byte) error {
 	var results wire.ItemResults
 	if results.Decode(body) != nil || results.Len() != len(s.itemIndexes) {
@@ -146,8 +146,8 @@ func (b *dividedBatch) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// joinHead combines the receipts of several replies into one with the weakest guarantees. There is no
-// common index.
+// joinHead combines the receipts of several replies into one with the weakest guarantees. The result has no log
+// index, because each partition has its own log.
 func joinHead(all, one *wire.Response, first bool) {
 	if first {
 		all.Flags = wire.ReplyReceipt | wire.ReplyTiming

@@ -15,24 +15,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// The leader executes a blocking command, which does not wait there. If it has found nothing, the proxy
-// asks the leader to answer when there is something, and then tries again. That second request changes
-// nothing. So nothing is lost if the client disconnects meanwhile, and the request can be repeated
-// after a failure of the leader.
+// A blocking command such as BLPOP is forwarded as an attempt that never blocks at the leader. If the attempt
+// finds nothing, the proxy sends a second request (a long poll), which the leader answers when the key has an
+// element. Then the proxy makes another attempt. The long poll changes no data. So no element is lost if the
+// client disconnects meanwhile, and the poll can be repeated after a failure of the leader.
 //
 // If this node leads the partition, the command waits in the queues of its engine instead, and makes an
-// attempt only when there is something. It asks another leader when that is no longer so.
+// attempt only when the key has an element. If the node loses the leadership, the command begins to poll the
+// new leader.
 //
 // With keys in several partitions, the proxy asks each of their leaders, and the coordinator executes the
 // attempts. But BLPOP a b first tries BLPOP a: if a has an element, b does not matter.
 
 const (
-	// awaitTime is how long one request waits at a leader. Then it is sent again, in case the leader has
-	// gone without a trace.
+	// awaitTime is how long one request waits at a leader. Then it is sent again, in case the leader has failed
+	// without closing the connection.
 	awaitTime = 30 * time.Second
-	// awaitPause follows a request that could not wait at the leader.
+	// awaitPause is the backoff after a long poll has failed.
 	awaitPause = 50 * time.Millisecond
-	// withdrawTime limits the request that ends the waiting at the leader.
+	// withdrawTime is the timeout of the request that cancels a long poll.
 	withdrawTime = time.Second
 )
 
@@ -46,18 +47,20 @@ type waiter struct {
 
 	// resolving is set while a worker runs resolveIDs. cmd and refusal belong to the worker then.
 	resolving atomic.Bool
-	// resolved is false while the command has IDs whose meaning depends on the present data.
+	// resolved is false while the command has IDs whose meaning depends on the current data, such as the $ of XREAD.
 	resolved bool
 	refusal  []byte
 
-	// local is the place in the queues of this node; nil: it has none.
+	// local is the command's entry in the wait queues of this node's engine; nil: it has none.
 	local request.Waiter
 
-	// sources has the command's keys by partition, the first key's first. It is valid for among partitions.
+	// sources has the command's keys by partition, beginning with the partition of the first key.
+	// partitionCount is the number of partitions at the time of that grouping.
 	sources        []*source
 	partitionCount int
 	dropSources    context.CancelFunc
-	// shortcut is the command with only the first keys; nil: it has none.
+	// shortcut is the command with only its leading keys of one partition, such as BLPOP a for BLPOP a b. It
+	// needs no coordinator, so it is tried first. nil: there is none.
 	shortcut [][]byte
 
 	shortcutDue, commandDue bool // the attempts that Next has yet to return
@@ -70,9 +73,10 @@ type source struct {
 	ctx    context.Context
 	args   [][]byte // the command with only these keys
 	key    []byte   // one of them
-	// reservesElement is set if the leader must be told when the attempt after its answer is over.
+	// reservesElement is set if the leader reserves an element for this client when it answers the poll. The
+	// leader must then be told when the attempt is over, so that it can offer the element to another client.
 	reservesElement bool
-	attempted       chan struct{} // closed at that time; it is replaced before each Run
+	attempted       chan struct{} // closed after the attempt; it is replaced before each Run
 	state           atomic.Uint32
 }
 
@@ -112,7 +116,8 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.local = w.conn.nodeBackend.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
 	}
 	if w.local != nil {
-		// The check comes last, because the engine reports a change of leader only to those in its queues.
+		// The check comes last, because the engine reports a change of leader only to waiters that are already
+		// in its queues.
 		if args, refusal = w.local.Next(now); w.isForThisNode() {
 			return args, refusal
 		}
@@ -191,7 +196,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 }
 
-// pollSources plans attempts if a source has answered. Otherwise it lets all of them wait.
+// pollSources schedules attempts if a source has been answered. Otherwise it starts a long poll for each idle source.
 func (w *waiter) pollSources() {
 	for i, s := range w.sources {
 		if s.state.CompareAndSwap(sourceAnswered, sourceIdle) {
@@ -254,7 +259,7 @@ func (w *waiter) Run() {
 func (s *source) Run() {
 	w, attempted := s.waiter, s.attempted
 	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, s.args)
-	req.Flags = wire.FlagSession // only to name the request
+	req.Flags = wire.FlagSession // the session only identifies the poll, so that it can be canceled
 	req.Sequence = 1
 	rand.Read(req.Session[8:])
 	_, err := w.send(s.ctx, awaitTime, s.key, req)
@@ -272,7 +277,8 @@ func (s *source) Run() {
 	} else if !abandoned {
 		return
 	}
-	// The leader must no longer keep an element for this client. If this fails, it stops by itself.
+	// Cancel the poll, so that the leader no longer reserves an element for this client. If this request fails,
+	// the reservation expires.
 	req.Sequence, req.Acknowledged = 2, 1
 	_, _ = w.send(w.conn.cluster.ctx, withdrawTime, s.key, req)
 }

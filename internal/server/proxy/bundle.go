@@ -13,33 +13,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Most of the cost of a short command is that of its request: the frame, the permit or proposal, the
-// stored reply. So consecutive commands of one scope form a bundle. That is one forward, with one
-// transaction as its request, which also keeps their order:
+// A short command costs little to execute. Most of its cost is overhead for each request: the frame, the read
+// barrier or the Raft proposal, and the stored reply. So consecutive commands of one scope form a bundle. A
+// bundle is one forwardedRequest that contains one transaction, which also keeps the order of the commands:
 //
 //	LPUSH q a; GET b   ─▶   VEGA EXEC 0 3 LPUSH q a 2 GET b
 //
-// A bundle of reads needs one permit. Reads among writes are executed in the log entry, and the partition
-// stores their replies. So a repeated bundle cannot show them the effect of a later write.
+// A bundle of reads needs only one read barrier. Reads among writes are executed in the log entry, and the
+// partition stores their replies. So if the bundle is retried, its reads return the first replies, and cannot
+// see a write that came after them in the bundle.
 //
-// A bundle takes commands until it is sent: at the end of the present input (Flush), or when its
-// predecessor allows it. If the leader refuses it as a whole, its commands are sent apart, so that each
-// gets the reply that it would have got alone.
+// A bundle accepts commands until it is sent: at the end of the current input (Flush), or when its predecessor
+// allows it. If the leader refuses the bundle, its commands are sent one by one, so that each gets the reply
+// that it would have got alone.
 
-// bundle is the part of a forward that concerns the commands after its first one.
+// bundle has the fields of a forwardedRequest that describe the commands after its first one.
 type bundle struct {
-	open    bool // its first command may have others with it
+	open    bool // further commands may be added until it is sent
 	members []*request.Reply
-	args    int // of the transaction
+	args    int // the number of arguments of VEGA EXEC
 	reads   int // the sum of readsOf for its commands
-	// unbundledReplies has the replies of all commands if they were sent apart, and stopped is set if one of them was
-	// interrupted.
+	// unbundledReplies has the replies of all commands if they were sent one by one. unbundledFailed is set if
+	// one of them has failed transiently, so that the rest were skipped.
 	unbundledReplies [][]byte
 	unbundledFailed  bool
 }
 
 const (
-	// The stored results of maxBundled writes are a small reply: see command.SmallReplyBytes.
+	// maxBundled limits the commands of a bundle with writes. Their results together must still be a small
+	// reply (command.SmallReplyBytes), which the partition stores for a retry.
 	maxBundled = 100
 	// maxBundledBytes limits the request of a bundle, and the expected replies of its reads among writes.
 	maxBundledBytes = 64 << 10
@@ -49,7 +51,8 @@ const (
 	envelopeArgs = 3
 )
 
-// mayBundle reports whether a request is a command that needs nothing but its reply.
+// mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a write
+// whose reply can be large, such as LPOP with a count.
 func mayBundle(r *request.Request, to route) bool {
 	if r.Form != request.Single || to.scope < 0 && !to.crossPartition && !to.joinedScripts || r.AtLeader {
 		return false
@@ -79,7 +82,8 @@ func readsOf(cmd *request.Command, to route) int {
 	return keys.Len()
 }
 
-// returnsData reports whether the reply of a write can contain stored values. Their total size has a limit.
+// returnsData reports whether the reply of a write can contain stored values. Such writes stay out of bundles,
+// because the replies of one log entry share a size limit.
 func returnsData(spec *command.Spec, args [][]byte) bool {
 	if spec.Name == "set" {
 		return slices.ContainsFunc(args[3:], func(option []byte) bool { return bytes.EqualFold(option, []byte("get")) })
@@ -88,7 +92,7 @@ func returnsData(spec *command.Spec, args [][]byte) bool {
 }
 
 // addToBundle adds a command to the bundle at the end of its queue, and defers its reply. It returns
-// false if there is none that can take it.
+// false if there is no open bundle, or the command would exceed one of its limits.
 func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	f := c.order.last[to.scope]
 	if f == nil || !f.open || f.parts[0].phase != unsent || f.level != levelOf(r) {
@@ -130,11 +134,11 @@ func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	return true
 }
 
-// beginEnvelope puts the command of a forward into a transaction.
+// beginEnvelope wraps the first command in VEGA EXEC, when a second command joins it.
 func (f *forwardedRequest) beginEnvelope() {
 	req := &f.parts[0].req
 	var buffer [8][]byte
-	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // this process has encoded them
+	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
 	body := wire.BeginCommand(req.Body[:0], uint8(f.proto))
 	for _, arg := range [envelopeArgs]string{"vega", request.BundleName, "0"} {
 		body = wire.AppendCommandArg(body, arg)
@@ -155,7 +159,7 @@ func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	return body
 }
 
-// Flush implements request.Backend. It sends the requests that were kept back.
+// Flush implements request.Backend. It sends the requests that have waited for the end of the input.
 func (c *ConnBackend) Flush() {
 	for _, f := range c.unsent {
 		f.sendIfAllowed()
@@ -168,11 +172,13 @@ func (c *ConnBackend) Flush() {
 	c.reads.inInput = false
 }
 
-// sharedLimits are the errors of reads that have exceeded a limit together. Read only.
+// sharedLimits are the errors for limits that apply to a transaction as a whole. Each read of a bundle may pass
+// them if it is sent alone. Read only.
 var sharedLimits = [][]byte{[]byte(command.ErrReplyLimit.Text), []byte(command.ErrWorkLimit.Text)}
 
-// refusedAsBundle reports whether the commands of a bundle may get better replies apart. No write of it
-// has been executed then. Examples: the memory is full and one of them is a DEL, or the partition was split.
+// refusedAsBundle reports whether the commands of a bundle may succeed if they are sent one by one. If so, no
+// write of the bundle has been executed. Examples: the memory is full and one of them is a DEL, or the
+// partition was split.
 func (p *partitionRequest) refusedAsBundle() bool {
 	switch {
 	case len(p.parent.members) == 0, p.mayHaveExecuted, p.err != nil:
@@ -227,7 +233,7 @@ func completeBundle(f *forwardedRequest) {
 	for i, member := range f.members {
 		setReply(member.W, replies[1+i])
 	}
-	setReply(f.clientReply.W, replies[0]) // at last, because its buffer may hold all replies
+	setReply(f.clientReply.W, replies[0]) // set last, because its buffer may hold all replies
 }
 
 var errBundleReply = []byte("-ERR a node sent an invalid reply\r\n")

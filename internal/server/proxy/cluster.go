@@ -40,7 +40,7 @@ type Client interface {
 	Close() error
 }
 
-// Receiver takes the outcome of Client.Send.
+// Receiver gets the outcome of Client.Send.
 type Receiver = client.Receiver
 
 // View is the state of the cluster at one moment.
@@ -87,8 +87,8 @@ type Cluster struct {
 	lanes                 atomic.Uint32 // numbers the connections: see Client.Send
 
 	inProgress atomic.Int64 // requests in progress
-	tasks      chan Task    // to idle workers; unbuffered, so that no job is left in it
-	idle       atomic.Int64 // workers that wait for a job
+	tasks      chan Task    // to idle workers; unbuffered, so that no task is left in it
+	idle       atomic.Int64 // workers that wait for a task
 	stats      counters
 
 	ctx    context.Context // ends with Close

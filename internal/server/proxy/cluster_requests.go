@@ -13,7 +13,8 @@ import (
 // ErrNotConnected refuses requests until the cluster has answered. Never change it.
 var ErrNotConnected = wire.NewError(wire.Unavailable, "the cluster has not been reached yet")
 
-// noStableLeader replaces a redirection that is still there after all retries of the client.
+// noStableLeader returns the error for a request that nodes still redirect after all retries of the Go client.
+// The proxy's client could not follow a redirection, because it sees only one server.
 func noStableLeader(partition int, req *wire.Request) error {
 	name := fmt.Sprint("partition ", partition)
 	switch {
@@ -25,14 +26,14 @@ func noStableLeader(partition int, req *wire.Request) error {
 	return wire.NewError(wire.Unavailable, name+" has no stable leader; nothing was executed, try again")
 }
 
-// Task is a request to the cluster. Run sends it and waits for the reply.
+// Task is work that may block, such as a request with its retries. Cluster.Start calls Run on a worker.
 type Task interface{ Run() }
 
-// maxIdleWorkers is the maximum number of goroutines that wait for further jobs. Reusing them is
+// maxIdleWorkers is the maximum number of goroutines that wait for further tasks. Reusing them is
 // faster, because their stacks have already grown.
 const maxIdleWorkers = 1024
 
-// Start runs a job on a separate goroutine.
+// Start runs a task on an idle worker, or on a new goroutine if there is none.
 func (c *Cluster) Start(j Task) {
 	select {
 	case c.tasks <- j:
@@ -58,7 +59,7 @@ func (c *Cluster) runWorker(j Task) {
 	}
 }
 
-// Acquire takes a slot for one client request. It returns false if there is none.
+// Acquire counts one more client request in progress. It returns false if that would exceed MaxRequests.
 func (c *Cluster) Acquire() bool {
 	if c.inProgress.Add(1) > int64(c.o.MaxRequests) {
 		c.Release(1)
@@ -67,7 +68,7 @@ func (c *Cluster) Acquire() bool {
 	return true
 }
 
-// Release returns n slots.
+// Release undoes n successful calls of Acquire.
 func (c *Cluster) Release(n int) { c.inProgress.Add(int64(-n)) }
 
 // AnyPartition is the partition of a script or transaction without declared keys: see client.AnyPartition.
@@ -192,7 +193,7 @@ func clientStatus(e *client.Error) (wire.Status, string) {
 	switch {
 	case errors.Is(e, client.ErrUnknownOutcome):
 		return wire.UnknownOutcome, wire.UnknownText(e.Message)
-	case errors.Is(e, client.ErrPermission): // no repetition helps, and the end client's own rights suffice
+	case errors.Is(e, client.ErrPermission): // the router's user lacks the right, not the end client
 		return wire.PermissionDenied, "the nodes refuse this to the router's cluster-user: " + e.Message
 	case errors.Is(e, client.ErrUnavailable), errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrProtocol):
 		// The end client is not at fault if this process cannot log in at a node.

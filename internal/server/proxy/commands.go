@@ -17,8 +17,8 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	failed := c.order.failed.includes(to.scope)
 	bundles := !failed && mayBundle(r, to)
 	if bundles && r.Commands[0].Spec.Kind == command.KindWrite {
-		// The reply is short, so the write takes no room in the window. Otherwise a client that sends many
-		// writes and disconnects at once would lose the writes that still wait for the window.
+		// The reply is short, so the write does not count against the window. Otherwise a client that sends
+		// many writes and disconnects at once would lose the writes that still wait for the window.
 		c.window.Widen()
 	}
 	bundles = bundles && !to.joinedScripts
@@ -39,7 +39,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	}
 	f.route, f.level = to, levelOf(r)
 	if f.level != wire.SessionReads {
-		c.sessionIndexes = nil // it would lack the index of this request
+		c.sessionIndexes = nil // they would miss the index of this request
 	}
 	f.skipped = failed && f.parts[0].req.Writes()
 	f.countBytes()
@@ -53,16 +53,16 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 		f.open = true
 		f.reads = readsOf(&r.Commands[0], to)
 	}
-	if bundles || f.program != nil { // the rest of the input decides how it travels
+	if bundles || f.program != nil { // later commands may join its bundle or its stream
 		c.unsent = append(c.unsent, f)
 	} else {
 		f.sendIfAllowed()
 	}
 }
 
-// newCommand makes the forward of one command.
+// newCommand returns the forwardedRequest of one command.
 func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table) *forwardedRequest {
-	if to.crossPartition && r.AtLeader { // WATCH needs a ticket from the leader of each absent key
+	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
 		return c.newDivided(r, slots)
 	}
 	spec := r.Commands[0].Spec
@@ -78,7 +78,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	return f
 }
 
-// setCommand makes args, which are the command of r or a piece of it, the request of a part.
+// setCommand encodes args as the request to a partition. args is the command of r, perhaps with fewer keys.
 func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
@@ -93,7 +93,7 @@ func (p *partitionRequest) setCommand(r *request.Request, partition int, args []
 
 func completeWithReply(f *forwardedRequest) { setReply(f.clientReply.W, f.parts[0].replyInRESP()) }
 
-// newProgram makes the forward of a script or transaction.
+// newProgram returns the forwardedRequest of a script or transaction.
 func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest {
 	f := c.newForwardedRequest(1)
 	f.program = f.spareProgram
@@ -106,7 +106,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 	if r.ScriptCalls != nil {
 		f.parts[0].req.OpFlags |= wire.CommandScriptCalls
 	}
-	f.ownDeadline = true // the node ends a script then
+	f.ownDeadline = true // so that the node stops an endless script
 	for _, cmd := range r.Commands {
 		if c.takesLongToCompile(cmd) {
 			f.onWorker = true
@@ -141,14 +141,14 @@ func (f *forwardedRequest) encodeProgram() {
 			first := request.Command{Spec: c.proxy.Commands.Find("select"), Args: [][]byte{[]byte("select"), number}}
 			r.Commands = slices.Insert(r.Commands, 0, first)
 		}
-		c.addSources(r.Commands) // a NOSCRIPT could not be repaired afterwards
+		c.addSources(r.Commands) // after a NOSCRIPT, the other commands would already have run
 	}
 	req := &f.parts[0].req
 	req.Body = encodeCommand(req.Body, f.proto, c.wrap(&r))
 }
 
 // addMissingSource changes an EVALSHA into an EVAL, if the node does not know the script, and this
-// process does. It reports whether it has.
+// process does. It reports whether it has changed the request.
 func (p *partitionRequest) addMissingSource() bool {
 	f := p.parent
 	if f.program == nil || f.program.Form != request.Single || p.err != nil ||
@@ -159,8 +159,8 @@ func (p *partitionRequest) addMissingSource() bool {
 	return true
 }
 
-// selectsDatabase reports whether a transaction needs a SELECT in front. A command without keys does
-// not tell another node its database.
+// selectsDatabase reports whether a transaction needs a SELECT in front. Keys carry their database as a prefix,
+// but a command without keys, such as DBSIZE, does not tell another node its database.
 func selectsDatabase(r *request.Request) bool {
 	keyless := func(c request.Command) bool { return c.Spec.Kind == command.KindServer }
 	return r.Database != 0 && slices.ContainsFunc(r.Commands, keyless)
@@ -236,7 +236,8 @@ func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 	return request.WrapRights(r.User, c.address, args)
 }
 
-// track reports the declared reads of a client with a cache, and prepares reportKeys.
+// track registers the keys that a client with a cache is about to read, so that it gets their invalidations. It
+// also asks the node for the list of used keys, which reportKeys needs.
 func (f *forwardedRequest) track(r *request.Request) {
 	r.TrackReads()
 	f.tracker, f.written = r.Tracker, r.WrittenKeys()
@@ -285,7 +286,7 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 func (c *ConnBackend) recordSessionIndex(p *partitionRequest) {
 	f := p.parent
 	if p.partition == AnyPartition || f.crossPartition || f.unbundledReplies != nil || p.reply.Flags&wire.ReplyIndex == 0 {
-		c.sessionIndexes = nil // the reply lacks the indexes, as that of every job does
+		c.sessionIndexes = nil // the reply has no index for each partition, so the next read asks the leader
 		return
 	}
 	if missing := p.partition + 1 - len(c.sessionIndexes); missing > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Proxy makes the backends of the connections that forward their requests. All fields are required.
+// Proxy has the dependencies that all ConnBackends of a process share. All fields are required.
 type Proxy struct {
 	Cluster  *Cluster
 	Commands *command.Table
@@ -39,21 +39,22 @@ type ConnBackend struct {
 	cluster    *Cluster
 	client     request.Client
 	address    string // of the client, for the audit log
-	clientLane uint32 // see Client.Send
+	clientLane uint32 // selects one of the Go client's connections to a node: see Client.Send
 
 	engine      request.Engine       // nil in a router
-	nodeBackend request.LocalBackend // the client's backend there, which knows what the node leads
+	nodeBackend request.LocalBackend // the client's backend in engine; it knows which partitions the node leads
 	local       *localEngine         // nil until the first attempt on this node
 	blocked     *waiter              // the client's blocking command; nil: none
-	nowMs       int64                // when the present input or the present replies arrived
+	nowMs       int64                // unix ms at which the current input or the current replies arrived
 
 	mu      sync.Mutex
-	arrived []*partitionRequest // parts whose attempts have ended; guarded by mu
-	// awake is set from a call of wake to the end of receive, which must not call wake; guarded by mu.
+	arrived []*partitionRequest // their attempts have ended; guarded by mu
+	// awake is set from a call of wake until receive returns. During that time post does not call wake again,
+	// because receive will find the new element of arrived anyway. Guarded by mu.
 	awake        bool
-	spareArrived []*partitionRequest // the other buffer for arrived
+	spareArrived []*partitionRequest // an empty buffer that takeArrived swaps with arrived
 	wake         func()              // lets the connection's goroutine call receive
-	ended        []*forwardedRequest // whose parts have all finished
+	ended        []*forwardedRequest // all their parts have results, so receive completes them
 
 	ctx    context.Context // ends with the connection, because then no client waits for the replies
 	cancel context.CancelFunc
@@ -63,29 +64,32 @@ type ConnBackend struct {
 	native       bool
 	window       request.Window
 
-	unsent   []*forwardedRequest // the bundles, scripts and transactions of the present input, in their order
+	// unsent has the bundles, scripts and transactions of the current input, in order. Flush sends them.
+	unsent   []*forwardedRequest
 	order    order
 	reads    readRun
-	maxDepth int // of a stream: see firstMaxDepth
+	maxDepth int // the most requests of a stream that may be in flight: see firstMaxDepth
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
-	// sessionIndexes has the highest log index of each partition that a reply has shown, at the level SessionReads.
+	// sessionIndexes has, for each partition, the highest log index that a reply has shown. At the consistency
+	// level SessionReads, later reads must see at least that index (read your writes).
 	sessionIndexes    []uint64
-	sessionPartitions int // the number of partitions for which seen is valid
+	sessionPartitions int // the number of partitions for which sessionIndexes is valid
 }
 
 const (
 	// maxForwards and MaxNativeForwards are the numbers of requests that a connection may have pending.
 	maxForwards       = 1024
 	MaxNativeForwards = 4096
-	// firstWindow limits the requests before the first reply. The limit is lower, down to minWindow,
-	// if replies with the largest possible values would exceed output-limit.
+	// firstWindow limits the requests that a connection may send before its first reply, when the size of its
+	// replies is still unknown. The limit is lower, down to minWindow, if so many replies with the largest
+	// possible values would exceed output-limit.
 	firstWindow = 32
 	minWindow   = 8
 )
 
-// Connect returns the Backend of a new connection. address is that of its client. engine is that of
-// this node, and own is the client's backend there. Both are nil in a router.
+// Connect returns the backend of a new connection. address is the client's network address. engine is the
+// engine of this node, and own is the client's backend in that engine. Both are nil in a router.
 func (p *Proxy) Connect(
 	client request.Client, address string, engine request.Engine, own request.LocalBackend,
 ) *ConnBackend {
@@ -111,9 +115,9 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 	if r.Form != request.Queued {
 		return nil
 	}
-	c.window.Widen() // QUEUED needs no room
+	c.window.Widen() // the reply QUEUED is short, so it does not count against the window
 	if c.nodeBackend != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
-		// As in Redis, the client learns of it before EXEC.
+		// As in Redis, the client gets the OOM error when it queues the command, not only at EXEC.
 		if key := r.FirstKey(); key != nil && c.nodeBackend.LacksMemoryFor(key) {
 			return request.ErrOutOfMemory
 		}
@@ -160,7 +164,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	return pending
 }
 
-// startForwarding starts a request that has its slot among max-requests.
+// startForwarding starts a request for which Cluster.Acquire has succeeded.
 func (c *ConnBackend) startForwarding(
 	r *request.Request, slots *ring.Table, out *request.Reply,
 ) (pending bool, err error) {
@@ -179,7 +183,8 @@ func (c *ConnBackend) startForwarding(
 	return true, nil
 }
 
-// post returns a part to the connection's goroutine. It is safe for concurrent use, and does not block.
+// post hands a partition request back to the connection's goroutine, which continues in receive. It is safe for
+// concurrent use, and does not block.
 func (c *ConnBackend) post(p *partitionRequest) {
 	c.mu.Lock()
 	c.arrived = append(c.arrived, p)
@@ -191,13 +196,14 @@ func (c *ConnBackend) post(p *partitionRequest) {
 	}
 }
 
-// receive handles the parts that have come back, and completes their requests.
+// receive handles the partition requests that post has queued, and completes the requests that now have all
+// their results. It runs on the connection's goroutine.
 func (c *ConnBackend) receive() {
 	for arrived := c.takeArrived(nil); len(arrived) > 0; arrived = c.takeArrived(arrived) {
 		c.nowMs = c.proxy.NowMs()
 		for _, p := range arrived {
 			p.handleReturn()
-			for i := 0; i < len(c.ended); i++ { // the end of one request may end the next
+			for i := 0; i < len(c.ended); i++ { // completing a request may append its successor
 				c.ended[i].completeAndStartNext()
 			}
 			clear(c.ended)
@@ -206,7 +212,8 @@ func (c *ConnBackend) receive() {
 	}
 }
 
-// takeArrived returns the parts that have come back. handled is the result of the last call, or nil.
+// takeArrived empties the queue that post fills, and returns its contents. handled is the result of the
+// previous call, whose buffer is reused, or nil.
 func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*partitionRequest) {
 	if handled != nil {
 		clear(handled)
@@ -226,7 +233,7 @@ func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*parti
 // holds its locks or stops. So it must not call the engine.
 func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 
-// releasePending ends the counting of n pending requests.
+// releasePending records that n requests have their replies, so they no longer count against any limit.
 func (c *ConnBackend) releasePending(n int) {
 	c.cluster.Release(n)
 	c.pending -= n
@@ -239,15 +246,17 @@ func (c *ConnBackend) Full() bool {
 	if c.native {
 		most = MaxNativeForwards
 	}
-	// One connection may ask for a quarter of its own limit, and its share of a quarter of the total.
+	// The expected replies of one connection may fill a quarter of its output-limit, and no more than its equal
+	// share of a quarter of buffer-limit.
 	settings := c.proxy.Live.Current()
 	budget := min(settings.OutputLimit/4, settings.BufferLimit/4/max(c.proxy.Connections(), 1))
-	// c.pending is not enough: behind one slow request, finished replies would pile up without a limit.
+	// Finished replies count too, not only c.pending. Otherwise they would pile up without a limit behind one
+	// slow request.
 	inWindow := c.client.Unanswered()
 	return inWindow >= c.window.Size(most, budget) || int64(c.pendingBytes) >= settings.MaxPipelineBytes
 }
 
-// unknownSlots stands for the partitions until the cluster has answered. It never changes.
+// unknownSlots is a placeholder for the table of slots until the cluster has answered. It never changes.
 var unknownSlots = ring.Even(1)
 
 // Slots implements request.Backend.
@@ -271,8 +280,8 @@ func (c *ConnBackend) Close() {
 	}
 }
 
-// clientError returns the form of an error for a RESP client or a native one. The text is that of the
-// other node: it says which partition has no leader, for example.
+// clientError converts an error to the type that a RESP client or a native client expects. It keeps the text
+// from the other node, because that has the details, such as which partition has no leader.
 func clientError(err error, forRESP bool) error {
 	if _, isReply := errors.AsType[*resp.Error](err); isReply || err == request.ErrBusy {
 		return err

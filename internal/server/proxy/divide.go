@@ -8,12 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// newDivided makes the forward of a WATCH with keys in several partitions. It asks the leader of each
+// newDivided returns the forwardedRequest of a WATCH with keys in several partitions. It asks the leader of each
 // key for its version, with one VEGA VERSION for each partition.
 func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name, keys := cmd.Args[:cmd.Spec.FirstKey], cmd.Args[cmd.Spec.FirstKey:]
-	indexes := make(map[int][]int) // in keys, by partition
+	indexes := make(map[int][]int) // the positions in keys, by partition
 	for i, key := range keys {
 		partition := slots.Of(key)
 		indexes[partition] = append(indexes[partition], i)

@@ -6,18 +6,21 @@
 //	cluster.Connect()
 //	conn := (&proxy.Proxy{Cluster: cluster, ...}).Connect(client, address, engine, own)
 //
-// A Request in progress is a value of type forward. It has one part, also with keys in several partitions
-// (coordinator.go). Only WATCH and native batches have a part for each partition. A part is one native
-// frame. The leader decodes the same Request from it (request.Request.Unwrap), so its engine chooses the
-// same strategy as for its own clients.
+// Each request in progress is a forwardedRequest, which consists of partitionRequests. A partitionRequest is
+// one native frame to one node. Nearly every request has exactly one, even if its keys are in several
+// partitions (coordinator.go). Only WATCH and native batches have one for each partition. The leader decodes
+// the original Request from the frame (request.Request.Unwrap), so its engine chooses the same strategy as for
+// its own clients.
 //
 //	                       ┌─▶ engine of this node, if it leads (local.go) ─┐
-//	ConnBackend.Execute ─▶ order ─┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ ConnBackend.post ─▶ ConnBackend.receive
+//	Execute ─▶ order.go ───┼─▶ Client.Send: one attempt (attempts.go) ──────┼─▶ post ─▶ receive
 //	                       └─▶ worker, Client.Forward: retries ─────────────┘
 //
-// A plain read also goes to the engine of a follower (docs/decisions/0091). While no request is pending, it
-// needs no forward at all (reads.go).
-// Workers take the requests whose first attempt has failed, native requests, and requests without keys.
+// The engine of a follower can also answer a plain read (docs/decisions/0091). If the connection has no pending
+// request, such a read needs no forwardedRequest at all (reads.go).
+//
+// The connection's goroutine makes the first attempt without blocking. A worker is a goroutine that may block:
+// it takes the requests whose first attempt has failed, native requests, and requests without keys.
 //
 // # Order
 //
@@ -28,23 +31,24 @@
 // predecessor. After a failure, the later requests get no further attempt (failures.go). Native requests
 // have no order.
 //
-// Consecutive reads and short writes of a partition take one place in the order, and travel as one
-// request (bundle.go).
+// Consecutive reads and short writes of a partition are sent as one request, which is called a bundle
+// (bundle.go). Streams and bundles are only optimizations: without them, each command of a pipeline would cost
+// a round trip.
 //
 // # Goroutines
 //
 //	connect  opens the client, then requests the topology once a second (View)
-//	worker   one for each part that is retried; up to maxIdleWorkers of them wait for further parts
+//	worker   one for each Task, such as a retry; up to maxIdleWorkers of them wait for further tasks
 //
-// Cluster.Close waits for all of them. A ConnBackend belongs to the goroutine of its connection. Other goroutines
-// return their parts with ConnBackend.post.
+// Cluster.Close waits for all of them. A ConnBackend belongs to the goroutine of its connection. Other
+// goroutines hand a partitionRequest back to that goroutine with ConnBackend.post.
 //
 // # Invariants
 //
 //   - A write that an attempt may have executed keeps its idempotency key (sessions.go).
-//   - A request of a stream gets its reply after its predecessor. Its attempts without a predecessor begin
-//     only then, and only if the outcome of that one is known.
-//   - At most MaxRequests client requests are in progress. The parts of a request count as one.
+//   - A request of a stream gets its reply after its predecessor. Only then may it be sent without naming a
+//     predecessor, and only if the predecessor's outcome is known.
+//   - At most MaxRequests client requests are in progress. A request counts once, however many partitions it uses.
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
 //   - The rights of the user are checked here, because the nodes trust this process. A script carries

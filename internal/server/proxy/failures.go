@@ -5,9 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A pipeline has no holes in a partition. Example: RPUSH q 1 ... RPUSH q 9, and the cluster does not answer
-// the fourth. Then the other five get no further attempt. They would leave a gap in the list, and
-// the fourth could still be executed after them. Each would also wait for the whole request-timeout again.
+// Within a partition, a failure must not leave a gap in a pipeline. Example: a client sends RPUSH q 1 ... RPUSH
+// q 9, and the cluster does not answer the fourth. Then the last five get no further attempt. They would leave
+// a gap in the list, and the fourth could still be executed after them. Each would also wait for the whole
+// request-timeout again.
 
 // errSkipped is the reply to a command that follows a failed one in its scope. Never change it.
 var errSkipped = wire.NewError(wire.Unavailable,
@@ -17,7 +18,8 @@ var errSkipped = wire.NewError(wire.Unavailable,
 // sent before the client could know of the failure.
 type failedScopes struct {
 	scopes map[scope]bool
-	// pipeline is the value of ClientState.Pipelines at the failure. The scopes count until it changes.
+	// pipeline is the value of ClientState.Pipelines at the failure. When that value changes, the client has
+	// begun a new pipeline, and the scopes are forgotten.
 	pipeline uint64
 }
 
@@ -40,7 +42,8 @@ func (c *ConnBackend) forgetOldFailures() {
 	}
 }
 
-// failedTransiently reports whether the part has failed for a reason that says nothing about its command.
+// failedTransiently reports whether the request has failed because of the cluster's state, as with a timeout,
+// and not because of its command, as with WRONGTYPE.
 func (p *partitionRequest) failedTransiently() bool {
 	err := p.failure()
 	if err == nil {
@@ -54,7 +57,7 @@ func (p *partitionRequest) failedTransiently() bool {
 	}
 }
 
-// skipSuccessors lets the requests fail that follow an answered one, if it was interrupted.
+// skipSuccessors makes the later requests of a queue fail with errSkipped, if f has failed transiently.
 func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 	interrupted := f.unbundledFailed
 	for i := range f.parts {

@@ -11,61 +11,68 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// forwardedRequest is a request that the leaders of its partitions execute. It belongs to the connection's
-// goroutine. During an attempt, the part belongs to the engine, the Go client or a worker.
+// forwardedRequest is a client's request that the leaders of its partitions execute. It belongs to the
+// connection's goroutine. During an attempt, its partitionRequest belongs to the engine, the Go client or a
+// worker.
 type forwardedRequest struct {
-	route // of a RESP client's request
+	route // set only for a RESP client
 	streamLink
 	bundle
 	conn        *ConnBackend
 	clientReply *request.Reply
 	proto       int  // the version of RESP
-	isRESP      bool // its client speaks RESP
+	isRESP      bool // its client speaks RESP, so order.go applies
 
-	parts   []partitionRequest // one; for WATCH and native batches, one for each partition
+	// parts usually has one element, which is stored in first to save an allocation. WATCH and native batches
+	// have one for each partition.
+	parts   []partitionRequest
 	first   [1]partitionRequest
 	missing int // parts without a result
-	bytes   int // of the requests of the parts
+	bytes   int // the size of the request, as counted in ConnBackend.pendingBytes
 	// complete makes the client's reply from those of the parts.
 	complete func(f *forwardedRequest)
 
 	arrived  time.Time
 	deadline time.Time
-	// ownDeadline sends the deadline to the node with each attempt.
+	// ownDeadline is set if each attempt carries a deadline, so that the node stops an endless script.
 	ownDeadline bool
-	// onWorker is set if the connection's goroutine must not make the attempts.
+	// onWorker is set if a worker makes even the first attempt, for example because the script takes long to
+	// compile.
 	onWorker bool
 	level    wire.Consistency // of a RESP client's reads
 
 	// program is a script or a transaction; nil: a command.
 	program      *request.Copy
 	spareProgram *request.Copy // the memory of an earlier program; may be nil
-	// written are the keys that a client with a cache writes.
+	// written has the keys that the request writes, if its client uses client-side caching (CLIENT TRACKING).
+	// tracker is nil for any other client.
 	written [][]byte
 	tracker request.Tracker
 
 	skipped bool // it must get no further attempt: see errSkipped
 }
 
-// partitionRequest is the request to one partition.
+// partitionRequest is the native frame that one node gets for a forwardedRequest, with its attempts and its
+// result.
 type partitionRequest struct {
 	parent    *forwardedRequest
 	partition int
 	req       wire.Request // with its own copy of the body
 	reply     wire.Response
-	usedKeys  []byte // what has followed the reply: see request.UsedKeys
+	usedKeys  []byte // the node's list of the keys that were used: see request.UsedKeys
 	err       error  // why there is no reply
-	charged   int    // bytes of reply
+	charged   int    // the bytes of the reply that count against buffer-limit
 	attempts
 	local localAttempt
 }
 
-// workerBytes is the stack of the goroutine that may have to send a part.
+// workerBytes estimates the stack of a worker. Each partition request is charged for it, because it may need
+// one.
 const workerBytes = 8 << 10
 
 var forwardedRequests = sync.Pool{New: func() any { return new(forwardedRequest) }}
 
-// newForwardedRequest returns a forward with n parts, and defers its reply.
+// newForwardedRequest returns a request with n parts, and reserves the position of its reply in the client's output.
 func (c *ConnBackend) newForwardedRequest(n int) *forwardedRequest {
 	f := forwardedRequests.Get().(*forwardedRequest)
 	f.conn = c
@@ -84,7 +91,8 @@ func (c *ConnBackend) newForwardedRequest(n int) *forwardedRequest {
 	return f
 }
 
-// recycle keeps a forward that has its reply for another request, with its small buffers.
+// recycle returns a completed request to the pool. It keeps small buffers for the next use, and drops large
+// ones.
 func (f *forwardedRequest) recycle() {
 	const keepBytes = 8 << 10
 	body, members := f.first[0].req.Body, f.members
@@ -102,7 +110,7 @@ func (f *forwardedRequest) recycle() {
 	forwardedRequests.Put(f)
 }
 
-// countBytes adds the request to those of its connection.
+// countBytes adds the size of the request to the connection's pending bytes, which max-pipeline-bytes limits.
 func (f *forwardedRequest) countBytes() {
 	for i := range f.parts {
 		f.bytes += len(f.parts[i].req.Body)
@@ -113,8 +121,9 @@ func (f *forwardedRequest) countBytes() {
 	f.conn.pendingBytes += f.bytes
 }
 
-// start goes on with a request that waits for no other one. request-timeout begins now, so the time
-// behind earlier requests of the connection does not count.
+// start sends a request that has become the first of its queue. If the request was already sent in a stream and
+// has an answer, start accepts or retries that. request-timeout begins now, so the time spent behind earlier
+// requests of the connection does not count.
 func (f *forwardedRequest) start(now time.Time) {
 	c := f.conn
 	if f.deadline.IsZero() {
@@ -127,7 +136,7 @@ func (f *forwardedRequest) start(now time.Time) {
 			p.acceptOrRetry()
 		case f.skipped:
 			p.phase, p.err = retrying, errSkipped
-			c.post(p) // Execute may not have returned yet
+			c.post(p) // not completed here, because Execute may not have returned yet
 		default:
 			if f.level == wire.SessionReads {
 				c.requireSessionIndex(p)
@@ -137,7 +146,8 @@ func (f *forwardedRequest) start(now time.Time) {
 	}
 }
 
-// completeAndStartNext makes the reply of a request whose parts have their results, and starts the next one.
+// completeAndStartNext makes the reply of a request whose parts all have their results. It then starts the next
+// request of the same queue.
 func (f *forwardedRequest) completeAndStartNext() {
 	c := f.conn
 	for i := range f.parts {
@@ -173,18 +183,19 @@ func (f *forwardedRequest) deliver() {
 	f.recycle()
 }
 
-// setReply sets the bytes of the client's reply. Several requests may get the same ones.
+// setReply sets the bytes of the client's reply. A short reply is copied, because the connection reuses the
+// writer's buffer and several requests may get the same error. A large reply is not copied.
 func setReply(w *resp.Writer, reply []byte) {
-	if len(reply) > request.SmallReplyBytes { // the connection does not use a large buffer again
+	if len(reply) > request.SmallReplyBytes { // the connection never reuses a large buffer
 		w.Buf = reply
 		return
 	}
 	w.Buf = append(w.Buf[:0], reply...)
 }
 
-// reportKeys passes the keys that a request has used to its client, if that has a cache. After a job, the
-// node lists them. Any other request uses only its declared keys, and its reply has a version if it has
-// changed one.
+// reportKeys tells the tracker of a client with a cache which keys the request has used. For a script or
+// another job, the node has sent a list. Any other request uses only its declared keys, and its reply has a
+// version if it has changed one of them.
 func (f *forwardedRequest) reportKeys() {
 	p := &f.parts[0]
 	switch {
@@ -193,7 +204,7 @@ func (f *forwardedRequest) reportKeys() {
 		request.ReportUsedKeys(p.usedKeys, f.tracker)
 	case p.reply.Version != 0:
 		index := p.reply.Version
-		if f.crossPartition { // each partition of a single node has another one
+		if f.crossPartition { // on a single node, each partition gives the write its own index
 			index = 0
 		}
 		for _, key := range f.written {
@@ -202,7 +213,7 @@ func (f *forwardedRequest) reportKeys() {
 	}
 }
 
-// failure returns the error of a part: no node has answered, or a node has refused the request.
+// failure returns an error if no node has answered or a node has refused the request, and otherwise nil.
 func (p *partitionRequest) failure() error {
 	if p.err != nil || p.reply.Status < wire.InvalidArgument {
 		return p.err
@@ -277,7 +288,7 @@ func decodeArgs(body []byte, args [][]byte) ([][]byte, error) {
 	}
 }
 
-// refusedAsCrossSlot reports whether a node has refused a part because its keys are in several partitions.
+// refusedAsCrossSlot reports whether a node has refused the request because its keys are in several partitions.
 // Example: a split has separated the keys for which a client is blocked.
 func (p *partitionRequest) refusedAsCrossSlot() bool {
 	refusal := request.ErrOnePartition

@@ -24,7 +24,7 @@ func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(
 //
 //	{running_script: {name: f, command: [FCALL, f, 1, key, argument], ...}, ...}
 func withoutArguments(stats []byte) []byte {
-	const before, shown = 6, 2 // two heads of maps, and four strings
+	const before, shown = 6, 2 // two headers of maps, and four strings
 	rest := stats
 	for range before {
 		part, after, ok := resp.CutReply(rest)

@@ -11,7 +11,7 @@ import (
 // These functions join the replies of several nodes to the same command. There is at least one
 // reply. A reply of another form, such as an error, becomes the result.
 
-// AnyOK returns OK if a node has answered that.
+// AnyOK returns OK if any node has answered OK, and otherwise the first reply.
 func AnyOK(replies [][]byte) []byte {
 	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
 }
@@ -25,7 +25,7 @@ func Killed(replies [][]byte) []byte {
 	return replies[0]
 }
 
-// Union joins arrays, and has each element once.
+// Union joins arrays into one sorted array without duplicates.
 func Union(replies [][]byte) []byte {
 	var all [][]byte
 	for _, reply := range replies {
@@ -55,7 +55,7 @@ func BulkText(reply []byte) []byte {
 	return bytes.TrimSuffix(text, []byte("\r\n"))
 }
 
-// Sum adds integers, also those at the same place of arrays: [news 1] and [news 2] give [news 3].
+// Sum adds integers, also those at the same index of arrays: [news 1] and [news 2] give [news 3].
 func Sum(replies [][]byte) []byte {
 	first, isArray := request.Elements(replies[0], -1)
 	n := len(first)

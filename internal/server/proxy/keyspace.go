@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Commands about all keys of the cluster. Each runs on a goroutine of its own, after the connection's
-// earlier requests.
+// This file has the commands about all keys of the cluster, such as DBSIZE, FLUSHALL and SCAN. Each runs on a
+// worker, after the connection's earlier requests have their replies.
 
 // forwardKeyspace executes a command without keys for a RESP client.
 func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
@@ -63,7 +63,8 @@ type background struct {
 	work    func(ctx context.Context, w *resp.Writer) error
 }
 
-// inBackground defers the reply, and lets a worker write it. After an error, the reply is dropped.
+// inBackground defers the reply, and lets a worker write it. If work fails, the client gets its error instead
+// of what it has written.
 func (c *ConnBackend) inBackground(
 	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
 ) {
@@ -100,8 +101,8 @@ type clusterKeys struct {
 	err     error
 }
 
-// Walk asks the leader whatever the connection's consistency level is, because each replica has an order
-// of its own.
+// Walk asks the leader whatever the connection's consistency level is, because each replica stores its keys in
+// another order. A cursor from one replica means nothing to another.
 func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ctx, cancel := context.WithTimeout(k.ctx, k.cluster.RequestTimeout())
 	defer cancel()

@@ -25,13 +25,13 @@ type localEngine struct {
 	request.Client
 	backend request.LocalBackend
 	state   request.ClientState
-	present *partitionRequest // whose attempt is being started
+	present *partitionRequest // the request that execute is passing to the engine, for Defer
 
 	request request.Request
 	command [1]request.Command
 }
 
-// localAttempt is the engine's reply to a part.
+// localAttempt is the engine's reply to a partitionRequest.
 type localAttempt struct {
 	running bool
 	out     request.Reply
@@ -41,7 +41,8 @@ type localAttempt struct {
 // Defer implements request.Client.
 func (e *localEngine) Defer() *request.Reply { return &e.present.local.out }
 
-// State implements request.Client. As on another node, only its deadline ends a script.
+// State implements request.Client. The state is never closed. So a script ends only at its deadline, as it
+// would on another node, and not when the client leaves.
 func (e *localEngine) State() *request.ClientState { return &e.state }
 
 // CountCalls implements request.Client. completeTransaction counts the commands outside of scripts.
@@ -51,10 +52,10 @@ func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, inScr
 	}
 }
 
-// Deliver is the owner's part of request.Reply.Done.
+// Deliver is called by request.Reply.Done when the engine's deferred reply is ready.
 func (p *partitionRequest) Deliver() { p.parent.conn.post(p) }
 
-// isForThisNode reports whether the process has a node that can execute the part.
+// isForThisNode reports whether the process has a node that can execute the request.
 func (p *partitionRequest) isForThisNode() bool {
 	switch own := p.parent.conn.nodeBackend; {
 	case own == nil:
@@ -68,14 +69,15 @@ func (p *partitionRequest) isForThisNode() bool {
 	}
 }
 
-// suitsFollower reports whether the part only reads keys that it names, in one partition. The Go client
-// chooses a replica for the weak levels. WATCH has another flag, because only the leader issues its tickets.
+// suitsFollower reports whether a follower on this node may answer the request: it only reads keys that it
+// names, in one partition. For the weak consistency levels, the Go client chooses a replica instead. WATCH
+// fails the test of the flags, which is intended, because only the leader can give a version to an absent key.
 func (p *partitionRequest) suitsFollower() bool {
 	f := p.parent
 	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.scope >= 0 && f.level <= wire.Lease
 }
 
-// executeLocally is Client.Send for a part that isForThisNode.
+// executeLocally is Client.Send for a request that isForThisNode: a function call instead of a round trip.
 func (p *partitionRequest) executeLocally() {
 	c := p.parent.conn
 	if c.local == nil {
@@ -93,12 +95,12 @@ func (p *partitionRequest) executeLocally() {
 	}
 }
 
-// maxPooledArgs is enough for most bundles. Each connection would need 12 KiB for so many.
+// maxPooledArgs is enough for most bundles. The arrays are pooled, because one for each connection would cost 12 KiB.
 const maxPooledArgs = 512
 
 var argsPool = sync.Pool{New: func() any { return new([maxPooledArgs][]byte) }}
 
-// execute decodes the request of a part, and passes it to the engine.
+// execute decodes a partitionRequest, and passes it to the engine.
 func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	c := p.parent.conn
 	r, out := &e.request, &p.local.out
@@ -135,7 +137,7 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 }
 
 // resumeLocally turns the engine's reply into the one that another node would have sent. It returns false
-// if the engine delivers the part once more.
+// if the engine has more steps to do, and will call Deliver again.
 func (p *partitionRequest) resumeLocally() (complete bool) {
 	f, out := p.parent, &p.local.out
 	switch {
@@ -160,7 +162,7 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 	return true
 }
 
-// setLocalRefusal makes an error of the engine the reply.
+// setLocalRefusal converts an error of the engine to the reply that another node would have sent for it.
 func (p *partitionRequest) setLocalRefusal(err error) {
 	p.dropReply()
 	if own, ok := errors.AsType[*resp.Error](err); ok {

@@ -18,8 +18,9 @@ import (
 // A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
 // (stream.go). Only the queues of different partitions are in progress together.
 //
-// So a command would have to wait for the scripts before it, and the next script for the command. Instead,
-// a few commands join the queue of the scripts:
+// A script may use any partition. So a command would have to wait for the replies of the scripts before it, and
+// the next script for the reply of the command. To avoid these round trips, a few commands join the queue of
+// the scripts:
 //
 //	EVAL ...; SET a 1; EVAL ...     all partitions: EVAL, SET a, EVAL
 
@@ -30,8 +31,9 @@ const (
 	// allPartitions is for scripts and transactions, for commands with keys in several partitions, and for
 	// commands that use keys which they do not name, such as SORT BY.
 	allPartitions scope = -1
-	// exclusive is for commands without keys. No other request is pending with them. It is also for the
-	// transactions of a client with a cache, which tells its own writes from others by their log entries.
+	// exclusive is for commands without keys, such as FLUSHALL. No other request may be pending at the same
+	// time. It is also for the transactions of a client with a cache: such a client recognizes its own writes
+	// by their log entries, so they must not share an entry.
 	exclusive scope = -2
 )
 
@@ -40,10 +42,11 @@ type route struct {
 	partition      int  // of its first key; AnyPartition: it has none
 	crossPartition bool // it names keys of other partitions, too
 	scope          scope
-	joinedScripts  bool // it is in the stream of allPartitions only because that was in progress: see join
+	// joinedScripts is set if the scope is allPartitions only because of joinScriptStream.
+	joinedScripts bool
 }
 
-// routeOf returns the route of a RESP client's request. It knows no command by its name.
+// routeOf returns the route of a RESP client's request. It uses only the command's Spec, never its name.
 func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	to.scope = exclusive
 	if r.Form != request.Single {
@@ -75,13 +78,14 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 
 // order has the queues of one connection.
 type order struct {
-	last   map[scope]*forwardedRequest // the end of each queue
+	last   map[scope]*forwardedRequest // the last request of each queue
 	newest scope                       // of the latest request
-	// partitions is the number of partitions among which the scopes were chosen.
+	// partitions is the number of partitions at the time when the pending requests got their scopes. A
+	// different number means that a split has happened.
 	partitions int
 	failed     failedScopes
 
-	// joined counts the requests at the end of the queue of allPartitions that have joined it.
+	// joined counts the consecutive requests that joinScriptStream has added to the queue of allPartitions.
 	joined int
 	// hasJobs is set if that queue has had a request that needs a job, since it was last empty.
 	hasJobs bool
@@ -91,7 +95,8 @@ type order struct {
 // connection out of their bundles.
 const maxJoined = 16
 
-// joinScriptStream moves a command or a read into the stream of allPartitions, if that is in progress.
+// joinScriptStream changes the scope of a command to allPartitions, if a stream of scripts or transactions is
+// in progress. The command then need not wait for the end of that stream.
 func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	o := &c.order
 	last := o.last[allPartitions]
@@ -104,7 +109,7 @@ func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	case to.scope == allPartitions && !reads:
 		o.joined = 0
 	case o.joined == maxJoined, slices.ContainsFunc(r.Commands, differsInJob):
-	case reads && c.window.Largest > command.SmallReplyBytes: // no request could follow its reply
+	case reads && c.window.Largest > command.SmallReplyBytes: // a large reply is not stored, so no request could follow it
 	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
 	default:
 		o.joined++
@@ -118,11 +123,13 @@ func differsInJob(cmd request.Command) bool {
 	return cmd.Spec.Parent != nil && cmd.Spec.Parent.Name == "vega"
 }
 
-// needsJob reports whether a command in a stream may be unable to take the direct way into the log.
+// needsJob reports whether the engine may have to run a command as a job (package engine/optimistic). Only a
+// plain write is always encoded directly as a log entry.
 func needsJob(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWrite }
 
 // mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
-// ones. That is also so after a split, which has moved some of their keys into another scope.
+// requests, because they may use the same keys in another queue. Examples: an EVAL after a SET, or any request
+// after a split, which has moved some keys into another scope.
 func (c *ConnBackend) mayEnter(s scope, slots *ring.Table) bool {
 	o := &c.order
 	sameKind := s != exclusive && min(s, 0) == min(o.newest, 0)
@@ -159,7 +166,8 @@ func (o *order) remove(f *forwardedRequest) (next *forwardedRequest) {
 	return f.next
 }
 
-// sendIfAllowed sends a new request if its place in the queue allows it. A second call has no effect.
+// sendIfAllowed sends a new request if it is the first of its queue, or can follow its predecessor in a stream.
+// A second call has no effect.
 func (f *forwardedRequest) sendIfAllowed() {
 	if f.prev != nil {
 		f.prev.sendSuccessors()

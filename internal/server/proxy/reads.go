@@ -6,25 +6,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A read that this node can answer needs no forward if no earlier request is pending. It waits in the input
-// for its permit, and then the engine writes its reply to the output. So a pipeline of reads costs nearly as
-// little as on a single node, and its replies are made only as fast as the client takes them. If the engine
-// cannot answer at once, the read is forwarded like any other request.
+// This file is a shortcut for reads that this node can answer while no earlier request is pending. Such a read
+// needs no forwardedRequest. It stays in the input buffer until its read barrier has passed, and then the
+// engine writes the reply to the output. So a pipeline of reads costs nearly as little as on a single node, and
+// replies are made only as fast as the client takes them. If the engine cannot answer at once, the read is
+// forwarded like any other request.
 //
-// A few reads among writes are cheaper in the bundle of those writes, because they need no permit there.
+// A few reads among writes are cheaper in the bundle of those writes, because they need no read barrier there.
 
 // readRun decides whether the reads of a connection are executed at once.
 type readRun struct {
-	inInput bool // the present input has had a read
-	mixed   bool // the last request that needed a forward came behind a read of its input
+	inInput bool // the current input has had a read
+	mixed   bool // the last request that had to be forwarded came after a read in the same input
 	length  int  // reads that were forwarded since then, although this node can answer them
 }
 
-// maxForwardedRun is the length at which reads stop joining the writes, and wait for their end instead.
+// maxForwardedRun is the number of consecutive reads that may join a bundle of writes. Further reads wait for
+// the replies to the writes, and then take the shortcut.
 const maxForwardedRun = request.MaxReadsInEntry
 
 // tryLocalRead executes a read at once, or lets it wait with an error in out. It returns false if the request
-// must be forwarded. Only forwards keep the index of a session, and track the keys of a client's cache.
+// must be forwarded. That includes reads at the level SessionReads and reads of a client with a cache, because
+// only a forwardedRequest records their indexes and keys.
 func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (handled bool) {
 	if c.nodeBackend == nil || !r.Ordered() {
 		return false
@@ -36,7 +39,7 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	if isRead && c.pending == 0 && !run.mixed {
 		run.length = 0
 		if c.nodeBackend.TryRead(r, out) {
-			c.sessionIndexes = nil // it would lack the index of this read
+			c.sessionIndexes = nil // they would miss the index of this read
 			return true
 		}
 	}

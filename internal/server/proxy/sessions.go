@@ -22,7 +22,8 @@ type writeKey struct {
 	sequence uint64
 }
 
-// take returns a new key in a session; nil means any. It returns no key if that session is full or old.
+// take returns a new key of the session in, or no key if that session is full or too old. If in is nil, take
+// uses the current session, and begins a new one when necessary.
 func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
 	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.Joins(retry.DefaultAges(), now) }
 	s.mu.Lock()
@@ -42,7 +43,8 @@ func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key write
 	return writeKey{in, sequence}, acknowledged
 }
 
-// acknowledged returns the number up to which the writes of a session need no results.
+// acknowledged returns the sequence number up to which all writes of a session are finished. Each request
+// carries it, so that the partitions can forget the stored results.
 func (s *sessions) acknowledged(of *retry.Session) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +72,8 @@ func (s *sessions) retire(refused *retry.Session) {
 }
 
 // setIdempotencyKey puts an idempotency key into the header of a write. A write that may have been executed keeps its
-// key. With a predecessor, it needs a later key of the same session; number reports whether it has one.
+// key. In a stream, the key must be a later one of the predecessor's session. The result is false if there is
+// no suitable key.
 func (p *partitionRequest) setIdempotencyKey(predecessor writeKey) bool {
 	cluster := p.parent.conn.cluster
 	p.req.Flags &^= wire.FlagSession | wire.FlagAfter

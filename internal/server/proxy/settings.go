@@ -48,7 +48,7 @@ func (c *Cluster) ForwardToEach(ctx context.Context, req *wire.Request) (replies
 }
 
 // recentView asks for a View, which has the nodes that have just joined. The node that is asked may hang,
-// so after a part of the request timeout the last View is enough. nil: there is none.
+// so after a fifth of the request timeout it returns the last known View, or nil if there is none.
 func (c *Cluster) recentView(ctx context.Context, to Client) *View {
 	const parts = 5
 	limited, cancel := context.WithTimeout(ctx, c.RequestTimeout()/parts)

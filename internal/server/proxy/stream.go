@@ -18,21 +18,23 @@ import (
 // So only the first request of a stream is ever retried by a worker. The others are sent again behind a
 // new attempt of their predecessor, or when they have become the first (go-back-N).
 
-// streamLink is the place of a request in its queue (order.go), and in its stream.
+// streamLink is the position of a request in its queue (order.go), and in its stream.
 type streamLink struct {
 	streamable  bool              // it may be part of a stream
 	prev, next  *forwardedRequest // nil: none, or prev has its result
-	prevAttempt int               // the attempt of prev that the last attempt has followed
-	depth       int               // attempts in the stream before the last one, since one without a predecessor
-	// prevKey is the key of a predecessor that has its result. The partition must not forget that result
-	// before it has seen this request.
+	prevAttempt int               // the number of prev's attempt behind which this request was last sent
+	depth       int               // how many requests of the stream were sent before it; 0 for the first
+	// prevKey is the idempotency key of a predecessor that already has its result. It is released only when
+	// this request is answered, because the partition needs the predecessor's stored result to accept this
+	// request.
 	prevKey writeKey
 }
 
 // firstMaxDepth is ConnBackend.maxDepth of a new connection. It grows with each reply.
 const firstMaxDepth = maxForwards
 
-// shortenStreams is called when a stream is sent again. Otherwise n failing writes would be sent n²/2 times.
+// shortenStreams lowers maxDepth to a quarter when a stream has to be sent again. Otherwise a stream of n
+// failing writes would cost n²/2 attempts, because each failure repeats all later writes.
 func (c *ConnBackend) shortenStreams() { c.maxDepth = min(c.maxDepth, firstMaxDepth)/4 + 1 }
 
 // mayStream reports whether the request can be part of a stream.
@@ -46,7 +48,7 @@ func (f *forwardedRequest) continuesStream() bool {
 	return f != nil && f.prev != nil && f.mayStream() && f.prev.mayStream()
 }
 
-// hasStreamSuccessor reports whether the next request continues the stream of this one without a detour.
+// hasStreamSuccessor reports whether the next request continues the stream of this one, and has the same destination.
 func (f *forwardedRequest) hasStreamSuccessor() bool {
 	return f.next.continuesStream() && f.next.parts[0].destination() == f.parts[0].destination()
 }
@@ -59,7 +61,7 @@ func (f *forwardedRequest) sendSuccessors() {
 }
 
 // sendBehindPredecessor sends the request behind the present attempt of its predecessor, if it needs another attempt
-// and may have one. It reports whether it has.
+// and may have one. It reports whether it has sent the request.
 func (f *forwardedRequest) sendBehindPredecessor() bool {
 	c := f.conn
 	prev, p := f.prev, &f.parts[0]
@@ -94,8 +96,9 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	return true
 }
 
-// chooseJobOrDirect lets a part of a stream run as a job, if others of the stream do. A direct write would overtake
-// the jobs before it, and be refused. A job also stores the reply of a read, which the next request needs.
+// chooseJobOrDirect marks a request of a stream to run as a job, if others of the stream do. A direct write
+// would reach the log before the jobs that precede it, and be refused. A job also stores the reply of a read,
+// which the next request needs as proof that its predecessor was executed.
 //
 // The stored results of the two forms differ, so all attempts with one key must have the same form.
 func (p *partitionRequest) chooseJobOrDirect() {
@@ -106,14 +109,15 @@ func (p *partitionRequest) chooseJobOrDirect() {
 	}
 }
 
-// passKeyToNext passes the key of a request that has its result to the next one, if that is on its way.
+// passKeyToNext passes the key of a request that has its result to the next one, if that is in flight: see
+// streamLink.prevKey.
 func (f *forwardedRequest) passKeyToNext() {
 	if next := f.next; next != nil && next.parts[0].phase == sent {
 		next.prevKey, f.parts[0].key = f.parts[0].key, writeKey{}
 	}
 }
 
-// leaveStream records that a request has its reply.
+// leaveStream lets the connection's streams grow after a request of a stream has got its reply.
 func (f *forwardedRequest) leaveStream() {
 	if !f.streamable {
 		return
@@ -121,7 +125,7 @@ func (f *forwardedRequest) leaveStream() {
 	c := f.conn
 	c.maxDepth++
 	if f.program != nil {
-		c.window.Widen() // a second time, because each round trip costs a commit
+		c.window.Widen() // once more than usual: each round trip of scripts costs a commit
 		c.streamsScripts = f.hasStreamSuccessor() || f.prevAttempt != 0
 	}
 }
