@@ -251,7 +251,7 @@ func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
 // prefers another replica.
 func (a *admin) handlePinLeader(body []byte) error {
 	r, err := a.decodeTransfer(body)
-	if err == nil && !a.worker.doAndWait(func() { a.pinLeader(groupID(r.Partition)) }) {
+	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(groupID(r.Partition)) }) {
 		return ErrClosed
 	}
 	return err
@@ -270,8 +270,8 @@ func (a *admin) handleTransfer(body []byte) error {
 		return err
 	}
 	group := groupID(r.Partition)
-	ran := a.worker.doAndWait(func() {
-		st, ok := a.worker.host.Status(group)
+	ran := a.loop.DoAndWait(func() {
+		st, ok := a.loop.Host().Status(group)
 		if !ok || !st.Leads {
 			err = fmt.Errorf("this node does not lead partition %d", r.Partition)
 			return

@@ -41,7 +41,7 @@ func (c *peers) holdRecords(i int) (release func()) {
 	c.t.Cleanup(end)
 	suite.Eventually(c.t, "records wait for room", func() bool {
 		waits := false
-		n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
+		n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
 		return waits
 	})
 	return func() {
@@ -113,7 +113,7 @@ func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 			recs[i] = wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 100)}
 		}
 		var err error
-		n.worker.doAndWait(func() { err = n.worker.driver.Record(recs...) })
+		n.loop.DoAndWait(func() { err = n.loop.Record(recs...) })
 		if err != nil {
 			t.Errorf("%d records: %v", len(recs), err)
 		}

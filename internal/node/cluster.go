@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
@@ -39,7 +38,7 @@ type ClusterOptions struct {
 	NewestVersion uint8
 
 	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
-	GroupCommitFrom int           // see raftloop.Options
+	GroupCommitFrom int           // see raftgroup.Options
 	LargeFrom       int           // members from which the cluster is large (relay.go); 0: 13
 	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
 	SecretCreated   bool          // Secret was created at this start, so no other node can have it
@@ -72,6 +71,7 @@ type cluster struct {
 	slots      *atomic.Pointer[ring.Table]
 	meta       *metaReplica
 	worker     *worker
+	loop       *raftgroup.Loop
 	topology   *topology
 	limit      *memoryLimit
 	evictor    *evictor
@@ -115,7 +115,7 @@ type ownState struct {
 	stopping       atomic.Bool
 	impeded        atomic.Bool  // groups that were led here could not commit: see raftgroup.Host.Impeded
 	diskStalled    atomic.Bool  // the disk does not respond
-	diskFull       atomic.Bool  // the disk is full; see space.go in package raftloop
+	diskFull       atomic.Bool  // the disk is full; see full_disk.go in package raftgroup
 	diskFullSince  atomic.Int64 // time on the worker's clock
 	overdueScripts atomic.Int32 // see CountOverdueScripts
 	scriptOverdue  bool         // overdueScripts as the peers know it; used by the worker
@@ -143,8 +143,9 @@ func (s *ownState) flags() (flags byte) {
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
 // are possible.
 type clusterParts struct {
-	cluster  *cluster          // shared by the other parts
-	worker   *worker           // runs the Raft groups
+	cluster  *cluster // shared by the other parts
+	worker   *worker
+	loop     *raftgroup.Loop   // runs the Raft groups
 	groups   *groups           // creates replicas
 	splitter *splitter         // executes splits of partitions
 	remover  *remover          // deletes replicas
@@ -222,7 +223,7 @@ func (n *Node) openCluster() error {
 		ManyPeers:     c.relay.large.Load,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
 		Limits: transport.Limits{
-			FrameBytes: wal.FormatRecordBytes + raftloop.SendBytes, QueueBytes: n.opts.messageBytes(),
+			FrameBytes: wal.FormatRecordBytes + raftgroup.SendBytes, QueueBytes: n.opts.messageBytes(),
 		},
 		Logger: n.logger,
 	})
@@ -272,9 +273,11 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.relay.c = c
 	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)
-	c.meta.worker = c.worker
+	c.loop = c.worker.loop
+	c.meta.loop = c.loop
 	parts := clusterParts{
-		cluster: c, worker: c.worker, members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
+		cluster: c, worker: c.worker, loop: c.loop,
+		members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
 		splitter: &splitter{cluster: c, files: n.files, now: &n.now, copies: map[int]*earlyCopy{}},
 		remover:  &remover{cluster: c, files: n.files},
 		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
@@ -349,7 +352,7 @@ func (c *cluster) metaChanged() {
 	c.publishUsers()
 	c.topology.changed()
 	c.worker.maintainSoon.Store(true)
-	c.worker.notify()
+	c.loop.Wake()
 	c.notifyController()
 }
 
@@ -359,7 +362,7 @@ func (c *cluster) notifyController() {
 
 // groupChanged processes a new role, leader or configuration. On the worker.
 func (c *cluster) groupChanged(group uint32) {
-	st, ok := c.worker.host.Status(group)
+	st, ok := c.loop.Host().Status(group)
 	if !ok {
 		return
 	}
@@ -370,7 +373,7 @@ func (c *cluster) groupChanged(group uint32) {
 		}
 	}
 	c.worker.maintainSoon.Store(true)
-	c.worker.notify()
+	c.loop.Wake()
 	changed := false
 	switch {
 	case st.Leads:
@@ -381,7 +384,7 @@ func (c *cluster) groupChanged(group uint32) {
 	default:
 		changed = c.leaders.clear(group, st.Term)
 	}
-	c.worker.host.Redirect(group)
+	c.loop.Host().Redirect(group)
 	if changed {
 		c.topology.changed()
 	}
@@ -411,7 +414,7 @@ func (c *cluster) admitPeer(node ring.NodeID, _ uint64) error {
 
 // framesLost makes the leaders on this node probe the log of a peer, because frames were lost.
 func (c *cluster) framesLost(node ring.NodeID) {
-	c.worker.do(func() { c.worker.host.Unreachable(node) })
+	c.loop.Do(func() { c.loop.Host().Unreachable(node) })
 }
 
 func (c *cluster) refusedByPeer(err *transport.RefusedError) {
@@ -429,7 +432,7 @@ func (c *cluster) refusedByPeer(err *transport.RefusedError) {
 func (c *cluster) addMeta(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
 	m := c.meta
 	st, conf := m.group.State(), m.group.Configuration()
-	return c.worker.host.Add(raftgroup.RaftConfig{
+	return c.loop.Host().Add(raftgroup.RaftConfig{
 		Group:       0,
 		Hard:        hard,
 		Conf:        conf,
@@ -469,8 +472,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 		n.sharding.beginCounting()
 	}
 	n.cluster.loadedMs = n.cluster.peers.steadyMs()
-	n.worker.begin()
-	n.worker.start()
+	n.wg.Go(n.worker.run)
 	if n.meta.view.Load() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
 		n.progress.begin("joining the cluster")

@@ -38,10 +38,10 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 		Clustered:  c.clustered.Load(),
 		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.updateContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
-		Raft: c.worker.meter.get(), Peers: c.transport.Stats(), Transactions: c.transactionStats(),
+		Raft: c.loop.Stats(), Peers: c.transport.Stats(), Transactions: c.transactionStats(),
 	}
 	s.Partitions.Total = c.slots.Load().Len()
-	s.Raft.LogMemoryBytes, s.Raft.Busy = c.worker.logBytes.Load(), c.busy.Load()
+	s.Raft.LogMemoryBytes, s.Raft.Busy = c.loop.LogBytes(), c.busy.Load()
 	s.Snapshots.Damaged = len(c.lost.damagedGroups())
 	c.sender.addStats(&s.Snapshots)
 	c.receiver.addStats(&s.Snapshots)

@@ -26,7 +26,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 			c.get(fmt.Sprint("k", i))
 		}
 		for _, n := range c.nodes { // computing takes no simulated time
-			n.worker.doAndWait(func() { time.Sleep(time.Millisecond) })
+			n.loop.DoAndWait(func() { time.Sleep(time.Millisecond) })
 		}
 		suite.Eventually(t, "the figures add up", func() bool {
 			sum := stats.Cluster{Reads: stats.Reads{ByLevel: map[string]uint64{}}}

@@ -122,7 +122,7 @@ func (c *controller) run(stop <-chan struct{}) {
 			MetaCaughtUp: map[uint64]bool{},
 		}
 		leads := false
-		if !c.worker.doAndWait(func() { leads = c.fillView(&v) }) {
+		if !c.loop.DoAndWait(func() { leads = c.fillView(&v) }) {
 			return
 		}
 		if !leads {
@@ -154,12 +154,12 @@ func (c *controller) run(stop <-chan struct{}) {
 // fillView adds the state of the worker's groups, and reports whether this node leads the meta
 // group. On the worker.
 func (c *controller) fillView(v *meta.View) bool {
-	st, ok := c.worker.host.Status(0)
+	st, ok := c.loop.Host().Status(0)
 	if !ok || !st.Leads {
 		return false
 	}
 	v.MetaCaughtUp[st.Replica] = true
-	c.worker.host.Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
+	c.loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
 	for i, p := range c.present() {
 		if leader, _ := c.leaders.get(groupID(i)); leader.IsZero() && !p.isSolo() {
 			v.Leaderless[i] = true

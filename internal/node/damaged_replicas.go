@@ -146,13 +146,13 @@ func (c *cluster) receiveDamaged(from ring.NodeID, b []byte) {
 	}
 	c.peers.setDamaged(from, replicas)
 	c.worker.maintainSoon.Store(true)
-	c.worker.notify()
+	c.loop.Wake()
 }
 
 // damageReportDelay is how long a node must report a damaged replica before the group removes it. In this
 // time, an old leader without a majority steps down, which takes up to two election timeouts. Otherwise its
 // proposal to remove the replica could stay in its log, and take effect after the files were restored.
-const damageReportDelay = 4 * electionTicks * tickMs * time.Millisecond
+const damageReportDelay = 4 * raftgroup.ElectionTicks * raftgroup.TickMs * time.Millisecond
 
 // removeDamaged starts to discard a damaged replica after its group has removed it. On the worker.
 func (w *worker) removeDamaged(group uint32, pl *meta.Placement) {
@@ -190,7 +190,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 	r.logger.Warn("removed a damaged replica; its damaged files are in "+
 		r.dir.DamagedDir()+"; other nodes send the data for a new replica",
 		"partition", p.Number, "replica", damaged.hard.Replica)
-	r.worker.notify()
+	r.loop.Wake()
 }
 
 // markBad renames files that could not be read, so that no later start uses them, even if they become
@@ -208,8 +208,8 @@ func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedRepli
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
 func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damagedReplica) (err error) {
 	group, id := groupID(p.Number), damaged.hard.Replica
-	ran := r.worker.doAndWait(func() {
-		if err = r.worker.driver.Record(raftgroup.GoneRecord(group, id)); err != nil {
+	ran := r.loop.DoAndWait(func() {
+		if err = r.loop.Record(raftgroup.GoneRecord(group, id)); err != nil {
 			return
 		}
 		r.lost.dropped.Add(1)
@@ -248,5 +248,5 @@ func (r *remover) remove(p *Partition) {
 		}
 	}
 	p.setMode(modeAbsent)
-	r.worker.notify()
+	r.loop.Wake()
 }

@@ -21,7 +21,7 @@
 //	clusterParts                   everything that deals with other nodes. All of its parts share cluster: the
 //	                               connections, the state of peers, and the state of the meta group
 //
-// The exceptions are worker, sweeper and the adapters for other packages (raftloopNode,
+// The exceptions are worker, sweeper and the adapters for other packages (
 // peerHandler, truncatorAdapter).
 //
 // # Partitions
@@ -66,8 +66,8 @@
 //	           the entry into the worker's inbox. A node that does not lead refuses the
 //	           write and names the leader. Other refusals: ErrBusy if the queue is full,
 //	           ErrNoSpace if disks are full.
-//	worker     in each turn (package raftloop), passes all new proposals of all groups to
-//	           replica.Host, which assigns the indexes. The records of all groups are
+//	worker     in each turn (package raftgroup), passes all new proposals of all groups to
+//	           raftgroup.Host, which assigns the indexes. The records of all groups are
 //	           appended to the log together (group commit). Then the worker sends the
 //	           messages, so the followers write to their disks at the same time as the leader.
 //	log        reports what is durable and wakes the worker. Only then does the worker send
@@ -114,7 +114,7 @@
 //	              files: see package sideload                   (with a disk)
 //	recorder      writes, seals and deletes the files of the history: see package
 //	              recorder                                      (with a history)
-//	worker        the only goroutine that uses replica.Host. It also executes the next step
+//	worker        the only goroutine that uses raftgroup.Host. It also executes the next step
 //	              of each move, transfers leadership to preferred replicas, and removes
 //	              replicas that are no longer wanted. If a group's entries take long to
 //	              apply, a new goroutine becomes the worker (package watchdog)
@@ -133,7 +133,7 @@
 // complete before it continues. During this time the node sends no heartbeats, so other nodes may take over
 // its groups. A full disk does not stop the worker, and neither does a disk that hangs under fsync always.
 // Records without space in the log wait in order, reads continue, and the leadership of the groups moves to
-// other nodes (package raftloop, space.go).
+// other nodes (package raftgroup, full_disk.go).
 //
 // All other goroutines put requests into the worker's inbox (propose, read, frame, do), or wait for
 // it (doAndWait). Comments of functions that run on the worker say "On the worker."
@@ -207,7 +207,7 @@
 //	partition*, submit, solo,         writes without a cluster
 //	positions, hold
 //	sideloads                         large collections that move between partitions
-//	worker*, requests, propose,       writes and reads in Raft groups, with package raftloop
+//	worker*, requests, propose,       writes and reads in Raft groups, with package raftgroup
 //	reads, readstate, follower_reads
 //	memory*, growth, evict*           the memory limit, and eviction
 //	client_memory*, watch             stored replies and watched keys

@@ -356,6 +356,6 @@ func (n *Node) SetMemoryLimit(bytes int64) {
 		} else if bytes != before {
 			n.cluster.peers.outdatedUntil.Store(0) // flags that say "full" also hold for a lower limit
 		}
-		n.worker.notify() // the leaders must learn it at once: see broadcastOwnState
+		n.loop.Wake() // the leaders must learn it at once: see broadcastOwnState
 	}
 }

@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
 // A follower's read is only a shortcut, because the leader can execute the read, too. So the read never waits
@@ -12,7 +12,7 @@ import (
 
 const (
 	// followerReadTimeout ends the wait for the leader's answer, and for the entries up to its index.
-	followerReadTimeout = tickMs * time.Millisecond
+	followerReadTimeout = raftgroup.TickMs * time.Millisecond
 	// followerPauseMs is how long a follower forwards all reads after one has failed or was overdue.
 	followerPauseMs = 500
 )
@@ -53,7 +53,7 @@ func (r *raftRequests) readAtFollower(p *Partition, w ReadWaiter) {
 		p.reading.overdue.Add(1)
 		w.Failed(r.refusal(group))
 	})
-	r.worker.read(raftloop.Read{Group: group, AtFollower: true, Waiter: timed}) // if it has ended, the timer fires
+	r.loop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed}) // if it has ended, the timer fires
 }
 
 // Done implements ReadWaiter.

@@ -5,25 +5,28 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // The worker of this test never runs, like one that waits for its disk.
 func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, p := time.Now(), new(Partition)
-		w := &worker{clock: func() time.Duration { return time.Since(began) }}
-		c := &cluster{worker: w}
+		loop := raftgroup.NewLoop(raftgroup.Options{})
+		c := &cluster{loop: loop}
 		c.partitions = []*Partition{p}
 		c.leaders.init(2)
 		c.meta = new(metaReplica)
-		n := &Node{clusterParts: clusterParts{worker: w, requests: &raftRequests{cluster: c}}}
+		n := &Node{clusterParts: clusterParts{loop: loop, requests: &raftRequests{cluster: c}}}
 		n.memory = new(store.Memory)
 		p.mode.Store(modeRaft)
-		p.reading.Init(w.nowMs, led)
+		p.reading.Init(loop.NowMs, led)
 		p.reading.SetStatus(followerStatus)
 
 		answer := make(entryWaiter, 2)
@@ -38,7 +41,14 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		if n.Follows(p) {
 			t.Error("further reads would pile up at the worker")
 		}
-		w.in.Reads[0].Waiter.Done()
+		stopped := make(chan struct{})
+		close(stopped)
+		log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		loop.Run(stopped, raftgroup.Environment{Log: log}) // answers the read at last
 		if len(answer) > 0 || n.Follows(p) {
 			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), n.Follows(p))
 		}

@@ -100,7 +100,7 @@ func (g *groups) addRaft(p *Partition, start raftgroup.RaftConfig) error {
 	p.reading.shared.Now = g.now.Now
 	p.setMode(modeRaft)
 	g.clustered.Store(true)
-	return g.worker.host.Add(raftgroup.RaftConfig{
+	return g.loop.Host().Add(raftgroup.RaftConfig{
 		Group:       p.group.ID(),
 		Hard:        start.Hard,
 		Conf:        conf,

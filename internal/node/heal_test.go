@@ -175,7 +175,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			c.nodes[i] = nil
 			var st raftgroup.Status
 			here := false
-			n.worker.doAndWait(func() { st, here = n.worker.host.Status(group) })
+			n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(group) })
 			damaged := n.cluster.lost.damagedIn(group)
 			switch {
 			case here && st.Replica <= before.ID:

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -58,7 +57,7 @@ func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
 		return err
 	}
 	done := make(entryWaiter, 1)
-	if !n.worker.read(raftloop.Read{Group: groupID(p.Number), At: last, Waiter: done}) {
+	if !n.loop.Read(raftgroup.Read{Group: groupID(p.Number), At: last, Waiter: done}) {
 		return wal.ErrClosed
 	}
 	return <-done // the worker always answers, also when it ends
@@ -70,9 +69,9 @@ func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 	for pause := time.Duration(0); ; pause = time.Millisecond {
 		var st raftgroup.Status
 		queued := false
-		ran := n.worker.doAndWait(func() {
-			st, _ = n.worker.host.Status(group)
-			queued = st.Queued || n.worker.hasProposal(group)
+		ran := n.loop.DoAndWait(func() {
+			st, _ = n.loop.Host().Status(group)
+			queued = st.Queued || n.loop.HasProposal(group)
 		})
 		switch {
 		case !ran:

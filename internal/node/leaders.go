@@ -133,8 +133,8 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 	frame = le.AppendUint64(frame, c.leaders.sequence)
 	addr := c.o.AdvertisePeer[:min(len(c.o.AdvertisePeer), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
-	c.worker.host.Groups(func(group uint32) {
-		if st, ok := c.worker.host.Status(group); ok && st.Leads {
+	c.loop.Host().Groups(func(group uint32) {
+		if st, ok := c.loop.Host().Status(group); ok && st.Leads {
 			frame = le.AppendUint32(frame, group)
 			frame = le.AppendUint64(frame, st.Term)
 		}

@@ -55,7 +55,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		p := n.partitions[0]
 
 		answered := make(chan bool)
-		go func() { answered <- n.worker.doAndWait(func() {}) }()
+		go func() { answered <- n.loop.DoAndWait(func() {}) }()
 		select {
 		case <-answered:
 		case <-time.After(30 * time.Second):
@@ -96,12 +96,12 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
 		n, long, release := c.beginLongEntry(c.keyOf(0))
-		n.worker.doAndWait(func() {}) // another goroutine is the worker now
+		n.loop.DoAndWait(func() {}) // another goroutine is the worker now
 		closed := make(chan error, 1)
 		go func() { closed <- n.Close() }()
-		suite.Eventually(t, "the worker ends", func() bool { return !n.worker.do(func() {}) })
+		suite.Eventually(t, "the worker ends", func() bool { return !n.loop.Do(func() {}) })
 		select {
-		case <-n.worker.done:
+		case <-n.loop.Done():
 			t.Fatal("the tables may be closed under the entry")
 		default:
 		}

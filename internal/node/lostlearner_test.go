@@ -18,7 +18,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		for _, n := range c.nodes {
-			n.worker.doAndWait(func() { n.cluster.mover.LearnerTimeout = time.Second })
+			n.loop.DoAndWait(func() { n.cluster.mover.LearnerTimeout = time.Second })
 		}
 		const group = 1
 		node, _, _ := c.follower(group - 1)

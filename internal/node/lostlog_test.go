@@ -106,7 +106,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	for group := range len(n.present()) + 1 {
 		var st raftgroup.Status
 		here := false
-		n.worker.doAndWait(func() { st, here = n.worker.host.Status(uint32(group)) })
+		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })
 		if group > 0 && n.partitions[group-1].mode.Load() <= modeConverting || here && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}

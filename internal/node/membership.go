@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
@@ -103,8 +102,8 @@ func (s *membership) join(ctx context.Context) error {
 				s.peers.joined.Store(p.ID, p.PeerAddr)
 			}
 			var addErr error
-			if !s.worker.doAndWait(func() {
-				if _, here := s.worker.host.Has(0); !here {
+			if !s.loop.DoAndWait(func() {
+				if _, here := s.loop.Host().Has(0); !here {
 					addErr = s.addMeta(raftgroup.HardState{Replica: reply.Replica}, nil, false)
 				}
 			}) {
@@ -125,7 +124,7 @@ func (s *membership) join(ctx context.Context) error {
 // is then refused. A node that has lost its data has no such replica.
 func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 	here := false
-	return s.worker.doAndWait(func() { _, here = s.worker.host.Has(0) }) && here && s.awaitState(ctx)
+	return s.loop.DoAndWait(func() { _, here = s.loop.Host().Has(0) }) && here && s.awaitState(ctx)
 }
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
@@ -274,10 +273,10 @@ func (s *membership) run(stop <-chan struct{}) {
 			recorded = s.recordPeersJoined()
 		}
 		if round%5 == 0 {
-			s.worker.do(s.broadcastLeaders)
+			s.loop.Do(s.broadcastLeaders)
 			s.broadcastDamaged()
 			if !s.metaCurrent.Load() {
-				s.worker.read(raftloop.Read{Waiter: &metaReadWaiter{s.cluster}})
+				s.loop.Read(raftgroup.Read{Waiter: &metaReadWaiter{s.cluster}})
 			}
 		}
 		if removed > 0 {

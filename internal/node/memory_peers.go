@@ -70,7 +70,7 @@ func (l *memoryLimit) logBytes(maxBytes int64) int64 {
 // broadcastOwnState informs the peers when the state of this node's memory or scripts changes. The
 // worker calls it in each turn.
 func (c *cluster) broadcastOwnState() {
-	c.worker.host.SetTotalKeepBytes(c.limit.logBytes(c.worker.n.opts.keepTotal()))
+	c.loop.Host().SetTotalKeepBytes(c.limit.logBytes(c.worker.n.opts.keepTotal()))
 	flags, noReplyRoom := c.limit.memoryFlags(), c.worker.n.clientMemory.full()
 	overdue := c.overdueScripts.Load() > 0
 	if flags == c.memoryState && noReplyRoom == c.noReplyRoom && overdue == c.scriptOverdue {

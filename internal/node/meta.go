@@ -34,9 +34,9 @@ type metaReplica struct {
 	changed func()
 
 	// For propose. Set before Load.
-	rand   io.Reader
-	now    func() int64
-	worker *worker
+	rand io.Reader
+	now  func() int64
+	loop *raftgroup.Loop
 
 	// snapshotting is held while a snapshot is written, either by the snapshotter or for a slow follower.
 	snapshotting  longlock.Mutex
@@ -215,14 +215,14 @@ func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.
 			// sure that it counts only once.
 			entry := le.AppendUint64(nil, uint64(m.now()))
 			entry = append(entry, b...)
-			m.worker.do(func() { m.worker.driver.ProposeMeta(entry) })
+			m.loop.Do(func() { m.loop.ProposeMeta(entry) })
 			again.Reset(time.Second)
 		case result := <-outcome:
 			return result, nil
 		case <-ctx.Done():
 			return meta.Result{}, fmt.Errorf(
 				"the meta group has not agreed to %s in time: has it a leader and a majority? %w", op.Type(), ctx.Err())
-		case <-m.worker.done: // the node is stopping or has failed
+		case <-m.loop.Done(): // the node is stopping or has failed
 			return meta.Result{}, ErrClosed
 		}
 	}

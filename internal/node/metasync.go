@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
 // Each node reads function libraries and users from its own replica of the meta group, which may lag.
@@ -20,7 +20,7 @@ func (c *cluster) syncMeta(ctx context.Context, timeout time.Duration) error {
 	defer cancel()
 	for {
 		done := make(entryWaiter, 1)
-		if c.worker.read(raftloop.Read{Waiter: done}) {
+		if c.loop.Read(raftgroup.Read{Waiter: done}) {
 			select {
 			case err := <-done:
 				if err == nil {

@@ -54,7 +54,7 @@ func (w *worker) maintain() {
 			w.convertToRaft(w.n.partitions[group-1], pl)
 			continue
 		}
-		st, here := w.host.Status(group)
+		st, here := w.loop.Host().Status(group)
 		if here && pl.From != nil {
 			w.n.sender.offer(&st, now)
 		}
@@ -97,7 +97,7 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 		}
 	}
 	if w.onlyRaft && !w.splitting && len(n.splitter.copies) == 0 && len(n.cluster.lost.damagedGroups()) == 0 {
-		w.host.Groups(add)
+		w.loop.Host().Groups(add)
 		return groups
 	}
 	for group := range last + 1 {
@@ -110,7 +110,7 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
-		Progress: w.host.Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
+		Progress: w.loop.Host().Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
 		Heard:     func(node ring.NodeID) bool { return !c.peers.silent(node) },
 		Damaged:   c.peers.isDamaged,
 		Empty:     w.isEmpty,
@@ -147,7 +147,7 @@ func (w *worker) advanceMove(
 			"group", st.Group, "replica", a.Damaged)
 	}
 	if a.Change != nil {
-		if err := w.host.Reconfigure(st.Group, *a.Change); err != nil {
+		if err := w.loop.Host().Reconfigure(st.Group, *a.Change); err != nil {
 			w.n.logger.Debug("configuration not changed", "group", st.Group, "err", err)
 		}
 	}
@@ -160,15 +160,15 @@ func (w *worker) advanceMove(
 // transfer transfers a group's leadership to another replica.
 func (w *worker) transfer(group uint32, to uint64) {
 	if group > 0 {
-		w.n.partitions[group-1].reading.BeginTransfer(w.nowMs() + electionTicks*tickMs)
+		w.n.partitions[group-1].reading.BeginTransfer(w.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	}
-	w.host.Transfer(group, to)
+	w.loop.Host().Transfer(group, to)
 }
 
 // checkImpeded informs the peers when this node's entries stop reaching a majority, and when they
 // reach it again.
 func (w *worker) checkImpeded() {
-	impeded := w.host.Impeded()
+	impeded := w.loop.Host().Impeded()
 	if w.n.cluster.impeded.Swap(impeded) == impeded {
 		return
 	}
@@ -196,12 +196,12 @@ func (n *Node) HandOver(ctx context.Context) {
 
 func (c *cluster) handOver(ctx context.Context) {
 	c.stopping.Store(true)
-	c.worker.do(c.broadcastLeaders)
+	c.loop.Do(c.broadcastLeaders)
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for {
 		left := 0
-		if !c.worker.doAndWait(func() {
+		if !c.loop.DoAndWait(func() {
 			c.worker.lastMaintained = time.Time{}
 			left = c.toHandOver()
 		}) || left == 0 {
@@ -216,13 +216,13 @@ func (c *cluster) handOver(ctx context.Context) {
 
 // toHandOver returns the number of groups led here whose leadership another node can take. On the worker.
 func (c *cluster) toHandOver() (count int) {
-	c.worker.host.Groups(func(group uint32) {
-		st, ok := c.worker.host.Status(group)
+	c.loop.Host().Groups(func(group uint32) {
+		st, ok := c.loop.Host().Status(group)
 		if !ok || !st.Leads {
 			return
 		}
 		able := map[uint64]bool{}
-		c.worker.host.Progress(group, func(p raftgroup.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
+		c.loop.Host().Progress(group, func(p raftgroup.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
 		if slices.ContainsFunc(st.Conf.Replicas(), func(r raftgroup.Replica) bool {
 			return able[r.ID] && !c.peerDeclinesLeadership(r.Node)
 		}) {
@@ -239,7 +239,7 @@ func (c *cluster) report(groups []meta.GroupReport) {
 		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		defer cancel()
 		if _, err := c.meta.propose(ctx, &meta.Report{Groups: groups}); err != nil {
-			c.worker.do(func() {
+			c.loop.Do(func() {
 				for _, g := range groups {
 					c.mover.NotReported(uint32(g.Group))
 				}
@@ -270,7 +270,7 @@ func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 	}
 	if !n.Safe(pos) {
 		w.lastMaintained = time.Time{}
-		time.AfterFunc(time.Millisecond, w.notify)
+		time.AfterFunc(time.Millisecond, w.loop.Wake)
 		return
 	}
 	err := w.startRaft(p)
@@ -295,7 +295,7 @@ func (w *worker) startRaft(p *Partition) error {
 	p.group.Prepare(&rec, w.n.Now(), command.AppendClock(command.Begin(nil)))
 	p.mu.Unlock()
 	hard := raftgroup.HardState{Replica: raftgroup.FirstReplica, Term: rec.Term, Commit: rec.Index}
-	if err := w.driver.Record(rec, raftgroup.StateRecord(rec.Group, hard)); err != nil {
+	if err := w.loop.Record(rec, raftgroup.StateRecord(rec.Group, hard)); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -317,14 +317,14 @@ func (w *worker) removeReplica(st *raftgroup.Status, pl *meta.Placement) {
 	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || p.splitting.Load() > 0 || p.unsaved.Load() > 0 {
 		return
 	}
-	err := w.driver.Record(raftgroup.GoneRecord(st.Group, st.Replica))
+	err := w.loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {
 		return // try again later
 	}
 	n.logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
 	n.cluster.lost.dropped.Add(1)
 	p.reading.Drop() // reads in progress must not return data that is about to be deleted
-	w.host.Remove(st.Group)
+	w.loop.Host().Remove(st.Group)
 	n.cluster.relay.requestAll()
 	n.cluster.lost.setGone(st.Group, st.Replica)
 	if err != nil {

@@ -7,7 +7,7 @@ package node
 func (n *Node) CountOverdueScripts(delta int32) {
 	if c := n.cluster; c != nil {
 		c.overdueScripts.Add(delta)
-		c.worker.notify() // see broadcastOwnState
+		c.loop.Wake() // see broadcastOwnState
 	}
 }
 

@@ -24,7 +24,7 @@ func (n *Node) makePartitions(count int) {
 	tables.unused = store.New(store.Options{Stripes: 1})
 	tables.unused.Close()
 	unused := statemachine.NewGroup(n.opts.Commands, 0, statemachine.State{})
-	nowMs := func() int64 { return n.worker.nowMs() }
+	nowMs := func() int64 { return n.loop.NowMs() }
 	n.partitions = make([]*Partition, count)
 	for i := range n.partitions {
 		p := &Partition{

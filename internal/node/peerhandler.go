@@ -33,7 +33,7 @@ func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 	}
 	switch frame[0] {
 	case kindMessages:
-		n.worker.frame(from, slices.Clone(frame[1:]))
+		n.loop.Receive(from, slices.Clone(frame[1:]))
 	case kindLeaders:
 		n.cluster.receiveLeaders(from, frame[1:])
 	case kindReport:
@@ -58,7 +58,7 @@ func (h *peerHandler) PeerUp(node ring.NodeID, boot uint64) {
 // has this node's address, without which a peer cannot connect to a node that has moved.
 func (n *Node) greetPeer(node ring.NodeID) {
 	if n.ready.Load() {
-		n.worker.do(func() { n.cluster.sendLeaders(node) })
+		n.loop.Do(func() { n.cluster.sendLeaders(node) })
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -95,7 +96,7 @@ func (c *peers) start(i int) {
 			c.t.Fatal(err)
 		}
 		c.t.Cleanup(func() { f.Close() })
-		o.Logger = slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: levelTrace})).With("node", i)
+		o.Logger = slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: raftgroup.LevelTrace})).With("node", i)
 	}
 	n, err := Open(o)
 	if err != nil {

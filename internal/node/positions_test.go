@@ -105,7 +105,7 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 		}
 		target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
 		convert := func() (mode int32) {
-			n.worker.doAndWait(func() {
+			n.loop.DoAndWait(func() {
 				if p.mode.Load() <= modeConverting { // the worker also does it by itself
 					n.worker.convertToRaft(p, target)
 				}

@@ -22,9 +22,9 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 		{"the lease ends", func(p *Partition) { p.reading.SetLease(0) }, false},
 		{"leadership is lost and won again", func(p *Partition) { p.reading.SetStatus(&raftgroup.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
-		n, p := &Node{clusterParts: clusterParts{worker: &worker{clock: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
+		n, p := &Node{clusterParts: clusterParts{loop: raftgroup.NewLoop(raftgroup.Options{Clock: func() time.Duration { return 0 }}), requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
 		p.mode.Store(modeRaft)
-		p.reading.Init(n.worker.nowMs, func() bool { return true })
+		p.reading.Init(n.loop.NowMs, func() bool { return true })
 		p.reading.SetStatus(&raftgroup.Status{Term: 3, Leads: true, Conf: conf})
 		p.reading.SetLease(time.Hour.Milliseconds())
 		grant, err := n.BeginRead(p, wire.Lease, 0, nil)

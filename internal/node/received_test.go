@@ -31,7 +31,7 @@ type sending struct {
 func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	t.Helper()
 	var st raftgroup.Status
-	n.worker.doAndWait(func() { st, _ = n.worker.host.Status(groupID(p.Number)) })
+	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(groupID(p.Number)) })
 	p.mu.Lock()
 	state, replicated := p.group.State(), p.group.AppendState(nil)
 	p.mu.Unlock()
@@ -100,7 +100,7 @@ func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testin
 				}
 				if published.Add(1) == 2 {
 					// The worker decides when both wait for it, should they.
-					n.worker.do(func() { time.Sleep(50 * time.Millisecond) })
+					n.loop.Do(func() { time.Sleep(50 * time.Millisecond) })
 					close(both)
 				}
 				<-both
@@ -229,8 +229,8 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 					return nil
 				}
 				once.Do(func() {
-					n.worker.doAndWait(func() {
-						st, _ := n.worker.host.Status(group)
+					n.loop.DoAndWait(func() {
+						st, _ := n.loop.Host().Status(group)
 						n.worker.removeReplica(&st, &meta.Placement{})
 					})
 					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.mode.Load() != modeAbsent; {
@@ -280,8 +280,8 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 			}
 			return nil
 		})
-		n.worker.doAndWait(func() {
-			st, _ := n.worker.host.Status(1)
+		n.loop.DoAndWait(func() {
+			st, _ := n.loop.Host().Status(1)
 			n.worker.removeReplica(&st, &meta.Placement{})
 		})
 		suite.Eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -72,7 +72,7 @@ func (n *Node) start() {
 	n.wg.Go(n.evictor.run)
 	n.wg.Go(n.maintainMemory)
 	if n.cluster != nil {
-		n.worker.do(n.cluster.broadcastLeaders) // for the peers that greetPeer had to pass over during the load
+		n.loop.Do(n.cluster.broadcastLeaders) // for the peers that greetPeer had to pass over during the load
 	}
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.run(n.stop) })
@@ -143,7 +143,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		SegmentBytes:   n.opts.LogSegmentBytes,
 		MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes:     n.opts.LogQueueBytes,
-		ReserveBytes:   raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
+		ReserveBytes:   raftgroup.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
 		SpareBytes:     n.snapshots.reservedBytes,
 		OnNoSpace:      n.snapshots.requestRound,
 		FreeDiskSpace:  n.recorder.Load().MakeRoom,
@@ -152,8 +152,8 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		Clock:          n.opts.Clock,
 		Logger:         n.logger,
 		OnDurable: func(pos uint64) {
-			if n.worker != nil {
-				n.worker.durable(pos)
+			if n.loop != nil {
+				n.loop.Durable(pos)
 			}
 		},
 		OnFatal: func(err error) { n.fatal("write the log", err) },

@@ -134,7 +134,7 @@ func (c *cluster) markClustered(ctx context.Context) error {
 func (c *cluster) checkAppended() error {
 	waits := false
 	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
-		if !c.worker.doAndWait(func() { waits = c.worker.driver.HasBacklog() }) {
+		if !c.loop.DoAndWait(func() { waits = c.loop.HasBacklog() }) {
 			return ErrClosed
 		}
 	}

@@ -86,7 +86,7 @@ func (r *relayer) maintain() {
 	if view := c.meta.view.Load(); view != r.view && view != nil {
 		r.view = view
 		r.large.Store(len(view.Members) >= cmp.Or(c.o.LargeFrom, largeFrom))
-		c.worker.host.SetFewerHeartbeats(r.large.Load())
+		c.loop.Host().SetFewerHeartbeats(r.large.Load())
 	}
 	if !r.large.Load() {
 		return

@@ -50,7 +50,7 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 // amongMany returns a node that knows 900 partitions, and has a replica of none.
 func amongMany() *Node {
 	n := &Node{clusterParts: clusterParts{cluster: new(cluster), splitter: new(splitter)}}
-	n.worker = &worker{n: n, host: raftgroup.NewHost(raftgroup.Options{}, 0)}
+	n.worker = &worker{n: n, loop: raftgroup.NewLoop(raftgroup.Options{})}
 	for i := range 900 {
 		p := &Partition{Number: i, sweepList: &n.sweepList}
 		p.setMode(modeAbsent)

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -39,12 +38,12 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 		return wal.ErrBusy
 	case !p.reading.Leads() && !p.transferringLeadership():
 		return r.leaderOf(p)
-	case r.worker.pendingBytes.Load() >= r.opts.LogQueueBytes/2 && (p.Stalled() || p.batch.overdue()):
+	case r.loop.PendingBytes() >= r.opts.LogQueueBytes/2 && (p.Stalled() || p.batch.overdue()):
 		// keep the room for other partitions
 		r.busy.Add(1)
 		return wal.ErrBusy
-	case r.worker.pendingBytes.Load() >= 2*r.opts.LogQueueBytes,
-		r.worker.logBytes.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
+	case r.loop.PendingBytes() >= 2*r.opts.LogQueueBytes,
+		r.loop.LogBytes() > r.opts.LogQueueBytes+r.opts.keepTotal():
 		r.busy.Add(1)
 		return wal.ErrBusy
 	case r.tooLarge(writes):
@@ -75,9 +74,19 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 		waiter = sink
 	}
 	early, ok := sink.(LeaderWaiter)
-	if !r.worker.propose(groupID(p.Number), entry, copied, waiter,
-		ok && early.LeaderAcks() && command.Unconditional(entry)) {
+	return r.enqueue(raftgroup.Proposal{
+		Group: groupID(p.Number), Entry: entry, Owned: copied, Waiter: waiter,
+		Early: ok && early.LeaderAcks() && command.Unconditional(entry),
+	})
+}
+
+// enqueue passes a proposal to the loop. That of a StreamWaiter waits for FlushProposals.
+func (r *raftRequests) enqueue(p raftgroup.Proposal) error {
+	if !r.loop.Propose(p) {
 		return wal.ErrClosed
+	}
+	if _, flushes := p.Waiter.(StreamWaiter); !flushes {
+		r.loop.Flush()
 	}
 	return nil
 }
@@ -89,10 +98,7 @@ func (r *raftRequests) proposeUnlimited(p *Partition, now int64, entry []byte, s
 		return r.leaderOf(p)
 	}
 	p.stamp(entry, now)
-	if !r.worker.propose(groupID(p.Number), entry, true, sink, false) {
-		return wal.ErrClosed
-	}
-	return nil
+	return r.enqueue(raftgroup.Proposal{Group: groupID(p.Number), Entry: entry, Owned: true, Waiter: sink})
 }
 
 // stamp gives an entry of a Raft group its log time.
@@ -115,15 +121,15 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
 }
 
-// spaceFor returns an error if disks do not have enough space for a write to p; see raftloop.Disks.
+// spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
 	if !r.diskFull.Load() && !r.peers.anyHasFlag(leadersDiskFull) {
 		return nil
 	}
-	disks := raftloop.Disks{
+	disks := raftgroup.Disks{
 		Self:       r.self,
 		Full:       r.diskFull.Load(),
-		FullMs:     r.worker.nowMs() - r.diskFullSince.Load(),
+		FullMs:     r.loop.NowMs() - r.diskFullSince.Load(),
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
 		PeerFull:   func(node ring.NodeID) bool { return r.peers.hasFlag(node, leadersDiskFull) },
 	}
@@ -147,7 +153,7 @@ func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint6
 		r.readAtFollower(p, w)
 		return g, nil
 	case answer == readWait && mode == modeRaft:
-		if !r.worker.read(raftloop.Read{Group: groupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}) {
+		if !r.loop.Read(raftgroup.Read{Group: groupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}) {
 			return ReadGrant{}, wal.ErrClosed
 		}
 		return g, nil

@@ -199,7 +199,7 @@ func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 		if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
 			t.Errorf("a move in a cluster: %v", err)
 		}
-		n.worker.doAndWait(func() {}) // its turn is over
+		n.loop.DoAndWait(func() {}) // its turn is over
 		if n.partitions[2].mode.Load() != modeSolo {
 			t.Error("the partition has peers, although only its log has the list")
 		}

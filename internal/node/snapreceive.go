@@ -90,8 +90,8 @@ func (t *snapshotReceiver) receive(
 	t.received.Add(1)
 	t.receivedBytes.Add(uint64(info.Bytes))
 	taken := false
-	t.worker.doAndWait(func() {
-		taken = t.worker.host.SnapshotArrived(from, group, to, sender, term, info.Index, info.Term, conf)
+	t.loop.DoAndWait(func() {
+		taken = t.loop.Host().SnapshotArrived(from, group, to, sender, term, info.Index, info.Term, conf)
 		if taken { // not earlier, because another snapshot may be about to be installed
 			t.arrived[group] = receivedSnapshot{info.Path, info.Meta}
 		}
@@ -135,9 +135,9 @@ func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) err
 	wanted := false
 	upToDate := false
 	waits, logNeeded := false, false
-	t.worker.doAndWait(func() {
-		waits = t.worker.driver.HasBacklog()
-		st, ok := t.worker.host.Status(group)
+	t.loop.DoAndWait(func() {
+		waits = t.loop.HasBacklog()
+		st, ok := t.loop.Host().Status(group)
 		wanted = ok && st.Replica == to && !st.Installing && st.Term <= term
 		upToDate = wanted && st.Commit >= index
 		if wanted && !upToDate && !waits && group > 0 {
@@ -198,8 +198,8 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 			return
 		}
 		t.installed.Add(1)
-		t.worker.do(func() {
-			t.worker.host.Installed(in.Group, in.Index, in.Term, a.meta.Timestamp)
+		t.loop.Do(func() {
+			t.loop.Host().Installed(in.Group, in.Index, in.Term, a.meta.Timestamp)
 			t.groupChanged(in.Group)
 		})
 	})

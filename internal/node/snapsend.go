@@ -56,7 +56,7 @@ func (t *snapshotSender) start(s raftgroup.SendSnapshot) {
 			case <-t.ctx.Done():
 			}
 		}
-		t.worker.do(func() { t.worker.host.SnapshotSent(s.Group, s.To, err == nil) })
+		t.loop.Do(func() { t.loop.Host().SnapshotSent(s.Group, s.To, err == nil) })
 	})
 }
 

@@ -186,9 +186,9 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 func (c *peers) allLed() bool {
 	led := true
 	for _, n := range c.nodes {
-		n.worker.doAndWait(func() {
-			n.worker.host.Groups(func(group uint32) {
-				st, _ := n.worker.host.Status(group)
+		n.loop.DoAndWait(func() {
+			n.loop.Host().Groups(func(group uint32) {
+				st, _ := n.loop.Host().Status(group)
 				led = led && st.Leader != 0 && !st.Transferring
 			})
 		})
@@ -257,7 +257,7 @@ func readWithoutRoom(t *testing.T) bool {
 	suite.Eventually(t, "something waits for room", func() bool {
 		return emptied.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
-			n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
+			n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
 			return waits
 		})
 	})
@@ -356,7 +356,7 @@ func TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) 
 		for limited := false; !limited; _, _, limited = n.log.FreeBytes() {
 			put()
 		}
-		n.worker.do(func() { <-release })
+		n.loop.Do(func() { <-release })
 		for range 1600 {
 			put()
 		}

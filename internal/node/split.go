@@ -157,7 +157,7 @@ func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	if !p.reading.Leads() || time.Since(p.splitProposedAt) < splitAgainAfter {
 		return
 	}
-	if st, _ := s.worker.host.Status(groupID(p.Number)); st.Applying {
+	if st, _ := s.loop.Host().Status(groupID(p.Number)); st.Applying {
 		return // p.mu may be held for seconds
 	}
 	p.mu.Lock()

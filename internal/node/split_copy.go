@@ -99,7 +99,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 				}
 			}
 		}
-		s.worker.doAndWait(func() { s.reserved.Add(-c.release()) })
+		s.loop.DoAndWait(func() { s.reserved.Add(-c.release()) })
 	})
 }
 
@@ -130,7 +130,7 @@ func (s *splitter) expireCopy(into int, now time.Time) {
 // stopCopy ends the copy for a split and waits for that, or prevents its start.
 func (s *splitter) stopCopy(into int) {
 	var c *earlyCopy
-	ran := s.worker.doAndWait(func() {
+	ran := s.loop.DoAndWait(func() {
 		c = s.copies[into]
 		if c == nil {
 			s.copies[into] = &earlyCopy{cancel: func() {}}
@@ -273,7 +273,7 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		if reading.Leads() && !slices.ContainsFunc(reading.Configuration().Replicas(), copying) {
 			c.allReady.Store(true)
 			s.worker.maintainSoon.Store(true)
-			s.worker.notify()
+			s.loop.Wake()
 			return
 		}
 		if !pause.Sleep(ctx, backoff.Bounds{First: copyEvery, Last: pollAtLeast}) {
@@ -289,7 +289,7 @@ func (s *splitter) handleReady(view *meta.State, body []byte) ([]byte, error) {
 		return nil, errors.New("not the number of a partition")
 	}
 	ready := false
-	s.worker.doAndWait(func() {
+	s.loop.DoAndWait(func() {
 		if c := s.copies[int(into)]; c != nil {
 			ready = c.ready.Load() || !c.owns
 		} else if pl := view.Group(into + 1); pl != nil {

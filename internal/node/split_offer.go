@@ -80,7 +80,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 		t.splitter.stopCopy(int(group) - 1)
 	}
 	lacks, reserved := false, false
-	if !t.worker.doAndWait(func() { lacks = t.missesReplica(group, id) }) || !lacks {
+	if !t.loop.DoAndWait(func() { lacks = t.missesReplica(group, id) }) || !lacks {
 		return t.unwantedError(group, id)
 	}
 	var first snapshot.Meta
@@ -116,7 +116,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 // one of them was first.
 func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	lacks := false
-	return t.worker.doAndWait(func() {
+	return t.loop.DoAndWait(func() {
 		if lacks = t.missesReplica(group, id); lacks {
 			t.partitions[group-1].open()
 			t.partitions[group-1].setMode(modeForming)

@@ -63,7 +63,7 @@ func (s *splitter) awaitRoom(ctx context.Context, c *earlyCopy) bool {
 			return false
 		}
 	}
-	s.worker.doAndWait(func() {
+	s.loop.DoAndWait(func() {
 		if c.owns {
 			c.room = need
 			s.reserved.Add(need)

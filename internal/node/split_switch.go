@@ -60,7 +60,7 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 func (s *splitter) switchOver(parent, q *Partition, f *fork, hard raftgroup.HardState, vote *raftgroup.Message) {
 	q.setFork(f)
 	parent.moved.add(q.Table, f.generations)
-	q.reading.BeginTransfer(s.worker.nowMs() + electionTicks*tickMs) // requests wait for the first leader
+	q.reading.BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
 	start := raftgroup.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
 		s.fatal("begin a new partition", err)
@@ -71,7 +71,7 @@ func (s *splitter) switchOver(parent, q *Partition, f *fork, hard raftgroup.Hard
 		return
 	}
 	if from, ok := f.Group.Configuration().Node(vote.Raft.GetFrom()); ok {
-		s.worker.host.Receive(from, vote)
+		s.loop.Host().Receive(from, vote)
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *splitter) writeFirst(q *Partition) bool {
 // run starts the replica of a new partition, whose first snapshot is durable. It returns false if
 // the node closes.
 func (s *splitter) run(q *Partition, hard raftgroup.HardState, leads bool) bool {
-	return s.worker.do(func() {
+	return s.loop.Do(func() {
 		if err := s.groups.addRaft(q, raftgroup.RaftConfig{Hard: hard, Campaign: leads}); err != nil {
 			s.fatal("begin a new partition", err)
 		}

@@ -274,7 +274,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		n, parent := c.nodes[2], c.partitionOf("key")
 		c.holdEverywhere(map[string]string{"key": "value"})
 		for _, n := range c.nodes { // the split is reserved, but no node applies it
-			n.worker.doAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
+			n.loop.DoAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
 		}
 		into := n.slots.Load().Len()
 		first, last := n.slots.Load().Range(parent)

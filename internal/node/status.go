@@ -77,7 +77,7 @@ func (c *statusCollector) local() nodeReport {
 	for i, p := range partitions { // not on the worker: a long entry may hold a stripe
 		tables[i] = p.Table.Stats()
 	}
-	c.worker.doAndWait(func() {
+	c.loop.DoAndWait(func() {
 		for i, p := range partitions {
 			mode := p.mode.Load()
 			if mode == modeAbsent {
@@ -97,7 +97,7 @@ func (c *statusCollector) local() nodeReport {
 				r.Partitions = append(r.Partitions, part)
 				continue
 			}
-			st, ok := c.worker.host.Status(groupID(i))
+			st, ok := c.loop.Host().Status(groupID(i))
 			if !ok {
 				continue
 			}
@@ -118,7 +118,7 @@ func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *raftgrou
 	part.Commit = st.Commit
 	part.Epoch = st.Conf.Index
 	progress := map[uint64]raftgroup.Progress{}
-	c.worker.host.Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
+	c.loop.Host().Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
 	for _, rep := range st.Conf.Replicas() {
 		s := wire.ReplicaStatus{
 			Node:  rep.Node.String(),

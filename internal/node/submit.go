@@ -64,7 +64,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 // Otherwise these may wait until the next tick.
 func (n *Node) FlushProposals() {
 	if n.cluster != nil {
-		n.cluster.worker.flush()
+		n.cluster.loop.Flush()
 	}
 }
 

@@ -31,7 +31,7 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 		c := startPeers(t, 1, wal.EverySec)
 		n := c.nodes[0]
 		// Otherwise the worker would soon convert the partition to a Raft group.
-		n.worker.doAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
+		n.loop.DoAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
 		n.clustered.Store(true)
 		for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
 			"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
@@ -81,8 +81,8 @@ func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 				if n == nil {
 					continue
 				}
-				n.worker.doAndWait(func() {
-					n.worker.host.Progress(groupID(0), func(p raftgroup.Progress) {
+				n.loop.DoAndWait(func() {
+					n.loop.Host().Progress(groupID(0), func(p raftgroup.Progress) {
 						if p.Probing {
 							probing++
 						}

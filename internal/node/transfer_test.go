@@ -90,16 +90,16 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		c.settled(3)
 		for _, n := range c.nodes {
 			n.cluster.stopping.Store(true)
-			n.worker.do(n.cluster.broadcastLeaders)
+			n.loop.Do(n.cluster.broadcastLeaders)
 		}
 		// For a moment, all groups may be between two leaders. That would show nothing.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
 			left, leads := 0, 0
 			for _, n := range c.nodes {
-				n.worker.doAndWait(func() {
+				n.loop.DoAndWait(func() {
 					left += n.cluster.toHandOver()
-					n.worker.host.Groups(func(group uint32) {
-						if st, ok := n.worker.host.Status(group); ok && st.Leads {
+					n.loop.Host().Groups(func(group uint32) {
+						if st, ok := n.loop.Host().Status(group); ok && st.Leads {
 							leads++
 						}
 					})

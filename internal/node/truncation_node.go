@@ -88,12 +88,12 @@ func (k *truncatorAdapter) Progress(done, groups int) {
 // states of Raft groups and the RecordGone of removed replicas.
 func (k *truncatorAdapter) recordStates() (err error) {
 	n := (*Node)(k)
-	ran := n.worker.doAndWait(func() {
-		recs := append(n.worker.host.StateRecords(), n.cluster.lost.records(func(group uint32) bool {
-			_, here := n.worker.host.Has(group)
+	ran := n.loop.DoAndWait(func() {
+		recs := append(n.loop.Host().StateRecords(), n.cluster.lost.records(func(group uint32) bool {
+			_, here := n.loop.Host().Has(group)
 			return here
 		})...)
-		err = n.worker.driver.Record(recs...)
+		err = n.loop.Record(recs...)
 	})
 	if !ran {
 		return ErrClosed

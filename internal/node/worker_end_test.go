@@ -31,15 +31,15 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 				c.fatal = func(node int, err error) bool { return node == i && errors.Is(err, raftgroup.ErrAmnesia) }
 			}
 		}
-		n.worker.do(func() {
-			st, _ := n.worker.host.Status(groupID(0))
-			n.worker.host.Receive(n.cluster.self, &raftgroup.Message{Group: groupID(0), Raft: &raftpb.Message{
+		n.loop.Do(func() {
+			st, _ := n.loop.Host().Status(groupID(0))
+			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: groupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})
 		suite.Eventually(t, "the worker has ended", func() bool {
 			select {
-			case <-n.worker.done:
+			case <-n.loop.Done():
 				return true
 			default:
 				return false
@@ -57,7 +57,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 					t.Errorf("a read, %v: %v", level, err)
 				}
 			}
-			if n.worker.doAndWait(func() {}) || n.worker.do(func() {}) {
+			if n.loop.DoAndWait(func() {}) || n.loop.Do(func() {}) {
 				t.Error("the worker does something")
 			}
 			if _, err := n.meta.propose(t.Context(), &meta.Report{}); !errors.Is(err, ErrClosed) {

@@ -158,7 +158,7 @@ var withinPartitions = []entry{
 		"storage/store", "TestUndo_RestoresStrings"},
 	{mutant.UndoneEvent, "subscribers hear of the writes of a script that was undone", "inplace `Transaction.Rollback`",
 		"server", "TestDirectAttempt_ObserversSeeNothingThatIsUndone"},
-	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "node `raftloopNode.Apply`",
+	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "raftgroup `Loop.applyWatched`",
 		"node", "TestLongEntry_DelaysOnlyItsOwnPartition"},
 	{mutant.UnchainedBatch, "a batch of scripts takes effect although the one before it has failed",
 		"optimistic `pipeline.propose`",

@@ -11,7 +11,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -24,7 +23,7 @@ const mostEvents = 1 << 20
 // observer records the events of a run. It never waits, starts no goroutine and draws no random
 // number, so the run is the same without it.
 type observer struct {
-	raftgroup.Witness // the world's own
+	raftgroup.GroupWitness // the world's own
 
 	w       *World
 	events  []Event
@@ -42,17 +41,17 @@ func (w *World) observe() {
 		return
 	}
 	o := &observer{
-		applier: command.NewApplier(types.Table()),
-		Witness: raftgroup.TheWitness,
-		w:       w,
-		places:  map[ring.NodeID]int{},
-		frames:  map[frameID][]sentFrame{},
-		members: map[uint32]uint64{},
-		talks:   map[talkID]*talk{},
+		applier:      command.NewApplier(types.Table()),
+		GroupWitness: raftgroup.TheGroupWitness,
+		w:            w,
+		places:       map[ring.NodeID]int{},
+		frames:       map[frameID][]sentFrame{},
+		members:      map[uint32]uint64{},
+		talks:        map[talkID]*talk{},
 	}
 	w.observer = o
+	raftgroup.TheGroupWitness = o
 	raftgroup.TheWitness = o
-	raftloop.TheWitness = o
 	exchange.TheWitness = exchangeObserver{o, map[exchangeID]*Exchange{}}
 	w.net.Tap(o.segment)
 }

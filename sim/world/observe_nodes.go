@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -47,7 +46,7 @@ type sentFrame struct {
 // burst is the time within which equal frames count as sent together.
 const burst = 10 * time.Millisecond
 
-// Sends implements raftloop.Witness.
+// Sends implements raftgroup.Witness.
 func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	n := o.caller()
 	if n == nil || o.places[to] == 0 {
@@ -59,9 +58,9 @@ func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	o.add(n.place, f)
 }
 
-// Receives implements raftloop.Witness. Frames have no numbers. Of equal ones, the first of the
+// Receives implements raftgroup.Witness. Frames have no numbers. Of equal ones, the first of the
 // newest burst counts as arrived: older ones are probably lost.
-func (o *observer) Receives(f raftloop.Frame) {
+func (o *observer) Receives(f raftgroup.Frame) {
 	n := o.caller()
 	if n == nil {
 		return
@@ -74,8 +73,8 @@ func (o *observer) Receives(f raftloop.Frame) {
 	}
 }
 
-// Worked implements raftloop.Witness.
-func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftloop.Log) {
+// Worked implements raftgroup.Witness.
+func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup.Log) {
 	n := o.caller()
 	if n == nil {
 		return
@@ -103,7 +102,7 @@ func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftloop.
 }
 
 // append returns the partitions' entries among records, and updates the list of those that are not on disk.
-func (n *observed) append(records []wal.Record, log raftloop.Log) (entries Appended) {
+func (n *observed) append(records []wal.Record, log raftgroup.Log) (entries Appended) {
 	for i := range n.unsynced {
 		if n.unsynced[i].end == 0 {
 			n.unsynced[i].end = log.AppendedPos()
@@ -142,7 +141,7 @@ func (n *observed) state(group uint32, st *raftgroup.Status) Replica {
 	return r
 }
 
-// Applies implements raftgroup.Witness.
+// Applies implements statemachine.Witness.
 func (o *observer) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
@@ -154,12 +153,12 @@ func (o *observer) Applies(
 			return true
 		})
 	}
-	return o.Witness.Applies(g, t, index, term, entry, sink)
+	return o.GroupWitness.Applies(g, t, index, term, entry, sink)
 }
 
-// Advances implements raftgroup.Witness.
+// Advances implements statemachine.Witness.
 func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raftgroup.Configuration) {
-	o.Witness.Advances(g, index, term, conf)
+	o.GroupWitness.Advances(g, index, term, conf)
 	n := o.caller()
 	if n == nil || g.ID() == 0 {
 		return

@@ -53,7 +53,7 @@ func newWitness(w *World) *witness {
 // ignores reports whether the calling goroutine applies another log than the one that the witness knows.
 func (v *witness) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
-// Applies implements raftgroup.Witness.
+// Applies implements statemachine.Witness.
 func (v *witness) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
@@ -128,7 +128,7 @@ func (v *witness) note(g *statemachine.Group, index, term, hash uint64) *seenEnt
 	return e
 }
 
-// Advances implements raftgroup.Witness.
+// Advances implements statemachine.Witness.
 func (v *witness) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
 		v.w.reconfigures(g.ID(), conf)

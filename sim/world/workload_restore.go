@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -39,7 +39,7 @@ func (w *World) restoreElsewhere() {
 		return
 	}
 	w.phase("restore")
-	raftloop.TheWitness, exchange.TheWitness = nil, nil // events are recorded for the first cluster only
+	raftgroup.TheWitness, exchange.TheWitness = nil, nil // events are recorded for the first cluster only
 	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
 	defer second.stop()
 	want, _ := l.read(from)

@@ -41,9 +41,9 @@ func (w *World) startStandby() {
 		return
 	}
 	l := &secondSite{user: w.newUser(featureStandby, 1)}
-	observed := raftgroup.TheWitness
+	observed := raftgroup.TheGroupWitness
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
-	raftgroup.TheWitness = observed
+	raftgroup.TheGroupWitness = observed
 	w.workloads.standby = l
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

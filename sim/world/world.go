@@ -90,7 +90,7 @@ func newWorld(cfg Config) *World {
 	w.outside = seeded.NewMachine()
 	w.lineages = map[uint32]*lineage{}
 	w.witness = newWitness(w)
-	raftgroup.TheWitness = w.witness
+	raftgroup.TheGroupWitness = w.witness
 	for range cfg.Nodes {
 		w.addMachine()
 	}

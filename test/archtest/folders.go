@@ -71,7 +71,6 @@ var mayImport = map[string]string{
 	"cluster/...":          "cluster/ring",
 	"cluster/coordinator":  "cluster/exchange cluster/txn",
 	"cluster/nodeapi":      "cluster/ring storage/store",
-	"cluster/raftloop":     "cluster/raftgroup cluster/ring cluster/txn command storage/wal",
 	"cluster/reconfig":     "cluster/meta cluster/raftgroup cluster/ring",
 	"cluster/raftgroup":    "cluster/ring cluster/txn command changelog node/monoclock storage/store storage/wal",
 	"cluster/statemachine": "cluster/raftgroup",
@@ -119,7 +118,7 @@ const (
 var mustNotImport = map[string]string{
 	"command types/... script/... cluster/raftgroup":      sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                         sockets + diskFiles + randomness,
-	"cluster/raftloop cluster/reconfig":                   sockets + diskFiles + randomness + "sync",
+	"cluster/reconfig":                                    sockets + diskFiles + randomness + "sync",
 	"cluster/relay":                                       sockets + diskFiles + randomness + "time sync",
 	"cluster/meta cluster/ring cluster/txn changelog/...": sockets + diskFiles + randomness + "time",
 	"retry":                        sockets + diskFiles + randomness + "sync context",

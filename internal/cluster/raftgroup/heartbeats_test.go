@@ -61,7 +61,7 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 		return b
 	}
 	beat, answer := raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp
-	if !OnlyHeartbeats(frame(beat, answer, beat)) {
+	if !onlyHeartbeats(frame(beat, answer, beat)) {
 		t.Error("heartbeats and answers do not wait")
 	}
 	read := newMessage(beat, 2, 5)
@@ -75,7 +75,7 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 		"a length without a message":   {1, 0, 0, 0, 0x80},
 		"a question about other reads": appendRound(nil, 7, false, nil),
 	} {
-		if OnlyHeartbeats(b) {
+		if onlyHeartbeats(b) {
 			t.Errorf("%s waits", name)
 		}
 	}

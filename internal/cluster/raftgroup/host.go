@@ -12,24 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Options configure a Host. All fields except Seed, SpareDelayMs and SharedBytes are required.
-type Options struct {
-	TickMs         int64 // time between two calls of Tick
-	ElectionTicks  int   // ticks without a message from the leader until a replica starts an election
-	HeartbeatTicks int
-	// KeepBytes is how much of its log each group keeps in memory for slow followers. TotalKeepBytes is the
-	// limit for all groups together when slow followers need more.
-	KeepBytes, TotalKeepBytes int64
-	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
-	SpareDelayMs int64
-	// SharedBytes is the largest size of an entry that several writes share: see shared.go.
-	SharedBytes int
-	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
-	// process. It must be far below the highest uint64.
-	Seed   uint64
-	Logger raft.Logger
-}
-
 // Host runs all Raft groups of a worker as one state machine: events go in, effects come out. It is not
 // safe for concurrent use, and has no clock: Now sets the time.
 //
@@ -41,6 +23,7 @@ type Options struct {
 //	call Work again at h.WakeAt()
 type Host struct {
 	o            Options
+	logger       raftLogger
 	now          int64 // ms, from a clock that never goes back
 	noVotesUntil int64 // after a start, the node gives no vote until this time
 	rafts        map[uint32]*Raft
@@ -66,7 +49,8 @@ type Host struct {
 
 // NewHost returns a host without groups. nowMs is the present time.
 func NewHost(o Options, nowMs int64) *Host {
-	h := &Host{o: o, now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
+	o.setDefaults()
+	h := &Host{o: o, logger: newRaftLogger(o.Logger), now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true
 	return h
@@ -125,7 +109,7 @@ func (h *Host) raftConfig(r *Raft) *raft.Config {
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		StepDownOnRemoval:         true,
 		DisableProposalForwarding: !r.c.Forward,
-		Logger:                    h.o.Logger,
+		Logger:                    h.logger,
 	}
 }
 

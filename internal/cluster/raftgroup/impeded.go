@@ -54,7 +54,7 @@ func (r *Raft) checkCommitProgress() {
 	for _, other := range r.conf.nodes {
 		if other.id != r.c.Hard.Replica && r.conf.votes(other.id) {
 			h.beginPause()
-			h.o.Logger.Warningf(
+			h.logger.Warningf(
 				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
 				r.c.Group, h.now-r.progressed)
 			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.

@@ -282,9 +282,9 @@ func isUrgent(b []byte) bool {
 	return true
 }
 
-// OnlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none
+// onlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none
 // that confirms reads.
-func OnlyHeartbeats(frame []byte) bool {
+func onlyHeartbeats(frame []byte) bool {
 	for len(frame) > 4 {
 		size := uint64(le.Uint32(frame))
 		if size > uint64(len(frame)-4) || !isHeartbeat(frame[4:4+size]) {

@@ -217,7 +217,7 @@ func (n *node) start() {
 	}
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
-		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Seed: w.rng.Uint64() >> 8, Logger: quiet(),
+		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Seed: w.rng.Uint64() >> 8,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()

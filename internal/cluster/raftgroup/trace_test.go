@@ -196,7 +196,6 @@ func (tr *trace) addNodes(count, learners int) {
 		// It started an election timeout ago. Before that it would give no vote.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20,
-			Logger: quiet(),
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {

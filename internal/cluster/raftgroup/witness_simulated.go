@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Witness sees what the groups of all nodes in a simulation apply: see sim/world.
-type Witness interface {
+// GroupWitness sees what the groups of all nodes in a simulation apply: see sim/world.
+type GroupWitness interface {
 	// Applies is called before a group applies an entry to t. The result gets the results of the
 	// entry, and passes them on to sink if that is not nil.
 	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
@@ -19,19 +19,19 @@ type Witness interface {
 
 const witnessed = true
 
-// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// TheGroupWitness is the witness; nil: none. Only simulations have this variable, and set it before the
 // first node starts.
-var TheWitness Witness
+var TheGroupWitness GroupWitness
 
 func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
-	if TheWitness == nil {
+	if TheGroupWitness == nil {
 		return sink
 	}
-	return TheWitness.Applies(g, t, index, term, entry, sink)
+	return TheGroupWitness.Applies(g, t, index, term, entry, sink)
 }
 
 func advances(g *Group, index, term uint64, conf *Configuration) {
-	if TheWitness != nil {
-		TheWitness.Advances(g, index, term, conf)
+	if TheGroupWitness != nil {
+		TheGroupWitness.Advances(g, index, term, conf)
 	}
 }

@@ -2,8 +2,6 @@ package raftgroup
 
 import (
 	"fmt"
-	"io"
-	"log"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -62,8 +60,6 @@ const (
 func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
 func nodeIndex(id ring.NodeID) int { return int(id[0]) }
-
-func quiet() raft.Logger { return &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)} }
 
 // newWorld makes a group of voters on the first nodes, and further nodes without a
 // replica.

@@ -1,9 +1,9 @@
-package raftloop
+package raftgroup
 
 import "testing"
 
 func TestCrowd_WaitsForASyncAndAFewDoNot(t *testing.T) {
-	c := groupCommit{threshold: defaultGroupCommitFrom}
+	c := groupCommit{threshold: 16}
 	rounds := func(n, writers int) {
 		for range n {
 			c.proposed(writers)
@@ -13,9 +13,9 @@ func TestCrowd_WaitsForASyncAndAFewDoNot(t *testing.T) {
 	if c.shouldDelay(true, false) {
 		t.Error("the first proposals wait")
 	}
-	rounds(100, defaultGroupCommitFrom-1)
+	rounds(100, 16-1)
 	if c.shouldDelay(true, false) {
-		t.Errorf("%d writers wait", defaultGroupCommitFrom-1)
+		t.Errorf("%d writers wait", 16-1)
 	}
 	rounds(1, 300)
 	if !c.shouldDelay(true, false) {

@@ -1,20 +1,19 @@
 //go:build faketime
 
-package raftloop
+package raftgroup
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Witness sees the Drivers of all nodes in a simulation: see sim/world. It must not
+// Witness sees the loops of all nodes in a simulation: see sim/world. It must not
 // change anything, and must not wait.
 type Witness interface {
 	Sends(to ring.NodeID, messages []byte)
 	Receives(f Frame)
 	// Worked is called after each Work of a host, before its records are appended to the log.
-	Worked(h *raftgroup.Host, records []wal.Record, log Log)
+	Worked(h *Host, records []wal.Record, log Log)
 }
 
 // TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
@@ -33,8 +32,8 @@ func witnessReceive(f Frame) {
 	}
 }
 
-func witnessWork(d *Driver) {
+func witnessWork(l *Loop) {
 	if TheWitness != nil {
-		TheWitness.Worked(d.host, d.fx.Records, d.log)
+		TheWitness.Worked(l.host, l.fx.Records, l.log)
 	}
 }

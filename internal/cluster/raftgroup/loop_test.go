@@ -1,49 +1,45 @@
-package raftloop
+package raftgroup
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"slices"
 	"testing"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// world is a Log and a Node that write down what happens to them.
-type world struct {
+// surroundings is the Environment of a loop. It writes down what happens to it.
+type surroundings struct {
 	now     int64
-	in      Inbox
+	in      *requests
 	events  []string
 	appends []wal.Record
 
-	pos, durable   uint64
-	busy, noSpace  int // so many of the next appends are refused
-	free, left     int64
-	limited        bool
-	paused         func() error
-	refuse         error
-	held, quietLog bool
+	pos, durable  uint64
+	busy, noSpace int // so many of the next appends are refused
+	free, left    int64
+	limited       bool
+	paused        func() error
+	refuse        error
+	quietLog      bool
 }
 
-func (w *world) tell(format string, args ...any) {
+func (w *surroundings) tell(format string, args ...any) {
 	if !w.quietLog {
 		w.events = append(w.events, fmt.Sprintf(format, args...))
 	}
 }
 
-func (w *world) AppendReserved(recs ...*wal.Record) (uint64, error) {
+func (w *surroundings) AppendReserved(recs ...*wal.Record) (uint64, error) {
 	switch {
 	case w.busy > 0:
 		w.busy--
@@ -59,40 +55,39 @@ func (w *world) AppendReserved(recs ...*wal.Record) (uint64, error) {
 	w.tell("append")
 	return w.pos, nil
 }
-func (w *world) AppendedPos() uint64             { return w.pos }
-func (w *world) DurablePos() uint64              { return w.durable }
-func (w *world) Kick()                           { w.tell("kick") }
-func (w *world) Flush(uint64) error              { w.tell("flush"); return nil }
-func (w *world) Sync(context.Context) error      { w.tell("sync"); return nil }
-func (w *world) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
-func (w *world) Prepare(size, _ int64) error {
+func (w *surroundings) AppendedPos() uint64             { return w.pos }
+func (w *surroundings) DurablePos() uint64              { return w.durable }
+func (w *surroundings) Kick()                           { w.tell("kick") }
+func (w *surroundings) Flush(uint64) error              { w.tell("flush"); return nil }
+func (w *surroundings) Sync(context.Context) error      { w.tell("sync"); return nil }
+func (w *surroundings) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
+func (w *surroundings) Prepare(size, _ int64) error {
 	if w.limited && size > w.free+w.left {
 		return wal.ErrNoSpace
 	}
 	return nil
 }
 
-func (w *world) NowMs() int64 { return w.now }
-func (w *world) Take(hold bool) *Inbox {
-	w.held = hold
-	return &w.in
-}
-func (w *world) UnknownGroup(*raftgroup.Message)   {}
-func (w *world) BadFrame(_ ring.NodeID, err error) { w.tell("bad frame") }
-func (w *world) Refusal(uint32) error              { return errors.New("not here") }
-func (w *world) NoSpace(_ uint32, lacks bool) error {
+func (w *surroundings) UnknownGroup(*Message) {}
+func (w *surroundings) Refusal(uint32) error  { return errors.New("not here") }
+func (w *surroundings) NoSpace(_ uint32, lacks bool) error {
 	w.tell("no space, lacks %v", lacks)
 	return w.refuse
 }
-func (w *world) Full(full bool, _ int64)                    { w.tell("full %v", full) }
-func (w *world) Stalled(stalled bool)                       { w.tell("stalled %v", stalled) }
-func (w *world) Maintain()                                  { w.tell("maintain") }
-func (w *world) Send(to ring.NodeID, _ bool, _ []byte) bool { w.tell("send %d", to[0]); return true }
-func (w *world) SendLarge(to ring.NodeID, _, _ []byte) bool { w.tell("send %d", to[0]); return true }
-func (w *world) SendSnapshot(raftgroup.SendSnapshot)        {}
-func (w *world) Install(raftgroup.Install)                  {}
-func (w *world) Changed(uint32)                             {}
-func (w *world) Pause(time.Duration) error {
+func (w *surroundings) Full(full bool, _ int64) { w.tell("full %v", full) }
+func (w *surroundings) Stalled(stalled bool)    { w.tell("stalled %v", stalled) }
+func (w *surroundings) Maintain()               { w.tell("maintain") }
+func (w *surroundings) SendParts(to ring.NodeID, _ ...[]byte) bool {
+	w.tell("send %d", to[0])
+	return true
+}
+func (w *surroundings) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendParts(to) }
+func (w *surroundings) SendLarge(to ring.NodeID, _, _ []byte) bool {
+	w.tell("send %d", to[0])
+	return true
+}
+func (w *surroundings) Changed(uint32) {}
+func (w *surroundings) Pause(time.Duration) error {
 	w.tell("pause")
 	if w.paused != nil {
 		return w.paused()
@@ -100,19 +95,19 @@ func (w *world) Pause(time.Duration) error {
 	return nil
 }
 
-// machine is a group's state of which nothing is wanted.
-type machine struct{ applied []uint64 }
+// indexMachine is a group's state of which nothing is wanted.
+type indexMachine struct{ applied []uint64 }
 
-func (m *machine) Apply(index, _ uint64, _ []byte, sink command.Sink) error {
+func (m *indexMachine) Apply(index, _ uint64, _ []byte, sink command.Sink) error {
 	m.applied = append(m.applied, index)
 	if sink != nil {
 		sink.Result(0, &command.Result{})
 	}
 	return nil
 }
-func (m *machine) Advance(uint64, uint64, *raftgroup.Configuration) {}
-func (m *machine) Lease(int64)                                      {}
-func (m *machine) Refusal(err error) error                          { return err }
+func (m *indexMachine) Advance(uint64, uint64, *Configuration) {}
+func (m *indexMachine) Lease(int64)                            {}
+func (m *indexMachine) Refusal(err error) error                { return err }
 
 type waiter struct {
 	done   bool
@@ -123,40 +118,35 @@ func (w *waiter) Result(int, *command.Result) {}
 func (w *waiter) Done()                       { w.done = true }
 func (w *waiter) Failed(err error)            { w.failed = err }
 
-// drive returns a driver of a host that has one group with so many voters, of which it is the first.
-func drive(t testing.TB, w *world, voters int, o Options) (*Driver, *machine) {
+// drive returns a loop that has one group with so many voters, of which it is the first. The test executes its turns.
+func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
-	o.TickMs, o.Partitions = 50, 1
-	host := raftgroup.NewHost(raftgroup.Options{
-		TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20, Seed: 1, Logger: &raft.DefaultLogger{Logger: discard},
-	}, 0)
-	m := &machine{}
-	var all []raftgroup.Replica
-	for i := range voters {
-		all = append(all, raftgroup.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: raftgroup.Voter})
-	}
-	err := host.Add(raftgroup.RaftConfig{
-		Group: 1, Hard: raftgroup.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: raftgroup.Among(all...), Machine: m,
-		Applied: 1, AppliedTerm: 1, StampAt: 8, Campaign: voters == 1,
+	o.Partitions, o.Clock = 1, func() time.Duration { return time.Duration(w.now) * time.Millisecond }
+	d, m := NewLoop(o), &indexMachine{}
+	err := d.host.Add(RaftConfig{
+		Group: 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(count), Machine: m,
+		Applied: 1, AppliedTerm: 1, StampAt: 8, Campaign: count == 1,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(host, w, w, o), m
+	d.attach(Environment{Log: w, Transport: w, Supervisor: w, Disk: w})
+	d.pause, w.in = w.Pause, &d.waiting
+	return d, m
 }
 
-// entry is a write that can be applied.
-func entry() []byte { return command.AppendClock(command.Begin(nil)) }
+// anEntry is a write that can be applied.
+func anEntry() []byte { return command.AppendClock(command.Begin(nil)) }
 
-func (w *world) turn(t testing.TB, d *Driver) {
+func (w *surroundings) turn(t testing.TB, d *Loop) {
 	t.Helper()
-	if err := d.Turn(); err != nil {
+	if err := d.turn(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// leads takes turns until the group of one voter takes writes.
-func leads(t testing.TB, w *world, d *Driver) {
+// takeTurnsUntilItLeads takes turns until the group of one voter takes writes.
+func takeTurnsUntilItLeads(t testing.TB, w *surroundings, d *Loop) {
 	t.Helper()
 	for range 20 {
 		w.now += 50
@@ -169,26 +159,26 @@ func leads(t testing.TB, w *world, d *Driver) {
 	w.events = nil
 }
 
-func TestDriver_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
-	w := &world{now: 60_000}
+func TestLoop_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
+	w := &surroundings{now: 60_000}
 	d, _ := drive(t, w, 3, Options{})
 	w.turn(t, d)
-	if n := d.SkippedTicks(); n != 0 {
+	if n := d.host.counters.WorkerSkippedTicks; n != 0 {
 		t.Errorf("%d ticks skipped at the start", n)
 	}
 	w.now += 1000
 	w.turn(t, d)
-	if n := d.SkippedTicks(); n != 20-raftgroup.MaxTicks {
+	if n := d.host.counters.WorkerSkippedTicks; n != 20-MaxTicks {
 		t.Errorf("%d ticks skipped in a pause of 20", n)
 	}
 }
 
-func TestDriver_NothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
-	w := &world{}
+func TestLoop_NothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
+	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
+	takeTurnsUntilItLeads(t, w, d)
 	var done waiter
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry(), Waiter: &done}}
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	for range 3 {
 		w.turn(t, d)
 	}
@@ -202,8 +192,8 @@ func TestDriver_NothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.
 	}
 }
 
-func TestDriver_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
-	w := &world{}
+func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
+	w := &surroundings{}
 	d, _ := drive(t, w, 5, Options{Policy: wal.Always})
 	for range 40 { // an election begins, once the vote for itself is durable
 		w.now += 50
@@ -216,12 +206,12 @@ func TestDriver_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	}
 }
 
-func TestDriver_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
-	w := &world{}
+func TestLoop_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
+	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
-	leads(t, w, d)
+	takeTurnsUntilItLeads(t, w, d)
 	var done waiter
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry(), Waiter: &done}}
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	w.turn(t, d)
 	if want := []string{"maintain", "append", "flush"}; !done.done || !slices.Equal(w.events[:3], want) {
 		t.Errorf("done %v after %v", done.done, w.events)
@@ -229,12 +219,12 @@ func TestDriver_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T
 }
 
 func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
+	takeTurnsUntilItLeads(t, w, d)
 	before := len(m.applied)
 	w.busy = 2
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.turn(t, d)
 	if want := []string{"maintain", "flush", "pause", "flush", "pause", "append", "kick"}; !slices.Equal(w.events, want) {
 		t.Errorf("%v", w.events)
@@ -245,26 +235,26 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 		t.Errorf("%d entries applied", len(m.applied)-before)
 	}
 	w.busy, w.paused = 1, func() error { return wal.ErrClosed }
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
-	if err := d.Turn(); !errors.Is(err, wal.ErrClosed) {
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
+	if err := d.turn(); !errors.Is(err, wal.ErrClosed) {
 		t.Errorf("the process ends while it waits: %v", err)
 	}
 }
 
 func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
+	takeTurnsUntilItLeads(t, w, d)
 	before, logged := len(m.applied), len(w.appends)
 	w.noSpace = 2
 	for range 2 { // the second finds the first waiting, and must not overtake it
-		w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
+		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 		w.turn(t, d)
 		if !d.HasBacklog() {
 			t.Fatal("nothing waits")
 		}
 	}
-	if err := d.Record(raftgroup.GoneRecord(2, 1)); !errors.Is(err, wal.ErrNoSpace) {
+	if err := d.Record(GoneRecord(2, 1)); !errors.Is(err, wal.ErrNoSpace) {
 		t.Errorf("a record of the node's own overtakes what waits: %v", err)
 	}
 	w.durable = w.pos
@@ -280,7 +270,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 	indexes := []uint64{}
 	for _, r := range w.appends[logged:] {
-		if r.Type == raftgroup.RecordEntry {
+		if r.Type == RecordEntry {
 			indexes = append(indexes, r.Index)
 		}
 	}
@@ -293,12 +283,12 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 }
 
 func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
+	takeTurnsUntilItLeads(t, w, d)
 	w.limited, w.free, w.left, w.refuse = true, 10, d.reserve, wal.ErrNoSpace
 	var lacks waiter
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry(), Waiter: &lacks}}
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &lacks}}
 	w.turn(t, d)
 	if !errors.Is(lacks.failed, wal.ErrNoSpace) {
 		t.Errorf("taken: %v", lacks.failed)
@@ -313,10 +303,10 @@ func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
 }
 
 func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
-	w.in.Proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
+	takeTurnsUntilItLeads(t, w, d)
+	w.in.proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
 	w.turn(t, d)
 	w.now += 2 * stallTimeoutMs // 4 MiB/s
 	w.turn(t, d)
@@ -331,10 +321,10 @@ func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
 }
 
 func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	leads(t, w, d)
-	w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
+	takeTurnsUntilItLeads(t, w, d)
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.turn(t, d)
 	w.now += stallTimeoutMs
 	w.turn(t, d)
@@ -351,11 +341,11 @@ func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 }
 
 func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
-	var all []raftgroup.Replica
+	var all []Replica
 	for i := range 3 {
-		all = append(all, raftgroup.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: raftgroup.Voter})
+		all = append(all, Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: Voter})
 	}
-	conf := raftgroup.Among(all...)
+	conf := Among(all...)
 	for _, c := range []struct {
 		full   []byte // nodes
 		fullMs int64
@@ -378,18 +368,16 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 
 // TestTurn_AllocatesNothing of its own: what the host does for a write is not counted here.
 func TestTurn_AllocatesNothing(t *testing.T) {
-	w := &world{quietLog: true}
+	w := &surroundings{quietLog: true}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	call := func() {}
 	if n := testing.AllocsPerRun(100, func() {
-		w.in.Calls = append(w.in.Calls, call)
+		w.in.calls = append(w.in.calls, call)
 		w.turn(t, d)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
-
-var discard = log.New(io.Discard, "", 0)
 
 // appendFrom is a frame with one message of leader 2 to replica 1: these entries come after index.
 func appendFrom(term, index uint64, entries ...[]byte) Frame {
@@ -399,17 +387,17 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	for i, data := range entries {
 		m.Entries = append(m.Entries, &raftpb.Entry{Term: &term, Index: proto.Uint64(index + uint64(i) + 1), Data: data})
 	}
-	return Frame{From: ring.NodeID{2}, Data: raftgroup.AppendMessage(nil, 1, m)}
+	return Frame{From: ring.NodeID{2}, Data: AppendMessage(nil, 1, m)}
 }
 
 func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)
 	w.limited, w.left = true, d.reserve
 	const size = 64 << 10
 	for i := range uint64(2 * d.reserve / size) { // all of them arrive in one turn
-		w.in.Frames = append(w.in.Frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
+		w.in.frames = append(w.in.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
 	}
 	before := len(w.appends)
 	w.turn(t, d)
@@ -424,18 +412,18 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 
 // TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered: the log can be truncated up to where it is the same as the leader's.
 func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
-	w := &world{}
+	w := &surroundings{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)
 	w.limited, w.left = true, d.reserve/2
 	before := len(w.appends)
-	w.in.Frames = []Frame{appendFrom(2, 1, nil, entry())} // a new leader begins its term, and goes on with a write
+	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader begins its term, and goes on with a write
 	w.turn(t, d)
 	var types []uint8
 	for _, r := range w.appends[before:] {
 		types = append(types, r.Type)
 	}
-	if !slices.Contains(types, raftgroup.RecordEmpty) || slices.Contains(types, raftgroup.RecordEntry) {
+	if !slices.Contains(types, RecordEmpty) || slices.Contains(types, RecordEntry) {
 		t.Errorf("records of types %v were appended", types)
 	}
 	w.events, w.durable = nil, w.pos
@@ -443,9 +431,4 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	if !slices.Contains(w.events, "send 2") {
 		t.Errorf("the leader gets no answer: %v", w.events)
 	}
-}
-
-func (w *world) Apply(b *raftgroup.Batch) bool {
-	b.Apply()
-	return true
 }

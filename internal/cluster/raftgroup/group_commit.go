@@ -1,4 +1,4 @@
-package raftloop
+package raftgroup
 
 // groupCommit decides whether new proposals wait until the running sync of the node's own log has ended.
 //
@@ -13,10 +13,8 @@ type groupCommit struct {
 	perSync   int // proposals between the ends of two syncs: a peak that decays
 }
 
-const (
-	defaultGroupCommitFrom = 16 // see Options.GroupCommitFrom
-	perSyncDecay           = 8  // with each sync, perSync decays by this part of the excess
-)
+// perSyncDecay is the part of its excess by which perSync decays with each sync.
+const perSyncDecay = 8
 
 // shouldDelay reports whether proposals should wait. syncing means that a sync is running. ticked
 // means that the turn was started by a tick: it releases the proposals even if the sync takes longer.

@@ -1,11 +1,11 @@
 //go:build !faketime
 
-package raftloop
+package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
-// Only a simulation sees what a Driver does. The compiler removes these calls.
+// Only a simulation sees what a Loop does. The compiler removes these calls.
 
 func witnessSend(ring.NodeID, []byte) {}
 func witnessReceive(Frame)            {}
-func witnessWork(*Driver)             {}
+func witnessWork(*Loop)               {}

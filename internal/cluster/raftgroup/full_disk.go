@@ -1,4 +1,4 @@
-package raftloop
+package raftgroup
 
 import (
 	"errors"
@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -54,44 +53,44 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 
 // checkSpace checks how much room the log has, and reports when the disk becomes full or is no longer
 // full. It runs once per turn.
-func (d *Driver) checkSpace() {
-	free, left, limited := d.log.FreeBytes()
-	d.room, d.claimed = free+left, 0
-	full := len(d.backlog) > 0 || limited && (free < d.reserve/4 || d.full && free < d.reserve)
-	if full != d.full {
-		d.full = full
-		d.node.Full(full, free+left)
+func (w *logWriter) checkSpace() {
+	free, left, limited := w.log.FreeBytes()
+	w.room, w.claimed = free+left, 0
+	full := len(w.backlog) > 0 || limited && (free < w.reserve/4 || w.full && free < w.reserve)
+	if full != w.full {
+		w.full = full
+		w.disk.Full(full, free+left)
 	}
 }
 
 // claim claims room in the log for entries, so that their records can be appended later in this turn and keep
 // bytes are still free then. It waits while the log prepares another segment. sizes are those of the payloads.
 // Without room it returns wal.ErrNoSpace.
-func (d *Driver) claim(keep int64, sizes ...int) error {
-	need, largest := d.claimed+keep+overheadPerMessage, int64(0)
+func (w *logWriter) claim(keep int64, sizes ...int) error {
+	need, largest := w.claimed+keep+overheadPerMessage, int64(0)
 	for _, n := range sizes {
 		size := int64(n) + recordOverhead
 		largest = max(largest, size)
 		need += size + size/8
-		if size > d.batchBytes() { // the ends of segments stay unused
+		if size > w.batchBytes() { // the ends of segments stay unused
 			need += size
 		}
 	}
 	var pause backoff.Pause
-	for need > d.room || largest > d.batchBytes() {
-		err := d.log.Prepare(need, largest)
+	for need > w.room || largest > w.batchBytes() {
+		err := w.log.Prepare(need, largest)
 		if err == nil {
-			d.room = max(d.room, need)
+			w.room = max(w.room, need)
 			break
 		}
 		if !errors.Is(err, wal.ErrBusy) {
 			return err
 		}
-		if err := d.node.Pause(pause.Next(segmentPauses)); err != nil {
+		if err := w.pause(pause.Next(segmentPauses)); err != nil {
 			return err
 		}
 	}
-	d.claimed = need - keep
+	w.claimed = need - keep
 	return nil
 }
 
@@ -106,7 +105,7 @@ type Disks struct {
 
 // Refusal returns the error for a write to a group if disks are full. It returns wal.ErrBusy while a node
 // with space may take over the group, and then wal.ErrNoSpace.
-func (k *Disks) Refusal(conf *raftgroup.Configuration) error {
+func (k *Disks) Refusal(conf *Configuration) error {
 	most := k.majorityHasSpace(conf, conf.Voters) && (!conf.Joint() || k.majorityHasSpace(conf, conf.Outgoing))
 	switch {
 	case most && !k.Full:
@@ -118,7 +117,7 @@ func (k *Disks) Refusal(conf *raftgroup.Configuration) error {
 }
 
 // majorityHasSpace reports whether a majority of the voters' nodes have space on their disks.
-func (k *Disks) majorityHasSpace(conf *raftgroup.Configuration, voters []uint64) bool {
+func (k *Disks) majorityHasSpace(conf *Configuration, voters []uint64) bool {
 	have := 0
 	for _, id := range voters {
 		node, _ := conf.Node(id)
@@ -130,17 +129,17 @@ func (k *Disks) majorityHasSpace(conf *raftgroup.Configuration, voters []uint64)
 }
 
 // admit refuses a proposal for which this node's log has no room.
-func (d *Driver) admit(p *Proposal) error {
+func (w *logWriter) admit(p *Proposal) error {
 	if unlocks(p.Entry) {
 		return nil
 	}
-	err := d.claim(d.reserve, len(p.Entry))
+	err := w.claim(w.reserve, len(p.Entry))
 	noRoom := errors.Is(err, wal.ErrNoSpace)
 	if err != nil && !noRoom {
 		return err
 	}
-	if noRoom || d.full {
-		return d.node.NoSpace(p.Group, noRoom)
+	if noRoom || w.full {
+		return w.disk.NoSpace(p.Group, noRoom)
 	}
 	return nil
 }
@@ -152,18 +151,18 @@ func unlocks(entry []byte) bool {
 	return ok && !txn.IsPrepare(message)
 }
 
-// ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only within a turn.
-func (d *Driver) ProposeMeta(entry []byte) {
-	if st, ok := d.host.Status(0); ok && st.Leads && len(d.backlog) > 0 {
+// ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
+func (w *logWriter) ProposeMeta(entry []byte) {
+	if st, ok := w.host.Status(0); ok && st.Leads && len(w.backlog) > 0 {
 		return // the proposer will try again
 	}
-	d.host.Propose(0, entry, nil, false)
+	w.host.Propose(0, entry, nil, false)
 }
 
 // mustDrop reports whether a message must be dropped, because the answer needs a record and other
 // records already wait for room. Raft repeats important messages.
-func (d *Driver) mustDrop(m *raftgroup.Message) bool {
-	if len(d.backlog) == 0 {
+func (w *logWriter) mustDrop(m *Message) bool {
+	if len(w.backlog) == 0 {
 		return false
 	}
 	switch m.Raft.GetType() {
@@ -179,7 +178,7 @@ func (d *Driver) mustDrop(m *raftgroup.Message) bool {
 // The message itself is still useful. The answer shows the leader up to which index both logs are
 // the same, and the committed entries up to there can be applied here. Snapshots then include them,
 // so the log can be truncated.
-func (d *Driver) limitEntries(m *raftgroup.Message) {
+func (w *logWriter) limitEntries(m *Message) {
 	if m.Group == 0 || m.Raft.GetType() != raftpb.MsgApp {
 		return
 	}
@@ -190,79 +189,37 @@ func (d *Driver) limitEntries(m *raftgroup.Message) {
 	if write < 0 {
 		return
 	}
-	d.sizes = d.sizes[:0]
+	w.sizes = w.sizes[:0]
 	for _, e := range entries {
-		d.sizes = append(d.sizes, len(e.Data))
+		w.sizes = append(w.sizes, len(e.Data))
 	}
-	if d.claim(d.reserve/2, d.sizes...) != nil {
+	if w.claim(w.reserve/2, w.sizes...) != nil {
 		m.Raft.Entries = entries[:write]
 	}
 }
 
-// record appends a batch of records. Records without room go to the backlog. again means that the host has
-// more to do at once.
-func (d *Driver) record(recs []wal.Record, number uint64, sync bool) (again bool, err error) {
-	if len(d.backlog) == 0 {
-		done, pos, err := d.append(recs)
-		if err == nil {
-			return d.recorded(pos, number, sync)
-		}
-		if !errors.Is(err, wal.ErrNoSpace) {
-			return false, err
-		}
-		recs = recs[done:]
-	}
-	d.backlog = append(d.backlog, backlogged{slices.Clone(recs), number, sync})
-	return false, nil
-}
-
-// recorded adds a batch that the log contains up to pos.
-func (d *Driver) recorded(pos, number uint64, sync bool) (again bool, err error) {
-	if d.o.Policy == wal.Always {
-		d.log.Kick()
-		d.unsynced = append(d.unsynced, batch{pos, number, d.node.NowMs(), d.bytes})
-		d.bytes = 0
-		return false, nil
-	}
-	if err := d.persist(pos, sync); err != nil {
-		return false, err
-	}
-	d.host.Persisted(number)
-	return true, nil
-}
-
 // appendBacklog appends the records of the backlog for which there is room now.
-func (d *Driver) appendBacklog() error {
-	for len(d.backlog) > 0 {
-		b := &d.backlog[0]
-		done, pos, err := d.append(b.recs)
+func (w *logWriter) appendBacklog() error {
+	for len(w.backlog) > 0 {
+		b := &w.backlog[0]
+		done, pos, err := w.append(b.recs)
 		b.recs = b.recs[done:]
 		if errors.Is(err, wal.ErrNoSpace) {
 			return nil
 		}
 		if err == nil {
-			_, err = d.recorded(pos, b.batch, b.sync)
+			_, err = w.recorded(pos, b.batch, b.sync)
 		}
 		if err != nil {
 			return err
 		}
-		d.backlog = slices.Delete(d.backlog, 0, 1)
+		w.backlog = slices.Delete(w.backlog, 0, 1)
 	}
 	return nil
 }
 
-// HasBacklog reports whether records wait for room in the log. Call it only within a turn.
-func (d *Driver) HasBacklog() bool { return len(d.backlog) > 0 }
-
-// Record appends the node's own records: all of them, or none with wal.ErrNoSpace. Call it only within a
-// turn.
-func (d *Driver) Record(recs ...wal.Record) error {
-	if len(d.backlog) > 0 { // they must not overtake it
-		return wal.ErrNoSpace
-	}
-	_, _, err := d.append(recs)
-	return err
-}
+// HasBacklog reports whether records wait for room in the log. Call it only on the loop.
+func (w *logWriter) HasBacklog() bool { return len(w.backlog) > 0 }
 
 // segmentPauses are those while the log prepares a segment. They are short: large values need that
 // often, and no heartbeat leaves meanwhile. Read only.

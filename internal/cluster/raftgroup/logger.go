@@ -1,4 +1,4 @@
-package node
+package raftgroup
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// levelTrace is for Raft's information about each election and change of members. The node logs
+// LevelTrace is for Raft's information about each election and change of members. The node logs
 // what matters of that by itself.
-const levelTrace = slog.LevelDebug - 4
+const LevelTrace = slog.LevelDebug - 4
 
 // raftLogger passes the messages of package raft to the node's log, at lower levels.
 type raftLogger struct {
@@ -18,7 +18,7 @@ type raftLogger struct {
 }
 
 func newRaftLogger(l *slog.Logger) raftLogger {
-	trace := slog.NewLogLogger(l.Handler(), levelTrace)
+	trace := slog.NewLogLogger(l.Handler(), LevelTrace)
 	trace.SetPrefix("raft: ")
 	return raftLogger{&raft.DefaultLogger{Logger: trace}, l}
 }

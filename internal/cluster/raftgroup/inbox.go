@@ -1,0 +1,251 @@
+package raftgroup
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// Inbox is the side of a Loop that other goroutines use. All its methods are safe for concurrent use.
+//
+// A method that queues a request returns false if the loop has ended. The request's waiter is not called
+// then. After true, the waiter is called exactly once.
+type Inbox struct {
+	maxFrameBytes int
+	wake          chan struct{}
+	done          chan struct{} // closed when the loop has ended
+
+	// flushed is set if the loop was woken for the waiting proposals.
+	flushed atomic.Bool
+	// logBytes and pendingBytes are the host's values after the last turn, plus the proposals since.
+	logBytes, pendingBytes atomic.Int64
+
+	mu      sync.Mutex // guards the fields below
+	emptied sync.Cond  // signalled when the loop has taken the waiting frames
+	waiting requests
+	chunk   []byte // the memory into which proposals are copied
+	closed  bool
+	// roundPending is set while a read round waits for answers. New reads belong to the next round, so they
+	// need not wake the loop.
+	roundPending bool
+}
+
+// requests are what has arrived for one turn.
+type requests struct {
+	frames    []Frame
+	proposals []Proposal
+	reads     []Read
+	calls     []func()
+
+	frameBytes, proposalBytes int
+	wokenForReads             bool
+}
+
+// Frame is a sequence of messages from another node.
+type Frame struct {
+	From ring.NodeID
+	Data []byte
+}
+
+// Proposal is an entry for the log of a group.
+type Proposal struct {
+	Entry  []byte
+	Waiter Waiter // nil: nobody waits for the outcome
+	Group  uint32
+	// Owned says that the caller never uses Entry again, so the inbox need not copy it.
+	Owned bool
+	Early bool
+}
+
+// Read is a request to wait until the state of a group may be read. By default, that is a linearizable read:
+// see Host.Read, also for Lease. If At is not 0, it only waits until that index is applied. For AtFollower,
+// see Host.ReadAtFollower.
+type Read struct {
+	Group      uint32
+	At         uint64
+	Lease      bool
+	AtFollower bool
+	Waiter     ReadWaiter
+}
+
+// Wake makes the loop begin a turn soon.
+func (in *Inbox) Wake() { timeutil.Signal(in.wake) }
+
+// Done returns a channel that is closed when the loop has ended, and all waiters have their answers.
+func (in *Inbox) Done() <-chan struct{} { return in.done }
+
+// LogBytes returns the approximate size of all log entries in memory, including proposals.
+func (in *Inbox) LogBytes() int64 { return in.logBytes.Load() }
+
+// PendingBytes returns the size of the proposals that have no outcome yet.
+func (in *Inbox) PendingBytes() int64 { return in.pendingBytes.Load() }
+
+// proposalChunkBytes is the size of the memory blocks into which proposals are copied.
+const proposalChunkBytes = 64 << 10
+
+// Propose queues an entry for a group. It does not wake the loop: call Flush after the last proposal that is
+// at hand, so that the writes of a client's pipeline reach their group together.
+//
+// Propose never blocks and has no limit. The caller applies backpressure, by PendingBytes and LogBytes.
+func (in *Inbox) Propose(p Proposal) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
+		return false
+	}
+	size := len(p.Entry)
+	if !p.Owned {
+		if cap(in.chunk)-len(in.chunk) < size {
+			in.chunk = make([]byte, 0, max(proposalChunkBytes, size))
+		}
+		in.chunk = append(in.chunk, p.Entry...)
+		p.Entry = slices.Clip(in.chunk[len(in.chunk)-size:])
+	}
+	in.waiting.proposals = append(in.waiting.proposals, p)
+	in.waiting.proposalBytes += size
+	in.logBytes.Add(int64(size))
+	in.pendingBytes.Add(int64(size))
+	return true
+}
+
+// Flush wakes the loop, unless it knows already that proposals are waiting.
+func (in *Inbox) Flush() {
+	if !in.flushed.Swap(true) {
+		in.Wake()
+	}
+}
+
+// HasProposal reports whether a proposal for the group waits in the inbox.
+func (in *Inbox) HasProposal(group uint32) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.ContainsFunc(in.waiting.proposals, func(p Proposal) bool { return p.Group == group })
+}
+
+// Read queues a read.
+func (in *Inbox) Read(r Read) bool {
+	in.mu.Lock()
+	if in.closed {
+		in.mu.Unlock()
+		return false
+	}
+	in.waiting.reads = append(in.waiting.reads, r)
+	in.unlockAndWakeForReads(!in.roundPending || r.At != 0 || r.Lease)
+	return true
+}
+
+// unlockAndWakeForReads unlocks mu. If the waiting reads are due, it wakes the loop, once for all of them.
+func (in *Inbox) unlockAndWakeForReads(due bool) {
+	wake := due && !in.waiting.wokenForReads
+	in.waiting.wokenForReads = in.waiting.wokenForReads || due
+	in.mu.Unlock()
+	if wake {
+		in.Wake()
+	}
+}
+
+// Receive queues a frame from another node. The loop keeps frame. Receive blocks while the waiting frames
+// exceed Options.InboxBytes, so that the transport stops reading from the other nodes (backpressure).
+//
+// A frame of heartbeats waits for the next tick. So an idle node wakes less often, and its answers share a
+// frame with its own heartbeats. That delays no election, because elections count ticks.
+func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
+	in.mu.Lock()
+	for in.waiting.frameBytes > in.maxFrameBytes && !in.closed {
+		in.emptied.Wait()
+	}
+	if in.closed {
+		in.mu.Unlock()
+		return
+	}
+	in.waiting.frames = append(in.waiting.frames, Frame{from, frame})
+	in.waiting.frameBytes += len(frame)
+	in.mu.Unlock()
+	if !onlyHeartbeats(frame) {
+		in.Wake()
+	}
+}
+
+// Do calls f on the loop's goroutine, where it may use Loop.Host. If the loop ends first, f is not called.
+func (in *Inbox) Do(f func()) bool {
+	in.mu.Lock()
+	if in.closed {
+		in.mu.Unlock()
+		return false
+	}
+	in.waiting.calls = append(in.waiting.calls, f)
+	in.mu.Unlock()
+	in.Wake()
+	return true
+}
+
+// DoAndWait is like Do, but waits until f has returned. It returns false if the loop has ended.
+func (in *Inbox) DoAndWait(f func()) bool {
+	returned := make(chan struct{})
+	queued := in.Do(func() {
+		f()
+		close(returned)
+	})
+	if !queued {
+		return false
+	}
+	select {
+	case <-returned:
+		return true
+	case <-in.done:
+		return false
+	}
+}
+
+// take exchanges the waiting requests for the empty ones in taken. With keepProposals, the proposals stay, and
+// further ones do not wake the loop: see group_commit.go.
+func (in *Inbox) take(taken *requests, keepProposals bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	waiting := &in.waiting
+	*waiting, *taken = *taken, *waiting
+	if keepProposals {
+		waiting.proposals, taken.proposals = taken.proposals, waiting.proposals
+		waiting.proposalBytes = taken.proposalBytes
+	}
+	in.flushed.Store(len(waiting.proposals) > 0)
+	in.emptied.Broadcast()
+}
+
+// endTurn publishes the state of the host. If reads have arrived during the turn and no read round waits for
+// answers, it asks for another turn.
+func (in *Inbox) endTurn(h *Host) {
+	logBytes, pendingBytes := h.LogBytes(), h.PendingBytes()
+	in.mu.Lock()
+	in.logBytes.Store(logBytes + int64(in.waiting.proposalBytes))
+	in.pendingBytes.Store(pendingBytes + int64(in.waiting.proposalBytes))
+	in.roundPending = h.RoundPending()
+	in.unlockAndWakeForReads(!in.roundPending && len(in.waiting.reads) > 0)
+}
+
+// close makes the inbox refuse all further requests.
+func (in *Inbox) close() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closed = true
+	in.emptied.Broadcast()
+}
+
+// reset empties the requests, and keeps their memory for the next turn.
+func (r *requests) reset() {
+	*r = requests{
+		frames:    emptied(r.frames),
+		proposals: emptied(r.proposals),
+		reads:     emptied(r.reads),
+		calls:     emptied(r.calls),
+	}
+}
+
+// emptied returns s without elements. Its memory no longer keeps them alive.
+func emptied[T any](s []T) []T {
+	clear(s)
+	return s[:0]
+}

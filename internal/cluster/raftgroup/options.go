@@ -1,0 +1,64 @@
+package raftgroup
+
+import (
+	"cmp"
+	"log/slog"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Options configure a Host and its Loop. Every field has a default.
+type Options struct {
+	TickMs         int64 // time between two ticks; default TickMs
+	ElectionTicks  int   // ticks without a message from the leader until an election; default ElectionTicks
+	HeartbeatTicks int   // default 2
+	// KeepBytes is how much of its log each group keeps in memory for slow followers; default 256 KiB.
+	// TotalKeepBytes is the limit for all groups together when slow followers need more; default TotalKeepBytes.
+	KeepBytes, TotalKeepBytes int64
+	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
+	// By default, no frame is delayed.
+	SpareDelayMs int64
+	// SharedBytes is the largest size of an entry that several writes share: see shared.go.
+	SharedBytes int
+	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
+	// process. It must be far below the highest uint64.
+	Seed   uint64
+	Logger *slog.Logger // default: nothing is logged
+
+	// Only a Loop uses the other fields.
+
+	// Clock returns the time of a monotonic clock. Ticks fall on its multiples of TickMs, so that they share
+	// a wake-up with other periodic work on the same clock. Default: the time since NewLoop.
+	Clock func() time.Duration
+	// InboxBytes limits the received frames that wait for the loop; default 4 MiB.
+	InboxBytes int
+	// Policy and SegmentBytes are those of the log. Partitions is the argument of LogReserve.
+	Policy       wal.SyncPolicy
+	SegmentBytes int64
+	Partitions   int
+	// GroupCommitFrom is the number of proposals per fsync from which they wait for its end: see
+	// group_commit.go. Default 16.
+	GroupCommitFrom int
+	// Fatal is called with the error that ends the loop, before any waiter learns of it. Default: the error
+	// is logged.
+	Fatal func(error)
+}
+
+// Defaults of Options. With them, an election begins after 600 ms to 1.2 s without a message from the leader.
+const (
+	TickMs         = 50
+	ElectionTicks  = 12
+	TotalKeepBytes = 256 << 20
+)
+
+func (o *Options) setDefaults() {
+	o.TickMs = cmp.Or(o.TickMs, TickMs)
+	o.ElectionTicks = cmp.Or(o.ElectionTicks, ElectionTicks)
+	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 2)
+	o.KeepBytes = cmp.Or(o.KeepBytes, 256<<10)
+	o.TotalKeepBytes = cmp.Or(o.TotalKeepBytes, TotalKeepBytes)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.InboxBytes = cmp.Or(o.InboxBytes, 4<<20)
+	o.GroupCommitFrom = cmp.Or(o.GroupCommitFrom, 16)
+}
