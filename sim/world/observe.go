@@ -52,7 +52,7 @@ func (w *World) observe() {
 	w.observer = o
 	raftgroup.TheGroupWitness = o
 	raftgroup.TheWitness = o
-	exchange.TheWitness = exchangeObserver{o, map[exchangeID]*Exchange{}}
+	exchange.SimObserver = exchangeObserver{o, map[exchangeID]*Exchange{}}
 	w.net.Tap(o.segment)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// exchangeObserver is the observer as an exchange.Witness.
+// exchangeObserver is the observer as an exchange.Observer.
 type exchangeObserver struct {
 	*observer
 	sent map[exchangeID]*Exchange // the last attempt of each
@@ -23,7 +23,7 @@ type exchangeID struct {
 	answers  bool
 }
 
-// Sends implements exchange.Witness.
+// Sends implements exchange.Observer.
 func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	n := o.caller()
 	if n == nil || o.places[to] == 0 {
@@ -31,13 +31,13 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	}
 	e := &Exchange{Message: Message{To: o.places[to]}, Partition: f.Partition}
 	switch request := o.sent[exchangeID{e.To, n.place, f.Call, false}]; {
-	case f.Answers && request != nil:
+	case f.IsAnswer && request != nil:
 		answer, err := txn.DecodeAnswer(f.Body)
 		if err != nil {
 			return // a refusal
 		}
 		*e = Exchange{e.Message, request.Partition, request.Request, &answer}
-	case !f.Answers && f.Kind <= exchange.Fence:
+	case !f.IsAnswer && f.Kind <= exchange.Fence:
 		encoded := f.Body
 		if f.Kind == exchange.Prepare {
 			_, encoded = coordinator.CutPrepareHead(encoded)
@@ -49,14 +49,14 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	if _, finishes := e.Request.(*txn.Finish); finishes && o.w.stage != nil {
 		o.w.stage.finishes()
 	}
-	o.sent[exchangeID{n.place, e.To, f.Call, f.Answers}] = e
+	o.sent[exchangeID{n.place, e.To, f.Call, f.IsAnswer}] = e
 	o.add(n.place, e)
 }
 
-// Receives implements exchange.Witness.
+// Receives implements exchange.Observer.
 func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 	if n := o.caller(); n != nil {
-		if e := o.sent[exchangeID{o.places[from], n.place, f.Call, f.Answers}]; e != nil && e.Arrived == 0 {
+		if e := o.sent[exchangeID{o.places[from], n.place, f.Call, f.IsAnswer}]; e != nil && e.Arrived == 0 {
 			e.Arrived = o.now()
 		}
 	}

@@ -16,15 +16,17 @@ type Batch struct {
 	Parts   []Part // in ascending order of partitions; not empty
 	AllKeys bool   // see txn.Prepare
 	PrepareHead
-	// Timeout limits the waiting for earlier batches, and then that for the votes. Large parts get more time.
+	// Timeout limits the wait for earlier batches, and then again the wait for the votes. Commit adds the time
+	// that large parts need on the network.
 	Timeout time.Duration
 	// Locked is called when the batch is committed, before FINISH is sent. It may be nil.
 	Locked func(id txn.ID)
-	// AwaitsFinish lets Commit wait for Part.Applied, for at most Patience.
+	// AwaitsFinish lets Commit wait for Part.Applied, until the timeout for the votes.
 	AwaitsFinish bool
 }
 
-// PrepareHead is what a leader needs before it proposes a PREPARE. It is not in the log.
+// PrepareHead has the fields that a leader checks before it proposes a PREPARE. They are not written to the
+// log.
 type PrepareHead struct {
 	// Owner is the number under which the leaders have reserved the keys, or Unreserved or Urgent.
 	Owner uint64
@@ -38,57 +40,59 @@ func CutPrepareHead(body []byte) (head PrepareHead, message []byte) {
 	return head, in.Rest()
 }
 
-// Values of PrepareHead.Owner without a reservation. A leader refuses an Unreserved batch while one of its own
-// jobs has reserved keys. It never refuses an Urgent one for that.
+// These values of PrepareHead.Owner mean that the batch has reserved no keys. A leader refuses an Unreserved
+// batch while one of its own jobs has reserved keys, so that the job is not overtaken. It accepts an Urgent
+// batch even then.
 const (
 	Unreserved = 0
 	Urgent     = math.MaxUint64
 )
 
-// Part is the share of one partition in a Batch. txn.Prepare explains the fields.
+// Part has the checks and writes of a Batch in one partition. txn.Prepare explains the fields.
 type Part struct {
 	Partition  int
 	LastSlot   uint16
 	AfterIndex uint64
 	Body       []byte
 
-	// Index is set by Commit: that of the partition's vote in its log; 0: there was none.
+	// Index is set by Commit to the log index of the partition's vote. It stays 0 without a vote.
 	Index uint64
-	// Applied is set by Commit with Batch.AwaitsFinish: the index of the partition's FINISH; 0: not known.
+	// Applied is set by Commit, if Batch.AwaitsFinish is set, to the log index of the partition's FINISH. It
+	// stays 0 if that answer does not arrive in time.
 	Applied uint64
 }
 
-// abortPatience is how long Commit waits for a participant to apply an abort.
-const abortPatience = 3 * time.Second
+// abortTimeout is how long Commit waits for a participant to apply an abort.
+const abortTimeout = 3 * time.Second
 
 // Commit returns nil when a batch is committed. The partitions apply it a moment later, and keep its keys
 // locked until then.
 //
 // The error is one of this package, or a *wire.Error with which a leader has refused its part, for example
-// for its memory limit. The end of ctx counts like the end of Patience.
+// for its memory limit. The end of ctx has the same effect as the end of Batch.Timeout.
 func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
-	e := c.present()
+	e := c.currentEpoch()
 	if e == nil {
 		return ErrNotCoordinator
 	}
-	patience := b.Timeout
+	timeout := b.Timeout
 	for _, part := range b.Parts {
 		if !c.node.HasLeader(part.Partition) {
 			return &UnavailableError{part.Partition}
 		}
-		patience += exchange.TravelTime(len(part.Body))
+		timeout += exchange.TravelTime(len(part.Body))
 	}
 	inEpoch, cancel := context.WithCancel(e.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 
-	turn, cancelTurn := context.WithTimeout(inEpoch, patience)
-	defer cancelTurn()
-	id, err := e.begin(turn, b.Parts)
+	waiting, cancelWaiting := context.WithTimeout(inEpoch, timeout)
+	defer cancelWaiting()
+	id, err := e.begin(waiting, b.Parts)
 	if err != nil {
 		return err
 	}
-	voting, cancelVoting := context.WithTimeout(inEpoch, patience)
+	voting, cancelVoting := context.WithTimeout(inEpoch, timeout)
 	defer cancelVoting()
 	verdicts, err := e.prepare(voting, id, b)
 	if err != nil {
@@ -112,7 +116,8 @@ type finished struct {
 	index     uint64
 }
 
-// finishCommitted sends FINISH for a committed batch. With AwaitsFinish, the result gets the answers.
+// finishCommitted sends FINISH for a committed batch. With AwaitsFinish, it returns a channel that will receive
+// the answers.
 func (e *epoch) finishCommitted(id txn.ID, b *Batch) (applied chan finished) {
 	if b.AwaitsFinish {
 		applied = make(chan finished, len(b.Parts))
@@ -141,7 +146,8 @@ func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
 	}
 }
 
-// prepare collects the votes, one for each part; 0: none. The error says why not all are yes.
+// prepare sends PREPARE to all participants, and returns one vote for each part (0: no vote). It stops waiting
+// at the first vote that is not yes, and returns the reason as the error.
 func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []txn.Verdict, failure error) {
 	participants := make([]int, len(b.Parts))
 	for i, part := range b.Parts {
@@ -181,7 +187,9 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 		answer, err = txn.DecodeAnswer(body)
 	}
 	if err != nil {
-		return 0, err // a refusal without a log entry is no vote: an earlier copy may have been logged
+		// A refusal without a log entry does not count as a vote of no. The request may have been sent twice,
+		// and the partition may have logged a yes for the first copy.
+		return 0, err
 	}
 	part.Index = answer.Index
 	switch answer.Verdict {
@@ -196,7 +204,10 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 	return answer.Verdict, ErrConflict
 }
 
-// abort ends a batch that lacks a yes. It returns cause as soon as the batch can never be committed.
+// abort ends a batch in which a participant has not voted yes. It returns cause as soon as the batch can never
+// be committed: a participant has logged a no, or has applied the abort. Until then, a new coordinator could
+// find a yes in all participants and commit the batch. So if neither happens in time, the result is
+// ErrUnknownOutcome.
 func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause error) error {
 	applied := make(chan finished, len(parts))
 	refused := false
@@ -204,7 +215,7 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 	for i, part := range parts {
 		p := e.participants[part.Partition]
 		p.inBatch = false
-		p.mayFollow = verdicts[i] == txn.Yes // then it has applied all earlier FINISH messages
+		p.mayFollow = verdicts[i] == txn.Yes // a yes proves that it has applied all earlier FINISH messages
 		if verdicts[i] > txn.Stale {
 			refused = true
 		} else {
@@ -219,7 +230,7 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 		case <-applied:
 		case <-e.ctx.Done():
 			cause = ErrUnknownOutcome
-		case <-time.After(abortPatience):
+		case <-time.After(abortTimeout):
 			cause = ErrUnknownOutcome
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 )
 
-// Node is what a Coordinator needs to know of its node. The methods do not block.
+// Node gives a Coordinator its node's view of the partitions and their leaders. The methods do not block.
 type Node interface {
 	// Epoch returns the term in which this node leads partition 0; 0: it does not.
 	Epoch() uint64
@@ -79,7 +79,7 @@ func (c *Coordinator) Changed() {
 // returns after the end of ctx.
 func (c *Coordinator) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if e := c.present(); e != nil && c.node.SeenEpoch() {
+		if e := c.currentEpoch(); e != nil && c.node.SeenEpoch() {
 			e.fenceAll(c.node.Partitions())
 		}
 		select {
@@ -90,12 +90,13 @@ func (c *Coordinator) Run(ctx context.Context) {
 	c.mu.Lock()
 	c.stopped = true
 	c.mu.Unlock()
-	c.present()
+	c.currentEpoch()
 	c.goroutines.Wait()
 }
 
-// present returns the epoch of this node; nil: it is not the coordinator. It ends an earlier epoch.
-func (c *Coordinator) present() *epoch {
+// currentEpoch returns the state of this node's current term as coordinator, or nil if the node is not the
+// coordinator. If the term has changed, it ends the old epoch, which cancels that epoch's calls of Commit.
+func (c *Coordinator) currentEpoch() *epoch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	number := c.node.Epoch()

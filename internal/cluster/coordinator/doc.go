@@ -3,13 +3,13 @@
 //
 //	c := coordinator.New(node, exchange)
 //	go c.Run(ctx) // and call c.Changed after each change of leaders or partitions
-//	err := c.Commit(ctx, &coordinator.Batch{Parts: parts, Patience: patience})
+//	err := c.Commit(ctx, &coordinator.Batch{Parts: parts, Timeout: timeout})
 //
 // The protocol is two-phase commit without a log of the coordinator. Package txn has the messages, and
-// docs/transactions.md the whole story.
+// docs/transactions.md describes the protocol with its failures.
 //
 //  1. Commit sends PREPARE to all participants. Each logs it, checks its keys, locks them and votes.
-//  2. The batch is committed as soon as all have logged a yes, whether or not anybody knows that.
+//  2. The batch is committed as soon as all have logged a yes, even if the coordinator never gets the votes.
 //  3. Commit sends FINISH, and returns without its answers. A read of a locked key waits for FINISH.
 //
 // A new coordinator sends FENCE to every partition, which then refuses the older ones. The answers show
@@ -17,7 +17,7 @@
 //
 // # Invariants
 //
-//   - Only the coordinator that has made a batch aborts it for a missing vote. Such an abort counts when
+//   - Only the coordinator that has made a batch aborts it for a missing vote. Such an abort is final when
 //     one participant has applied it. Before that, a successor could find a yes in all of them.
 //   - A partition gets the batches of an epoch in the order of their ids, and none before its FENCE.
 //   - No batch begins before partition 0 has its FENCE. So a cluster in which partition 0 has never seen
@@ -26,6 +26,6 @@
 //
 // # Goroutines
 //
-// Run has one. Each FENCE and each FINISH has one until its answer arrives or the epoch ends. Run waits
-// for all of them.
+// Run uses the caller's goroutine. Each FENCE and each FINISH has a goroutine that repeats it until its answer
+// arrives or the epoch ends. Run waits for all of them. The lock order is Coordinator.mu, then epoch.mu.
 package coordinator

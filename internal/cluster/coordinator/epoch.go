@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// epoch is the state of the coordinator during one term. All of it is lost with the term.
+// epoch is the state of the coordinator during one term. It is only in memory: the next coordinator rebuilds
+// what it needs from the answers to FENCE.
 type epoch struct {
 	*Coordinator
 	number uint64
@@ -19,18 +20,20 @@ type epoch struct {
 	mu           sync.Mutex
 	counter      uint64         // of the last batch; guarded by mu
 	participants []*participant // by partition; guarded by mu. Each has been sent its FENCE
-	// progress is closed when a participant may have become free. Guarded by mu; nil: nobody waits.
+	// progress is closed when a participant may have become free, which wakes the calls of begin. It is nil
+	// while none waits. Guarded by mu.
 	progress chan struct{}
 }
 
-// participant is what the coordinator knows of a partition. epoch.mu guards it.
+// participant is the coordinator's state for one partition. epoch.mu guards it.
 type participant struct {
 	fence *txn.Answer // nil: it has not answered its FENCE yet
 	// undecided is set while the outcome of the batch in fence.Pending is not known.
 	undecided bool
 	inBatch   bool // a call of Commit uses it
-	// unanswered counts FINISH messages. mayFollow lets the next PREPARE be sent directly behind them,
-	// so that both share one write to the disk.
+	// unanswered counts the FINISH messages that the partition has not answered. If mayFollow is set, the next
+	// PREPARE need not wait for those answers. It is sent directly behind the FINISH, so that both share one
+	// write to the disk.
 	unanswered int
 	mayFollow  bool
 }
@@ -110,8 +113,8 @@ func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 	return 0, false
 }
 
-// finish sends FINISH until the partition has applied it, or the epoch has ended. applied gets a value if
-// the partition has accepted it, and must have room; it may be nil. e.mu is held.
+// finish sends FINISH until the partition has applied it, or the epoch has ended. If applied is not nil, it
+// receives the partition's answer, and must have buffer space for it. e.mu is held.
 func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- finished) {
 	p := e.participants[partition]
 	p.unanswered++
@@ -121,7 +124,7 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 		e.exchange.Notify(request) // perhaps it arrives before the successor's FENCE
 		return
 	}
-	call := e.exchange.Start(request) // before the next PREPARE
+	call := e.exchange.Start(request) // sent under e.mu, so that it precedes the next PREPARE
 	e.start(func() {
 		answer, ok := e.awaitAnswer(call, request)
 		if !ok {

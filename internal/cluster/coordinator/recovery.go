@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// Recovery ends the batches that earlier coordinators have left pending. After its FENCE, a partition
-// accepts no PREPARE of theirs. So a participant that has not voted yes by then never will.
+// Recovery ends the batches that earlier coordinators have left pending. After its FENCE, a partition accepts
+// no PREPARE from an earlier coordinator. So a participant that has not voted yes by then never will.
 
 // outcome is the decision about a pending batch.
 type outcome uint8
@@ -20,7 +20,9 @@ const (
 	aborted
 )
 
-// decide returns the outcome of a batch from its participants' answers to FENCE; nil: no answer yet.
+// decide returns the outcome of a pending batch from its participants' answers to FENCE. An answer is nil if it
+// has not arrived yet. The batch is committed if one participant has already committed it, or if all have it
+// pending. It is aborted if one participant has neither. In any other case, decide must wait for more answers.
 func decide(id txn.ID, answers []*txn.Answer) outcome {
 	if mutant.On(mutant.SuccessorAborts) {
 		return aborted

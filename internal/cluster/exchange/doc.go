@@ -4,8 +4,9 @@
 //	call := x.Start(exchange.Request{Kind: exchange.Fence, Partition: 3, Body: body})
 //	answer, err := call.Wait(ctx)
 //
-// Requests travel in the frames between nodes, beside Raft's messages. So no waiting client request can
-// block them. A request for this node goes straight to the Handler.
+// Requests travel in the frames between nodes, beside Raft's messages. So they never wait behind a client's
+// request, which might itself wait for the locks that a FINISH releases. A request for this node goes straight
+// to the Handler.
 //
 // Start sends at once, so requests to one node arrive in the order of their starts, unless frames are
 // lost. Wait repeats a request that has no answer, or whose receiver does not lead the partition. So

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Kind says what a request wants. The numbers are part of the peer protocol.
+// Kind is the type of a request. The numbers are part of the peer protocol.
 type Kind uint8
 
 // Package coordinator sends the first three, and package engine/remote the others.
@@ -45,11 +45,11 @@ type Request struct {
 	From      ring.NodeID // the sender; the Exchange sets it for the Handler
 }
 
-// Frame is a request or an answer between two nodes, as the witness of a simulation sees it.
+// Frame is a request or an answer between two nodes, as the simulator's Observer sees it.
 type Frame struct {
-	Call    uint64
-	Answers bool
-	Request // of an answer: only its Body
+	Call     uint64
+	IsAnswer bool
+	Request  // of an answer: only its Body
 }
 
 // Answer ends a request. It does not block. The status of err must be one of package wire: see Wait.
@@ -61,7 +61,8 @@ type Handler func(r Request, answer Answer)
 // Options connect an Exchange to its node. All fields are required.
 type Options struct {
 	Self ring.NodeID
-	// FirstNumber must differ between the runs of a node, so that a late answer finds no other call.
+	// FirstNumber must differ between the runs of a node, so that a late answer to a call from before a restart
+	// is not taken for the answer to a new call.
 	FirstNumber uint64
 	// Leader returns the known leader of a partition; zero: none.
 	Leader func(partition int) ring.NodeID
@@ -102,7 +103,7 @@ type result struct {
 }
 
 const (
-	// leaderPoll is how often a waiting call looks whether its partition has a new leader.
+	// leaderPoll is how often a waiting call checks whether its partition has a new leader.
 	leaderPoll = 10 * time.Millisecond
 	// A request without an answer is sent again after resendAfter, which doubles up to 16 times that.
 	resendAfter = 200 * time.Millisecond
@@ -110,7 +111,7 @@ const (
 	slowestLink = 8 << 20
 )
 
-// TravelTime returns how long a request of this size may need on its way.
+// TravelTime returns how long a request of this size may need on a slow network.
 func TravelTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / slowestLink }
 
 // Start sends a request.
@@ -144,7 +145,7 @@ func (c *Call) send() {
 		head.Number(c.number)
 		head.Number(uint64(r.Kind))
 		head.Number(uint64(r.Partition))
-		witnessSend(c.to, Frame{Call: c.number, Request: r})
+		observeSend(c.to, Frame{Call: c.number, Request: r})
 		o.Send(c.to, head, r.Body)
 	}
 }
@@ -152,7 +153,7 @@ func (c *Call) send() {
 func (c *Call) deliver(body []byte, err *wire.Error) {
 	select {
 	case c.answers <- result{body, err}:
-	default: // the answers to other attempts are waiting; the next attempt gets this one again
+	default: // the buffer is full of other attempts' answers; a resend gets this one again
 	}
 }
 
@@ -184,7 +185,7 @@ func (c *Call) Wait(ctx context.Context) ([]byte, error) {
 		case r.err == nil:
 			c.Drop()
 			return r.body, nil
-		case !passes(r.err.Status):
+		case !isRetriable(r.err.Status):
 			c.Drop()
 			return nil, r.err
 		}
@@ -203,8 +204,8 @@ func (c *Call) resendIfDue(now time.Time) {
 	}
 }
 
-// passes reports whether another attempt may succeed.
-func passes(s wire.Status) bool {
+// isRetriable reports whether another attempt may succeed.
+func isRetriable(s wire.Status) bool {
 	switch s {
 	case wire.NotLeader, wire.Unavailable, wire.Busy, wire.UnknownOutcome, wire.ShuttingDown:
 		return true
@@ -212,7 +213,7 @@ func passes(s wire.Status) bool {
 	return false
 }
 
-// Drop gives the call up. It may be called more than once.
+// Drop abandons the call, so that a later answer is ignored. It may be called more than once.
 func (c *Call) Drop() {
 	c.x.mu.Lock()
 	defer c.x.mu.Unlock()
@@ -223,7 +224,7 @@ func (c *Call) Drop() {
 func (x *Exchange) Receive(from ring.NodeID, frame []byte) {
 	in := NewReader(frame)
 	direction, number := in.Number(), in.Number()
-	witnessReceive(from, Frame{Call: number, Answers: direction == frameAnswer})
+	observeReceive(from, Frame{Call: number, IsAnswer: direction == frameAnswer})
 	if direction == frameAnswer {
 		status, body := wire.Status(in.Number()), in.Rest()
 		x.mu.Lock()
@@ -250,7 +251,7 @@ func (x *Exchange) Receive(from ring.NodeID, frame []byte) {
 		head := Writer{frameAnswer}
 		head.Number(number)
 		head.Number(uint64(status))
-		witnessSend(from, Frame{Call: number, Answers: true, Request: Request{Body: body}})
+		observeSend(from, Frame{Call: number, IsAnswer: true, Request: Request{Body: body}})
 		x.o.Send(from, head, body)
 	})
 }

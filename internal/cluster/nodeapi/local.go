@@ -83,7 +83,7 @@ type State interface {
 	KeyspaceEvents() string
 	// Observation reports changes of keys.
 	Observation() *store.Observation
-	// VersionOffset returns what clients see added to a log index.
+	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
 }
 
@@ -93,7 +93,8 @@ type Log interface {
 	// DurabilityName returns always, everysec, never or in-memory.
 	DurabilityName() string
 	Safe(pos uint64) bool
-	// FlushLog starts to make pos safe. After an error, it never will be.
+	// FlushLog starts to write the log up to pos, without waiting for the disk. After an error, pos never
+	// becomes safe.
 	FlushLog(pos uint64) error
 	// NotifyDurable calls f, on any goroutine, when the log is on the disk up to pos.
 	NotifyDurable(pos uint64, f func())
@@ -143,34 +144,35 @@ type Snapshots interface {
 	Write(ctx context.Context) error
 	// Start begins a snapshot. wait returns its result, or the error of ctx.
 	Start() (wait func(ctx context.Context) error, err error)
-	// Erase begins a snapshot that removes deleted values from the files. Status tells its result.
+	// Erase begins a snapshot that removes deleted values from the files. Status reports its result.
 	Erase() error
-	// Cancel ends the present snapshot, and those that wait. It reports whether there were any.
+	// Cancel ends the running snapshot, and those that wait. It reports whether there were any.
 	Cancel() bool
 	Status() stats.Snapshot
 	// Unsaved returns the number of log entries since the last snapshot. It locks each partition.
 	Unsaved() uint64
 }
 
-// Backups makes images of partitions. Errors: ErrBackupBusy, ErrBackupGone and others.
+// Backups makes snapshots of partitions that a client can download. Errors: ErrBackupBusy, ErrBackupGone and
+// others.
 type Backups interface {
-	// BeginAll takes the images of all partitions at one moment, and returns their token and number. It
-	// closes the images with the token replaced.
+	// BeginAll takes snapshots of all partitions at one moment. It returns the token that names them, and the
+	// number of partitions. If replaced is the token of an earlier backup, it closes that backup first.
 	BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
-	// Read reads n bytes of an image into buf, from the offset off.
+	// Read reads n bytes of a snapshot into buf, from the offset off.
 	Read(ctx context.Context, token uint64, partition int, off int64, buf []byte) (info BackupInfo, n int, err error)
-	// Keep keeps an image open for another minute.
+	// Keep keeps a snapshot open for another minute.
 	Keep(ctx context.Context, token uint64, partition int) error
-	// End closes an image.
+	// End closes a snapshot.
 	End(token uint64, partition int)
 }
 
-// BackupInfo describes an open image.
+// BackupInfo describes an open snapshot.
 type BackupInfo struct {
-	Token     uint64 // identifies the image; never 0
+	Token     uint64 // identifies the snapshot; never 0
 	Partition int
 	Size      int64  // of the file, in bytes
-	Index     uint64 // log index of the partition at which the file is an image
+	Index     uint64 // the last log entry that the file includes
 	Timeline  uint32 // of that index
 	Entries   uint64
 }

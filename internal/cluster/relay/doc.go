@@ -22,7 +22,7 @@
 //
 // # Invariants
 //
-//   - A node whose cursor has the source and the version of a table has got every entry of that table.
+//   - A node whose cursor has the source and the version of a table has received every entry of that table.
 //   - An update to a node that lacks nothing has the same size in any cluster without silent nodes.
 //   - A table has at most one entry for each node.
 package relay

@@ -15,7 +15,8 @@ type Entry struct {
 	State []byte
 }
 
-// Cursor names the changes that a node has got: those of the table Source, up to Version.
+// Cursor names the changes that a node has received: those of the table Source, up to Version. A new relay has
+// a new table with another Source, so nodes then get all entries again.
 type Cursor struct{ Source, Version uint64 }
 
 // Report is a node's message to the relay.
@@ -27,12 +28,12 @@ type Report struct {
 // Update has the changes of the table Source after the version From, up to the version To.
 type Update struct {
 	Source, From, To uint64
-	Silent           []ring.NodeID // the members that the relay does not hear, whether that is new or not
+	Silent           []ring.NodeID // all members from which the relay gets no reports, in every update
 	Entries          []Entry
 }
 
-// After returns the cursor after an update. complete is false if the node lacks earlier changes, or has
-// later ones already.
+// After returns the cursor after an update. complete is false if the node has missed an earlier update, or
+// already has a later one. The cursor then stays, so that the answer to the node's next report fills the gap.
 func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	if c.Source != u.Source {
 		c = Cursor{Source: u.Source}

@@ -38,7 +38,7 @@ func (t *Transport) accept() {
 		if c == nil {
 			return
 		}
-		t.enqueue(c)
+		t.addHandshake(c)
 		t.tasks.Go(func() {
 			defer c.release()
 			t.serve(c)
@@ -46,9 +46,9 @@ func (t *Transport) accept() {
 	}
 }
 
-// enqueue adds a connection to those before the end of the handshake. If there are too many, it closes the
-// oldest. A real node needs only milliseconds, so slow clients cannot keep nodes out.
-func (t *Transport) enqueue(c *conn) {
+// addHandshake adds a connection to the list of those whose handshake is in progress. If there are too many, it
+// closes the oldest. A real node needs only milliseconds, so slow clients cannot keep nodes out.
+func (t *Transport) addHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.waiting) >= t.limits.Handshakes {
@@ -58,8 +58,8 @@ func (t *Transport) enqueue(c *conn) {
 	t.waiting = append(t.waiting, c)
 }
 
-// dequeue removes the connection again.
-func (t *Transport) dequeue(c *conn) {
+// removeHandshake removes a connection from that list.
+func (t *Transport) removeHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if i := slices.Index(t.waiting, c); i >= 0 {
@@ -75,7 +75,7 @@ func (t *Transport) serve(c *conn) {
 		c.Write((&answer{version: t.newest(), code: NotProved, text: errNotProved.Error()}).append(nil))
 		c.drain()
 	}
-	t.dequeue(c)
+	t.removeHandshake(c)
 	if err != nil {
 		t.failures.add(from)
 		// Do not log connections that end without sending anything: port scanners and load balancers do
@@ -106,7 +106,7 @@ func (t *Transport) serve(c *conn) {
 		c.Write(append(b, c.proof.tag(b)...))
 		return
 	}
-	defer t.disestablish(h)
+	defer t.removeEstablished(h)
 	switch h.purpose {
 	case purposeFrames:
 		err = t.receiveFrames(c, p, h)
@@ -241,7 +241,7 @@ func (t *Transport) peer(node ring.NodeID) *peer {
 	return t.peerLocked(node)
 }
 
-// establish adds a connection to those after the handshake, or refuses it if there are too many.
+// establish counts a connection whose handshake is complete, or refuses it if there are too many.
 func (t *Transport) establish(c *conn, h hello) *RefusedError {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -254,16 +254,16 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 			Code: Busy,
 			Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving),
 		}
-	case stranger && t.strangers >= t.limits.NonMemberCalls:
+	case stranger && t.nonMemberCalls >= t.limits.NonMemberCalls:
 		return &RefusedError{
 			Code: Busy,
 			Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again",
-				t.strangers),
+				t.nonMemberCalls),
 		}
 	}
 	t.established++
 	if stranger {
-		t.strangers++
+		t.nonMemberCalls++
 	} else {
 		c.node = h.from
 	}
@@ -274,7 +274,7 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 	return nil
 }
 
-func (t *Transport) disestablish(h hello) {
+func (t *Transport) removeEstablished(h hello) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.established--
@@ -282,6 +282,6 @@ func (t *Transport) disestablish(h hello) {
 		t.receiving--
 	}
 	if h.cluster.IsZero() {
-		t.strangers--
+		t.nonMemberCalls--
 	}
 }

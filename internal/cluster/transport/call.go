@@ -62,7 +62,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 		from, largest = ring.NodeID{}, t.limits.NonMemberCallBytes
 	}
 	frames := c.frames(largest+callHeader+tagBytes, t.limits.Handshake)
-	frames.whole = t.limits.Handshake
+	frames.frameTimeout = t.limits.Handshake
 	request, err := frames.next()
 	if err != nil {
 		return err

@@ -72,7 +72,7 @@ func (c *conn) send(b []byte) error {
 
 // frames returns a reader for the connection's frames.
 func (c *conn) frames(largest int, idle time.Duration) *frameReader {
-	return &frameReader{src: c, max: largest, deadline: c.SetReadDeadline, idle: idle, whole: c.t.limits.Frame}
+	return &frameReader{src: c, max: largest, deadline: c.SetReadDeadline, idle: idle, frameTimeout: c.t.limits.Frame}
 }
 
 // keepalive is a frame without payload.

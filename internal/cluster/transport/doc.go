@@ -61,7 +61,7 @@
 //	         5  u8  lowest version of the protocol that the sender speaks
 //	         6  u8  highest version
 //	         7  u8  purpose: 1 frames, 2 snapshot, 3 call, 4 requests, 5 urgent frames
-//	         8  16 bytes cluster id; zero: a stranger, who may only call
+//	         8  16 bytes cluster id; zero: not a member yet, so it may only call
 //	        24  16 bytes sender's node id
 //	        40  16 bytes receiver's node id as the sender knows it; zero: any node (only for calls)
 //	        56  u64 boot: drawn anew by each process of the sender

@@ -16,7 +16,7 @@ const (
 	readBuffer  = 64 << 10 // its size after a read has filled it
 	keepBuffer  = 1 << 20  // size that it keeps after a larger frame
 
-	slowestByte = time.Microsecond // how much more time a frame has for each byte
+	timePerByte = time.Microsecond // the timeout of a frame grows by this for each byte
 )
 
 var (
@@ -53,10 +53,10 @@ type frameReader struct {
 	max int // maximum payload
 
 	// deadline, if not nil, is called before each read to set the read deadline.
-	deadline func(time.Time) error
-	idle     time.Duration // limit for the next byte
-	whole    time.Duration // limit from the first to the last byte of a small frame
-	begun    time.Time     // arrival of the first byte of an incomplete frame; zero: none
+	deadline     func(time.Time) error
+	idle         time.Duration // limit for the next byte
+	frameTimeout time.Duration // limit from the first to the last byte of a small frame
+	begun        time.Time     // arrival of the first byte of an incomplete frame; zero: none
 
 	buf  []byte
 	r, w int // buf[r:w] has arrived and was not returned yet
@@ -116,7 +116,7 @@ func (f *frameReader) fill(need int) error {
 			if f.begun.IsZero() {
 				f.begun = now
 			}
-			if end := f.begun.Add(f.whole + time.Duration(need)*slowestByte); end.Before(limit) {
+			if end := f.begun.Add(f.frameTimeout + time.Duration(need)*timePerByte); end.Before(limit) {
 				limit = end
 			}
 		}

@@ -260,7 +260,7 @@ func (p *peer) setIncoming(in *incoming) *incoming {
 	return old
 }
 
-// clearIncoming removes a connection that enter has set.
+// clearIncoming removes a connection that setIncoming has set.
 func (p *peer) clearIncoming(in *incoming) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -274,7 +274,7 @@ func (p *peer) clearIncoming(in *incoming) {
 // after its sender had ended.
 //
 // It reports false for a process that was replaced between its hello and its first frame. That process
-// must not replace its successor in turn, or both would be refused from then on.
+// must not replace its own successor, or both would be refused from then on.
 func (p *peer) confirmBoot(boot uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,9 +10,10 @@ import (
 // chunkSize is the size of the buffers for queued bytes.
 const chunkSize = 64 << 10
 
-// referredFactor times the limit of a queue is the most data of its large frames. They are not copied,
-// but keep entries in memory that the groups' logs have dropped.
-const referredFactor = 4
+// uncopiedFactor limits the data of large frames in a queue to this multiple of the queue's limit. The queue
+// does not copy that data, but it still costs memory: it keeps entries alive that the groups' logs have
+// dropped.
+const uncopiedFactor = 4
 
 // chunk is a piece of the queued bytes.
 type chunk struct {
@@ -40,7 +41,7 @@ type queue struct {
 	open     bool     // guarded by mu; frames are accepted
 	limit    int      // guarded by mu
 	bytes    int      // guarded by mu; waiting or being sent
-	referred int      // guarded by mu; part of bytes that was not copied
+	uncopied int      // guarded by mu; part of bytes that was not copied
 	frames   int      // guarded by mu: waiting
 	chunks   []chunk  // guarded by mu: waiting
 	free     [][]byte // guarded by mu; empty chunks for reuse
@@ -50,7 +51,7 @@ type queue struct {
 	// Chunks that are being sent.
 	taken         []chunk
 	takenBytes    int
-	takenReferred int
+	takenUncopied int
 	takenFrames   int
 }
 
@@ -77,7 +78,7 @@ func (q *queue) add(size int, parts [][]byte) addResult {
 	if !q.open {
 		return queueClosed
 	}
-	if copied := q.bytes - q.referred; copied > q.limit/2 && copied+size+frameHeader > q.limit {
+	if copied := q.bytes - q.uncopied; copied > q.limit/2 && copied+size+frameHeader > q.limit {
 		return queueFull
 	}
 	q.put(header[:])
@@ -95,12 +96,12 @@ func (q *queue) addLarge(head, data []byte) addResult {
 	if !q.open {
 		return queueClosed
 	}
-	if q.referred > 0 && q.referred+len(data) > referredFactor*q.limit {
+	if q.uncopied > 0 && q.uncopied+len(data) > uncopiedFactor*q.limit {
 		return queueFull
 	}
 	b := append(q.chunk(), make([]byte, frameHeader)...)
 	q.chunks = append(q.chunks, chunk{b: append(b, head...), large: data})
-	q.referred += len(data)
+	q.uncopied += len(data)
 	q.count(frameHeader + len(head) + len(data))
 	return added
 }
@@ -154,7 +155,7 @@ func (q *queue) take() []chunk {
 	defer q.mu.Unlock()
 	q.taken, q.chunks = q.chunks, q.taken[:0]
 	q.takenBytes = q.bytes
-	q.takenReferred = q.referred
+	q.takenUncopied = q.uncopied
 	q.takenFrames = q.frames
 	q.frames = 0
 	return q.taken
@@ -171,10 +172,10 @@ func (q *queue) done() (frames, bytes int) {
 	q.inUse -= len(q.taken)
 	frames, bytes = q.takenFrames, q.takenBytes
 	q.bytes -= bytes
-	q.referred -= q.takenReferred
+	q.uncopied -= q.takenUncopied
 	q.taken = q.taken[:0]
 	q.takenBytes = 0
-	q.takenReferred = 0
+	q.takenUncopied = 0
 	q.takenFrames = 0
 	return frames, bytes
 }

@@ -41,7 +41,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			},
 			"add a large one": func(t *rapid.T) {
 				data := bytes.Repeat([]byte{7}, rapid.IntRange(1, 2*limit).Draw(t, "size"))
-				fits := large+largeTaken+len(data) <= referredFactor*limit
+				fits := large+largeTaken+len(data) <= uncopiedFactor*limit
 				if result := q.addLarge([]byte("head"), data); (result == added) != fits {
 					t.Fatalf("%d bytes: %v", len(data), result)
 				}
@@ -100,7 +100,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 func TestQueue_LargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(chunkSize)
-	data := make([]byte, referredFactor*q.limit/2+1)
+	data := make([]byte, uncopiedFactor*q.limit/2+1)
 	if got := q.addLarge(nil, data); got != added {
 		t.Errorf("the first: %v", got)
 	}

@@ -108,9 +108,9 @@ type Transport struct {
 	// Guarded by mu; incoming connections before the end of the handshake, oldest first.
 	waiting []*conn
 
-	established int // guarded by mu; number of incoming connections after the handshake
-	receiving   int // guarded by mu; number of incoming snapshots
-	strangers   int // guarded by mu; number of calls from nodes outside the cluster
+	established    int // guarded by mu; number of incoming connections after the handshake
+	receiving      int // guarded by mu; number of incoming snapshots
+	nonMemberCalls int // guarded by mu; number of calls from nodes outside the cluster
 }
 
 // New opens the peer port, if there is one, and starts to accept connections.

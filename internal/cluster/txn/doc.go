@@ -15,7 +15,7 @@
 //
 // All numbers are uvarints. An id is its epoch and its counter. A list is its length and its items.
 //
-//	Prepare  1 | id | participants | last slot | whole: 0 or 1 | after index | body, up to the end
+//	Prepare  1 | id | participants | last slot | all keys: 0 or 1 | after index | body, up to the end
 //	Finish   2 | epoch | id | commit: 0 or 1
 //	Fence    3 | epoch
 //	Answer   verdict | index | id before | pending id | participants | shared ids

@@ -36,19 +36,20 @@ type Prepare struct {
 	// LastSlot is the end of the partition's range, as the coordinator knows it. The vote is Moved if a
 	// split has taken that slot away.
 	LastSlot uint16
-	// AllKeys locks all keys of the partition. Reads go on only if Body is empty: that is a barrier.
+	// AllKeys locks all keys of the partition, as FLUSHALL needs. If Body is empty, the batch is only a
+	// barrier, for example that of a backup: it stops writes, but not reads.
 	AllKeys bool
 	// AfterIndex makes the vote Conflict unless this entry directly follows that log index; 0: any.
-	// It protects a batch that has listed keys against new ones (phantoms).
+	// It protects a batch that has listed keys, as with KEYS, against keys that were added since (phantoms).
 	AfterIndex uint64
-	// Body is an entry of command.Commit: checks, replies to store, time and ops. With Whole, the ops
+	// Body is an entry of command.Commit: checks, replies to store, time and ops. With AllKeys, the ops
 	// may flush and swap databases. Body may be empty.
 	Body []byte
 }
 
 // Finish ends a batch in a partition.
 type Finish struct {
-	Epoch  uint64 // of the sender, which is higher than that of ID in a recovery
+	Epoch  uint64 // the sender's epoch; in a recovery, it is higher than ID.Epoch
 	ID     ID
 	Commit bool // false: abort
 }
@@ -97,7 +98,7 @@ type Answer struct {
 
 	// Only the answer to a Fence has these.
 	Participants []int // of Pending
-	// Shared has, for each other partition, the last committed batch that both took part in. The ids
-	// are distinct and ascending.
+	// Shared has, for each other partition, the last committed batch that both took part in. Recovery needs it
+	// if a batch is finished here and still pending there. The ids are distinct and ascending.
 	Shared []ID
 }

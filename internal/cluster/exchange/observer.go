@@ -6,5 +6,5 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
 // Only a simulation sees the frames. The compiler removes these calls.
 
-func witnessSend(ring.NodeID, Frame)    {}
-func witnessReceive(ring.NodeID, Frame) {}
+func observeSend(ring.NodeID, Frame)    {}
+func observeReceive(ring.NodeID, Frame) {}
