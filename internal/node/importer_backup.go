@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -13,7 +14,7 @@ import (
 
 // ImportSource is the first data of a new node: a snapshot file of Redis or Valkey, or else a backup.
 type ImportSource struct {
-	File snapshot.File // the node closes it
+	File snapshot.File // the import closes it
 
 	Load      func(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error
 	Entries   uint64 // an estimate
@@ -24,27 +25,27 @@ type ImportSource struct {
 }
 
 // readBackup stores the entries of a backup in the tables, whatever partitions the backup has.
-func (i *importer) readBackup(ctx context.Context, from *ImportSource) (keys int, err error) {
-	i.progress.total.Store(from.Bytes)
+func (i *importJob) readBackup(ctx context.Context, from *ImportSource) (keys int, err error) {
+	i.Progress(0, from.Bytes)
 	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
-	i.libraries, i.versionOffset = from.Libraries, from.VersionOffset
-	err = from.Load(ctx, i.workers, i.backupSink, func(bytes int64) { i.progress.done.Add(bytes) })
-	for _, p := range i.partitions {
-		keys += p.Table.Len()
+	var done atomic.Int64
+	err = from.Load(ctx, i.workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), from.Bytes) })
+	for _, t := range i.tables {
+		keys += t.Len()
 	}
 	return keys, err
 }
 
 // backupSink returns the sink for one file.
-func (i *importer) backupSink() snapshot.Sink {
-	sorted := make([][]store.Entry, len(i.partitions))
+func (i *importJob) backupSink() snapshot.Sink {
+	sorted := make([][]store.Entry, len(i.tables))
 	var used []int
 	return func(entries []store.Entry) (err error) {
 		for _, e := range entries {
 			if err := command.CheckKey(e.Key); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
 			}
-			p := int(i.slots.Of(e.Key))
+			p := int(i.Slots.Of(e.Key))
 			if len(sorted[p]) == 0 {
 				used = append(used, p)
 			}
@@ -52,7 +53,7 @@ func (i *importer) backupSink() snapshot.Sink {
 			sorted[p] = append(sorted[p], e)
 		}
 		for _, p := range used {
-			err = cmp.Or(err, i.partitions[p].Table.LoadAll(sorted[p]))
+			err = cmp.Or(err, i.tables[p].LoadAll(sorted[p]))
 			sorted[p] = sorted[p][:0]
 		}
 		used = used[:0]
@@ -60,9 +61,9 @@ func (i *importer) backupSink() snapshot.Sink {
 	}
 }
 
-func (i *importer) checkMemory() error {
-	if i.memory.Over() {
-		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", i.memory.Limit())
+func (i *importJob) checkMemory() error {
+	if i.Memory.Over() {
+		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", i.Memory.Limit())
 	}
 	return nil
 }

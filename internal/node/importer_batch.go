@@ -36,23 +36,23 @@ const (
 )
 
 // storeAll returns the number of keys in the file.
-func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
+func (i *importJob) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few
 	// collections are enough.
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
-	// The batches of all partitions become full at about the same time. The queue has room for
+	// The batches of all partitions become full at about the same time. The queue can take all of
 	// them, so that no worker waits for the reader.
-	queued := len(i.partitions) + 2*i.workers
-	full, free := make(chan *importBatch, queued), make(chan *importBatch, len(i.partitions)+queued)
+	queued := len(i.tables) + 2*i.workers
+	full, free := make(chan *importBatch, queued), make(chan *importBatch, len(i.tables)+queued)
 	for range cap(free) {
 		free <- &importBatch{}
 	}
 	var all sync.WaitGroup
 	for range i.workers {
 		all.Go(func() {
-			w := importWorker{importer: i, tables: command.NewImporter(i.commands)}
+			w := importWorker{importJob: i, types: command.NewImporter(i.Commands)}
 			for b := range full {
 				if err := w.store(b); err != nil {
 					cancel(err)
@@ -72,14 +72,14 @@ func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (key
 }
 
 // divide puts the keys of the file into batches.
-func (i *importer) divide(
+func (i *importJob) divide(
 	ctx context.Context,
 	r *rdb.Reader,
 	size int64,
 	full chan<- *importBatch,
 	free <-chan *importBatch,
 ) (keys int, err error) {
-	open := make([]*importBatch, len(i.partitions))
+	open := make([]*importBatch, len(i.tables))
 	limit := min(importBatchBytes, importOpenBytes/len(open))
 	var key []byte
 	for ; ctx.Err() == nil && r.Next(); keys++ {
@@ -91,14 +91,14 @@ func (i *importer) divide(
 				r.Offset, r.Key, r.Database, database.Count-1)
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
-		p := i.slots.Of(key)
+		p := i.Slots.Of(key)
 		if open[p] == nil {
 			open[p] = <-free
-			open[p].table = i.partitions[p].Table
+			open[p].table = i.tables[p]
 		}
 		open[p].add(key, r)
 		if len(open[p].bytes) >= limit {
-			i.progress.done.Store(r.Offset)
+			i.Progress(r.Offset, size)
 			full <- open[p]
 			open[p] = nil
 		}
@@ -111,11 +111,10 @@ func (i *importer) divide(
 	return keys, r.Err()
 }
 
-// presize replaces the empty tables by tables that have room for a number of keys.
-func (i *importer) presize(keys uint64) {
-	for _, p := range i.partitions {
-		p.Table.Close()
-		p.Table = p.newTable(int(keys) / len(i.partitions))
+// presize gets tables that are large enough for a number of keys, so that they need not grow.
+func (i *importJob) presize(keys uint64) {
+	for p := range i.tables {
+		i.tables[p] = i.NewTable(p, int(keys)/len(i.tables))
 	}
 }
 
@@ -137,15 +136,15 @@ func (b *importBatch) reset() {
 }
 
 type importWorker struct {
-	*importer
+	*importJob
 	values rdb.Restorer
-	tables *command.Importer
+	types  *command.Importer
 	ahead  store.Prefetcher
-	places [32]importPlace
+	hashed [32]hashedKey
 }
 
-// importPlace is a key with its hash.
-type importPlace struct {
+// hashedKey is a key with its hash.
+type hashedKey struct {
 	key  []byte
 	hash uint64
 }
@@ -153,10 +152,10 @@ type importPlace struct {
 func (w *importWorker) store(b *importBatch) error {
 	start := 0
 	for keys := b.keys; len(keys) > 0; {
-		some := keys[:min(len(keys), len(w.places))]
+		some := keys[:min(len(keys), len(w.hashed))]
 		keys = keys[len(some):]
 		for i, k := range some { // so that the cache misses overlap
-			p := &w.places[i]
+			p := &w.hashed[i]
 			p.key = b.bytes[start:k.value:k.value]
 			p.hash = b.table.Hash(p.key)
 			w.ahead.Add(b.table, p.hash)
@@ -164,14 +163,14 @@ func (w *importWorker) store(b *importBatch) error {
 		}
 		w.ahead.Flush()
 		for i, k := range some {
-			p := &w.places[i]
+			p := &w.hashed[i]
 			v, err := w.values.Value(b.bytes[k.value:k.end])
 			if err == nil { // a backup could not be restored otherwise
-				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.maxValue))
+				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
 			}
 			if err == nil {
 				m := store.Meta{Version: importIndex, ExpireAt: k.expireAt}
-				err = w.tables.Store(b.table, p.hash, p.key, v, m, w.now)
+				err = w.types.Store(b.table, p.hash, p.key, v, m, w.Now)
 			}
 			if err != nil {
 				return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)

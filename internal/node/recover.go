@@ -23,9 +23,13 @@ type loadProgress struct {
 }
 
 func (l *loadProgress) begin(what string) {
-	l.done.Store(0)
-	l.total.Store(0)
+	l.set(0, 0)
 	l.what.Store(&what)
+}
+
+func (l *loadProgress) set(done, total int64) {
+	l.done.Store(done)
+	l.total.Store(total)
 }
 
 // Progress returns the progress of Load.
@@ -54,7 +58,7 @@ func (n *Node) Load(ctx context.Context) error {
 			return err
 		}
 	} else if n.opts.Import != "" {
-		if err := n.importFile(ctx, nil); err != nil {
+		if err := n.importData(ctx); err != nil {
 			return err
 		}
 	}
@@ -88,7 +92,10 @@ func (n *Node) load(ctx context.Context) error {
 		return err
 	}
 	if n.opts.Import != "" {
-		if err := n.importFile(ctx, loaded); err != nil {
+		if err := n.importData(ctx); err != nil {
+			return err
+		}
+		if err := n.restorer.saveImported(ctx, loaded); err != nil {
 			return err
 		}
 	}

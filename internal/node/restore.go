@@ -35,11 +35,8 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 	loaded, err := snapshot.LoadAll(ctx, r.fs, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
 		Workers: runtime.GOMAXPROCS(0), ConcurrentSinks: true,
 		Cluster: r.dir.Cluster, Partitions: uint32(r.dir.Partitions),
-		Open: r.openForLoad,
-		Progress: func(done, total int64) {
-			r.progress.done.Store(done)
-			r.progress.total.Store(total)
-		},
+		Open:     r.openForLoad,
+		Progress: r.progress.set,
 	})
 	if err != nil {
 		return nil, err
@@ -85,10 +82,8 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 			m.Group, len(r.partitions))
 	}
 	r.partitions[p].open()
-	r.partitions[p].Table.Close()
-	t := r.partitions[p].newTable(int(m.Entries))
+	t := r.partitions[p].replaceTable(int(m.Entries))
 	t.SetTime(m.Timestamp)
-	r.partitions[p].Table = t
 	return t.LoadAll, nil
 }
 
@@ -117,6 +112,13 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 func (r *restorer) alone() bool {
 	view := r.meta.view.Load()
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
+}
+
+// replaceTable gives the partition an empty table for about so many keys. No other goroutine may use p.
+func (p *Partition) replaceTable(keys int) *store.Table {
+	p.Table.Close()
+	p.Table = p.newTable(keys)
+	return p.Table
 }
 
 // reset empties the partition, which is open. No other goroutine may use it.

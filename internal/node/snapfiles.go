@@ -111,6 +111,22 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 	return info.Bytes, f.prune(groupID(p.Number))
 }
 
+// writeImported writes the first snapshot of an imported partition at full speed, before the log exists. It
+// describes the file in loaded.
+func (f *snapshotFiles) writeImported(ctx context.Context, p *Partition, loaded *snapshot.Loaded) error {
+	m, img := f.imageOf(p, NoSnapshot)
+	defer img.Close()
+	info, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{Now: f.opts.Clock})
+	if err != nil {
+		return err
+	}
+	f.setNewest(p.Number, m.Index)
+	loaded.Meta = m
+	loaded.Path = info.Path
+	loaded.MustReach = m.Index
+	return nil
+}
+
 // prune deletes the oldest snapshots of a group, except those that the node keeps.
 func (f *snapshotFiles) prune(group uint32) error {
 	return f.retire(group, max(f.opts.SnapshotKeep, 1))
