@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -26,7 +26,7 @@ func (c *Config) checkImport() error {
 }
 
 // openImport opens Config.Import, which is a file, a backup or an archive.
-func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
+func (c *Config) openImport(ctx context.Context) (importer.Source, error) {
 	place := c.Import
 	dir, name := backup.Local(vfs.OS(), filepath.Dir(place)), filepath.Base(place)
 	isFile := true
@@ -34,19 +34,19 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 		var err error
 		dir, name, err = c.splitObjectURL(ctx, place)
 		if err != nil {
-			return node.ImportSource{}, err
+			return importer.Source{}, err
 		}
 		isFile = name != ""
 	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
 		dir, isFile = backup.Local(vfs.OS(), place), false
 	}
 	if isFile && rdb.HasAppendOnlyName(name) {
-		return node.ImportSource{}, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
+		return importer.Source{}, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
 	}
 	if isFile {
 		f, err := dir.Open(name)
 		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
-			return node.ImportSource{File: f}, err
+			return importer.Source{File: f}, err
 		}
 		dir = dir.Sub(name) // only a request tells an object from a prefix
 	}
@@ -58,16 +58,16 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 		err = fmt.Errorf("not a snapshot file, and %w; %w", err, rdb.ErrAppendOnly)
 	}
 	if err != nil {
-		return node.ImportSource{}, err
+		return importer.Source{}, err
 	}
-	return node.ImportSource{
+	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
 		VersionOffset: b.NextVersionOffset(time.Now()),
 	}, nil
 }
 
 // importArchive opens the newest state of an archive.
-func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from node.ImportSource, err error) {
+func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from importer.Source, err error) {
 	if inBrowser {
 		return from, archive.ErrNoArchive
 	}

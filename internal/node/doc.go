@@ -203,7 +203,6 @@
 //
 //	node, lifecycle, aligned_clock    from Open to Close
 //	recover*, restore, replay*        loading snapshots and log at a start
-//	importer*                         data from a snapshot of Redis
 //	partition*, submit, solo,         writes without a cluster
 //	positions, hold
 //	sideloads                         large collections that move between partitions

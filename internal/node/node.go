@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -59,7 +60,7 @@ type Options struct {
 	Dir string // data directory; "": store nothing on disk
 	// Import names the first data of a new node, and OpenImport opens it. "": the node begins empty.
 	Import     string
-	OpenImport func(context.Context) (ImportSource, error)
+	OpenImport func(context.Context) (importer.Source, error)
 
 	// Partitions is the number with which the directory begins. 0 means the existing number, the
 	// cluster's number, or a default with automatic splits.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -27,7 +28,7 @@ func (n *Node) importData(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	n.imported, err = runImport(ctx, &from, importOptions{
+	n.imported, err = importer.Run(ctx, &from, importer.Options{
 		Name:          n.opts.Import,
 		Commands:      n.opts.Commands,
 		Slots:         n.slots.Load(),
@@ -42,7 +43,7 @@ func (n *Node) importData(ctx context.Context) error {
 		return err
 	}
 	for _, p := range n.present() {
-		first := statemachine.State{Term: p.group.Term(), Index: importIndex, Stamp: now}
+		first := statemachine.State{Term: p.group.Term(), Index: importer.Index, Stamp: now}
 		p.group = statemachine.NewGroup(n.opts.Commands, groupID(p.Number), first)
 		p.Table.SetTime(now)
 	}

@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_500,
 	"internal/command":   42_740,
 	"internal/engine":    91_760,
-	"internal/node":      116_240,
+	"internal/node":      116_260,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,
 	"internal/retry":     2_450,

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -48,10 +49,10 @@ func snapshotOfRedis(t *testing.T, n int) string {
 	return path
 }
 
-func opening(file string) func(context.Context) (ImportSource, error) {
-	return func(context.Context) (ImportSource, error) {
+func opening(file string) func(context.Context) (importer.Source, error) {
+	return func(context.Context) (importer.Source, error) {
 		f, err := vfs.OS().Open(file)
-		return ImportSource{File: f}, err
+		return importer.Source{File: f}, err
 	}
 }
 

@@ -1,4 +1,4 @@
-package node
+package importer
 
 import (
 	"cmp"
@@ -18,10 +18,10 @@ import (
 )
 
 // Index is the log index of all imported entries.
-const importIndex = 1
+const Index = 1
 
-// importOptions describe the node that gets the data.
-type importOptions struct {
+// Options describe the node that gets the data.
+type Options struct {
 	Name     string // of the source, for messages
 	Commands *command.Table
 	Slots    *ring.Table
@@ -35,19 +35,19 @@ type importOptions struct {
 	Logger        *slog.Logger
 }
 
-// importJob is the state of one import.
-type importJob struct {
-	importOptions
+// job is the state of one import.
+type job struct {
+	Options
 	tables  []*store.Table // index: partition; set by presize
 	workers int
 }
 
-// runImport stores the keys of a source in the tables, and closes the source. It returns the source code of the
+// Run stores the keys of a source in the tables, and closes the source. It returns the source code of the
 // function libraries. After an error, the tables have a part of the keys.
-func runImport(ctx context.Context, from *ImportSource, o importOptions) (libraries [][]byte, err error) {
+func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err error) {
 	began := time.Now()
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
-	i := &importJob{importOptions: o, tables: make([]*store.Table, o.Slots.Len()), workers: runtime.GOMAXPROCS(0)}
+	i := &job{Options: o, tables: make([]*store.Table, o.Slots.Len()), workers: runtime.GOMAXPROCS(0)}
 	var keys int
 	if from.File != nil {
 		keys, libraries, err = i.readRDB(ctx, from.File)
@@ -63,7 +63,7 @@ func runImport(ctx context.Context, from *ImportSource, o importOptions) (librar
 }
 
 // readRDB stores the keys of a snapshot file of Redis or Valkey, and closes it.
-func (i *importJob) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
+func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {

@@ -1,4 +1,4 @@
-package node
+package importer
 
 import (
 	"cmp"
@@ -13,30 +13,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// importBatch contains keys of one partition with their values, one after the other in bytes. So
+// batch contains keys of one partition with their values, one after the other in bytes. So
 // the workers mostly write to different tables, and the locks and allocators of a table stay in the
 // cache of one CPU.
-type importBatch struct {
+type batch struct {
 	table *store.Table
 	bytes []byte
-	keys  []importKey
+	keys  []batchKey
 }
 
-type importKey struct {
+type batchKey struct {
 	value, end int   // the key ends where the value begins
 	expireAt   int64 // unix ms; 0: never
 	offset     int64 // in the file
 }
 
-// A batch is full at importBatchBytes, or earlier if the batches of all partitions together would
-// exceed importOpenBytes.
+// A batch is full at batchBytes, or earlier if the batches of all partitions together would
+// exceed openBytes.
 const (
-	importBatchBytes = 256 << 10
-	importOpenBytes  = 32 << 20
+	batchBytes = 256 << 10
+	openBytes  = 32 << 20
 )
 
 // storeAll returns the number of keys in the file.
-func (i *importJob) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
+func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few
@@ -45,14 +45,14 @@ func (i *importJob) storeAll(ctx context.Context, r *rdb.Reader, size int64) (ke
 	// The batches of all partitions become full at about the same time. The queue can take all of
 	// them, so that no worker waits for the reader.
 	queued := len(i.tables) + 2*i.workers
-	full, free := make(chan *importBatch, queued), make(chan *importBatch, len(i.tables)+queued)
+	full, free := make(chan *batch, queued), make(chan *batch, len(i.tables)+queued)
 	for range cap(free) {
-		free <- &importBatch{}
+		free <- &batch{}
 	}
 	var all sync.WaitGroup
 	for range i.workers {
 		all.Go(func() {
-			w := importWorker{importJob: i, types: command.NewImporter(i.Commands)}
+			w := worker{job: i, types: command.NewImporter(i.Commands)}
 			for b := range full {
 				if err := w.store(b); err != nil {
 					cancel(err)
@@ -72,15 +72,15 @@ func (i *importJob) storeAll(ctx context.Context, r *rdb.Reader, size int64) (ke
 }
 
 // divide puts the keys of the file into batches.
-func (i *importJob) divide(
+func (i *job) divide(
 	ctx context.Context,
 	r *rdb.Reader,
 	size int64,
-	full chan<- *importBatch,
-	free <-chan *importBatch,
+	full chan<- *batch,
+	free <-chan *batch,
 ) (keys int, err error) {
-	open := make([]*importBatch, len(i.tables))
-	limit := min(importBatchBytes, importOpenBytes/len(open))
+	open := make([]*batch, len(i.tables))
+	limit := min(batchBytes, openBytes/len(open))
 	var key []byte
 	for ; ctx.Err() == nil && r.Next(); keys++ {
 		if keys == 0 {
@@ -112,31 +112,31 @@ func (i *importJob) divide(
 }
 
 // presize gets tables that are large enough for a number of keys, so that they need not grow.
-func (i *importJob) presize(keys uint64) {
+func (i *job) presize(keys uint64) {
 	for p := range i.tables {
 		i.tables[p] = i.NewTable(p, int(keys)/len(i.tables))
 	}
 }
 
 // add adds the present value of r.
-func (b *importBatch) add(key []byte, r *rdb.Reader) {
+func (b *batch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
-	k := importKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
+	k := batchKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
 	b.bytes = append(b.bytes, r.Raw...)
 	k.end = len(b.bytes)
 	b.keys = append(b.keys, k)
 }
 
 // reset empties the batch. It does not keep the memory of a large value.
-func (b *importBatch) reset() {
+func (b *batch) reset() {
 	b.bytes, b.keys = b.bytes[:0], b.keys[:0]
-	if cap(b.bytes) > 4*importBatchBytes {
+	if cap(b.bytes) > 4*batchBytes {
 		b.bytes = nil
 	}
 }
 
-type importWorker struct {
-	*importJob
+type worker struct {
+	*job
 	values rdb.Restorer
 	types  *command.Importer
 	ahead  store.Prefetcher
@@ -149,7 +149,7 @@ type hashedKey struct {
 	hash uint64
 }
 
-func (w *importWorker) store(b *importBatch) error {
+func (w *worker) store(b *batch) error {
 	start := 0
 	for keys := b.keys; len(keys) > 0; {
 		some := keys[:min(len(keys), len(w.hashed))]
@@ -169,7 +169,7 @@ func (w *importWorker) store(b *importBatch) error {
 				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
 			}
 			if err == nil {
-				m := store.Meta{Version: importIndex, ExpireAt: k.expireAt}
+				m := store.Meta{Version: Index, ExpireAt: k.expireAt}
 				err = w.types.Store(b.table, p.hash, p.key, v, m, w.Now)
 			}
 			if err != nil {

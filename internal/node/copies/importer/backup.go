@@ -1,4 +1,4 @@
-package node
+package importer
 
 import (
 	"cmp"
@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// ImportSource is the first data of a new node: a snapshot file of Redis or Valkey, or else a backup.
-type ImportSource struct {
+// Source is the first data of a new node: a snapshot file of Redis or Valkey, or else a backup.
+type Source struct {
 	File snapshot.File // the import closes it
 
 	Load      func(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error
@@ -25,7 +25,7 @@ type ImportSource struct {
 }
 
 // readBackup stores the entries of a backup in the tables, whatever partitions the backup has.
-func (i *importJob) readBackup(ctx context.Context, from *ImportSource) (keys int, err error) {
+func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error) {
 	i.Progress(0, from.Bytes)
 	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
 	var done atomic.Int64
@@ -37,7 +37,7 @@ func (i *importJob) readBackup(ctx context.Context, from *ImportSource) (keys in
 }
 
 // backupSink returns the sink for one file.
-func (i *importJob) backupSink() snapshot.Sink {
+func (i *job) backupSink() snapshot.Sink {
 	sorted := make([][]store.Entry, len(i.tables))
 	var used []int
 	return func(entries []store.Entry) (err error) {
@@ -49,7 +49,7 @@ func (i *importJob) backupSink() snapshot.Sink {
 			if len(sorted[p]) == 0 {
 				used = append(used, p)
 			}
-			e.Version = importIndex
+			e.Version = Index
 			sorted[p] = append(sorted[p], e)
 		}
 		for _, p := range used {
@@ -61,7 +61,7 @@ func (i *importJob) backupSink() snapshot.Sink {
 	}
 }
 
-func (i *importJob) checkMemory() error {
+func (i *job) checkMemory() error {
 	if i.Memory.Over() {
 		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", i.Memory.Limit())
 	}

@@ -1,0 +1,14 @@
+// Package importer fills the empty tables of a new node from a backup, or from a snapshot file (RDB) of Redis or
+// Valkey. The entries do not pass through the log: they all get the version Index, and the caller makes them durable
+// by writing a snapshot of each table.
+//
+// For an RDB file, the calling goroutine divides the file into values and sorts them by partition. One goroutine for
+// each CPU decodes the values and stores them:
+//
+//	file ─▶ divide ─▶ one batch for each partition ─▶ workers ─▶ tables
+//
+// A backup has a file for each of its partitions, and these are read in parallel. It may have another number of
+// partitions than the new node.
+//
+// Run waits for all its goroutines. The package has no locks; the tables lock their own stripes.
+package importer
