@@ -143,7 +143,7 @@ func (n *Node) open() (err error) {
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
-	n.node.SetEviction(n.cfg.Eviction)
+	n.node.Limiter().Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
 		Local:           local.New(n.node),

@@ -50,7 +50,7 @@ func (c *Conn) Admit(r *request.Request) error {
 		if r.Clustered {
 			c.plan.Partition = e.Partitions[c.plan.Slots.Of(cmd.Args[1])]
 		}
-	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.Node.OverMemoryLimit():
+	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.Limiter.Refuses():
 		return c.admit(r)
 	default:
 		c.plan.strategy = strategyDirect
@@ -101,7 +101,7 @@ func (c *Conn) checkMemory(r *request.Request) error {
 	n := c.engine.Node
 	whole := r.Clustered && (r.Form == request.Transaction || r.Form == request.AllOrNothing)
 	switch {
-	case !whole && !n.OverMemoryLimit():
+	case !whole && !c.engine.Limiter.Refuses():
 		return nil // the node also asks the followers when it gets the entry
 	case whole && !n.OverMemoryLimitIn(c.plan.Partition):
 		return nil
@@ -173,7 +173,7 @@ func (c *Conn) admitOp(r *request.Request, op *request.Op, p *node.Partition) er
 		}
 	}
 	grows := op.Code == wire.OpPut || op.Code == wire.OpIncrement
-	if grows && c.engine.Node.OverMemoryLimit() {
+	if grows && c.engine.Limiter.Refuses() {
 		return errMemoryLimit
 	}
 	return nil

@@ -158,7 +158,7 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 		if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
-		n.cluster.claim.last.Store(&claim{at: n.cluster.peers.steadyMs() - claimDuration.Milliseconds() - 1})
+		n.cluster.claim.last.Store(&claim{at: n.cluster.peers.NowMs() - claimDuration.Milliseconds() - 1})
 		c.nodes[1].Close()
 		c.nodes[2].Close()
 		suite.Eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })

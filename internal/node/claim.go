@@ -38,7 +38,7 @@ type addressClaim struct {
 
 type claim struct {
 	cluster, node ring.NodeID // the other cluster, and its expected node
-	at            int64       // time in steadyMs
+	at            int64       // time in NowMs
 }
 
 // peerOfAnotherCluster is called when a peer expects a node of another cluster here.
@@ -46,7 +46,7 @@ func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
 	if c.clustered.Load() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
-	c.claim.last.Store(&claim{cluster: other, node: expected, at: c.peers.steadyMs()})
+	c.claim.last.Store(&claim{cluster: other, node: expected, at: c.peers.NowMs()})
 	if !c.claim.active.Swap(true) {
 		c.logger.Error("this node takes no writes: " + c.claimReason())
 	}
@@ -69,7 +69,7 @@ func (c *cluster) claimReason() string {
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (c *cluster) expireClaim() {
 	if c.claim.active.Load() &&
-		(c.clustered.Load() || c.peers.steadyMs()-c.claim.last.Load().at > claimDuration.Milliseconds()) {
+		(c.clustered.Load() || c.peers.NowMs()-c.claim.last.Load().at > claimDuration.Milliseconds()) {
 		c.claim.active.Store(false)
 		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}

@@ -48,9 +48,9 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		small := budget.New(func() int64 { return limit })
-		c.nodes[0].ChargeTo(small)
+		c.nodes[0].limit.Clients.ChargeTo(small)
 		for _, n := range c.nodes[1:] {
-			n.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
+			n.limit.Clients.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
 		}
 		began := c.nodes[0].Now()
 		const clients = 3 // they never acknowledge, and fill a quarter of the budget
@@ -64,7 +64,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			}
 		}
 		suite.Eventually(t, "all nodes know that one is full", func() bool {
-			return c.nodes[1].cluster.peers.anyHasFlag(repliesFull) && c.nodes[2].cluster.peers.anyHasFlag(repliesFull)
+			return c.nodes[1].cluster.peers.AnyHasFlag(RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(RepliesFull)
 		})
 		used := small.Used()
 		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
@@ -84,18 +84,18 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 2})
 	defer closeNode(t, n)
-	n.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
+	n.limit.Clients.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
 	mustPut(t, n, "k", strings.Repeat("j", 100<<10))
-	if n.FreeReplies() {
+	if n.limit.Clients.FreeReplies() {
 		t.Error("there is no reply to free")
 	}
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.Partition([]byte("k"))
-	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.mustReclaim() {
+	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.clients.MustReclaim() {
 		t.Fatalf("%v, or the reply has no room", err)
 	}
-	if !n.FreeReplies() || !p.mustReclaim() {
+	if !n.limit.Clients.FreeReplies() || !p.clients.MustReclaim() {
 		t.Error("the reply must give way to a request")
 	}
 }
@@ -127,7 +127,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer closeNode(t, n)
 	b := budget.New(func() int64 { return 1 << 20 })
-	n.ChargeTo(b)
+	n.limit.Clients.ChargeTo(b)
 	submit := func(p *Partition, entry []byte) {
 		if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
 			t.Fatal(err)

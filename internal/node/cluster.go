@@ -73,8 +73,7 @@ type cluster struct {
 	worker     *worker
 	loop       *raftgroup.Loop
 	topology   *topology
-	limit      *memoryLimit
-	evictor    *evictor
+	limit      *Limiter
 	clustered  *atomic.Bool    // of the node
 	wg         *sync.WaitGroup // goroutines for which Close waits
 	fatal      func(doing string, err error)
@@ -93,7 +92,7 @@ type cluster struct {
 	leaders     leaders
 	relay       relayer
 	knewLeader  atomic.Bool // some partition here has had a leader since the start
-	loadedMs    int64       // when the groups began to run, in steadyMs; set before the node is ready
+	loadedMs    int64       // when the groups began to run, in NowMs; set before the node is ready
 	metaCurrent atomic.Bool // the meta state has been confirmed as current since the start
 
 	noSpace atomic.Uint64 // number of writes refused because disks are full
@@ -119,8 +118,7 @@ type ownState struct {
 	diskFullSince  atomic.Int64 // time on the worker's clock
 	overdueScripts atomic.Int32 // see CountOverdueScripts
 	scriptOverdue  bool         // overdueScripts as the peers know it; used by the worker
-	noReplyRoom    bool         // see clientMemory.full; used by the worker
-	memoryState    byte         // see memoryFlags; used by the worker
+	memoryState    uint16       // see Limiter.Flags; used by the worker
 }
 
 // declinesLeadership reports whether the node should lead no group: it is about to stop, its disk
@@ -137,7 +135,7 @@ func (s *ownState) flags() (flags byte) {
 	if s.diskFull.Load() {
 		flags |= leadersDiskFull
 	}
-	return flags | s.memoryState
+	return flags
 }
 
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
@@ -253,8 +251,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		slots:          &n.slots,
 		meta:           n.meta,
 		topology:       &n.topology,
-		limit:          &n.limit,
-		evictor:        &n.evictor,
+		limit:          n.limit,
 		clustered:      &n.clustered,
 		wg:             &n.wg,
 		fatal:          n.fatal,
@@ -268,13 +265,13 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.mover.KeepLeaders = c.o.KeepLeaders
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.peers.init()
-	n.clientMemory.peers.Store(&c.peers)
 	c.lost.init()
 	c.relay.c = c
 	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)
 	c.loop = c.worker.loop
 	c.meta.loop = c.loop
+	n.limit.SetPeers(&c.peers, c.meta.view.Load, c.loop.Wake)
 	parts := clusterParts{
 		cluster: c, worker: c.worker, loop: c.loop,
 		members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
@@ -471,7 +468,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	if n.clustered.Load() {
 		n.sharding.beginCounting()
 	}
-	n.cluster.loadedMs = n.cluster.peers.steadyMs()
+	n.cluster.loadedMs = n.cluster.peers.NowMs()
 	n.wg.Go(n.worker.run)
 	if n.meta.view.Load() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can

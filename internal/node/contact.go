@@ -13,7 +13,7 @@ import (
 // contact records whether this node hears from the leader of the meta group. If it does, it is on the side
 // of a network partition that has a majority.
 type contact struct {
-	at      atomic.Int64 // time of the last contact, in steadyMs; 0: none since the start
+	at      atomic.Int64 // time of the last contact, in NowMs; 0: none since the start
 	removed atomic.Bool  // a peer has reported that this node is no longer a member
 
 	mu       sync.Mutex
@@ -86,7 +86,7 @@ func (c *cluster) detached() string {
 		return "waiting to hear from the leader of the meta group; are a majority of the " +
 			"cluster's nodes running, and is the network between their peer addresses open?"
 	}
-	if silent := time.Duration(c.peers.steadyMs()-at) * time.Millisecond; silent > contactTimeout {
+	if silent := time.Duration(c.peers.NowMs()-at) * time.Millisecond; silent > contactTimeout {
 		why := "this node is cut off, or a majority of the cluster's nodes is down"
 		if text, recent := c.contact.recentRefusal(time.Now()); recent {
 			why = "a peer says: " + text
@@ -99,8 +99,8 @@ func (c *cluster) detached() string {
 // updateContact checks for contact now, and returns the time of the last contact.
 func (c *cluster) updateContact() (at int64) {
 	leader, _ := c.leaders.get(0)
-	now := c.peers.steadyMs()
-	if leader == c.self || !leader.IsZero() && !c.peers.silent(leader) {
+	now := c.peers.NowMs()
+	if leader == c.self || !leader.IsZero() && !c.peers.Silent(leader) {
 		c.contact.at.Store(now)
 	}
 	return c.contact.at.Load()

@@ -176,7 +176,7 @@ func (c *controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod boo
 			v.Alive[m.ID] = true
 			continue
 		}
-		v.SilentMs[m.ID] = c.peers.steadyMs() - max(c.peers.lastHeard(m.ID), c.peers.began.UnixMilli())
+		v.SilentMs[m.ID] = c.peers.NowMs() - max(c.peers.LastHeard(m.ID), c.peers.began.UnixMilli())
 	}
 }
 

@@ -150,7 +150,7 @@
 //
 //	snapshotState.writing → snapshotState.publishing → Partition.mu
 //	snapshotState.writing → snapshotState.publishing → snapshotFiles.truncating
-//	evictor.mu → Partition.mu
+//	memory.Evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	movedKeys.mu → store stripe locks
 //	Partition.mu → the log's locks
@@ -208,8 +208,7 @@
 //	sideloads                         large collections that move between partitions
 //	worker*, requests, propose,       writes and reads in Raft groups, with package raftgroup
 //	reads, readstate, follower_reads
-//	memory*, growth, evict*           the memory limit, and eviction
-//	client_memory*, watch             stored replies and watched keys
+//	watch                             watched keys
 //	lastcopy                          a new cluster from one node's data, after an emergency
 //	bootstrap, claim                  which cluster a node with a new data directory belongs to
 //	cluster, agreed                   the state that clusterParts share; protocol versions

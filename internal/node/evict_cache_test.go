@@ -26,7 +26,7 @@ type cacheNodes struct {
 func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 	n := open(t, Options{Commands: types.Table(), Partitions: partitions, MemoryLimit: cacheLimit})
 	t.Cleanup(func() { n.Close() })
-	n.SetEviction(policy)
+	n.limit.Evictor.SetEviction(policy)
 	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
 }
 
@@ -35,7 +35,7 @@ func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *p
 	c.settled(3)
 	for i, n := range c.nodes {
 		n.memory.SetLimit(limits[i])
-		n.SetEviction(policy)
+		n.limit.Evictor.SetEviction(policy)
 	}
 	return &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}, c
 }
@@ -63,8 +63,8 @@ func callEntry(t *testing.T, commands ...string) []byte {
 // try submits an entry once, and waits for its result.
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n, o := c.leader(key), newOutcome()
-	if n.OverMemoryLimit() {
-		return ErrMemoryLimit
+	if n.limit.Refuses() {
+		return ErrLimit
 	}
 	if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
 		return err
@@ -78,7 +78,7 @@ func (c *cacheNodes) write(key string, commands ...string) {
 	entry := callEntry(c.t, commands...)
 	suite.Eventually(c.t, "a write succeeds", func() bool {
 		err := c.try(key, entry)
-		if errors.Is(err, ErrMemoryLimit) {
+		if errors.Is(err, ErrLimit) {
 			c.t.Fatalf("the write of %s is refused", key)
 		}
 		return err == nil
@@ -111,9 +111,9 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		c.fill(kind, fmt.Sprint(prefix, i))
 		evicted := uint64(0)
 		for _, other := range c.all {
-			evicted += other.evictor.evicted.Load()
+			evicted += other.limit.Evictor.Evicted()
 		}
-		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > ceiling(cacheLimit) {
+		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > Ceiling(cacheLimit) {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
 		}
 	}
@@ -150,7 +150,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	var err error
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.memory.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)
-		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, ErrMemoryLimit) {
+		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, ErrLimit) {
 			t.Fatal("a write is refused")
 		}
 		if used := n.memory.Used(); used > cacheLimit+7<<20 {
@@ -230,7 +230,7 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 		err = c.try("huge", huge)
 		return !errors.Is(err, wal.ErrBusy)
 	})
-	if !errors.Is(err, ErrMemoryLimit) {
+	if !errors.Is(err, ErrLimit) {
 		t.Errorf("a value of the size of the limit: %v", err)
 	}
 }
@@ -245,7 +245,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
 			n := c.leader("{a}")
 			var outcomes []*outcome
-			for i := 0; i < 100 && !n.OverMemoryLimit(); i++ {
+			for i := 0; i < 100 && !n.limit.Refuses(); i++ {
 				o := newOutcome()
 				if _, err := n.Submit(n.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
 					outcomes = append(outcomes, o)
@@ -254,7 +254,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 			for _, o := range outcomes {
 				<-o.done
 			}
-			if data := n.memory.Data(); data > ceiling(cacheLimit) {
+			if data := n.memory.Data(); data > Ceiling(cacheLimit) {
 				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
 			}
 			for i := range 100 {
@@ -265,7 +265,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 					return err == nil && <-o.done == nil
 				})
 			}
-			suite.Eventually(t, "the reservations end", func() bool { return n.limit.proposed.Load()+n.limit.computed.Load() == 0 })
+			suite.Eventually(t, "the reservations end", func() bool { return !n.Partition([]byte("a")).admission.HasReservations() })
 		}
 	})
 }

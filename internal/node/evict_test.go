@@ -27,12 +27,12 @@ func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 
 func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 2 << 20})
-	n.SetEviction("allkeys-lru")
+	n.limit.Evictor.SetEviction("allkeys-lru")
 	value := make([]byte, 100)
 	put := func(key string) {
 		t.Helper()
-		if n.OverMemoryLimit() {
-			suite.Eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
+		if n.limit.Refuses() {
+			suite.Eventually(t, "the evictor makes room", func() bool { return !n.limit.Refuses() })
 		}
 		if err := putPatiently(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
@@ -56,8 +56,8 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	if s := n.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
 		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
-	n.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
-	for i := 0; !n.OverMemoryLimit(); i++ {
+	n.limit.Evictor.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
+	for i := 0; !n.limit.Refuses(); i++ {
 		if i > 100_000 {
 			t.Fatal("writes are not refused at the limit")
 		}
@@ -72,10 +72,10 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
 		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
-		n.SetEviction("allkeys-lru")
+		n.limit.Evictor.SetEviction("allkeys-lru")
 		value := make([]byte, size)
 		for i := range 20_000 << 10 / size {
-			if n.OverMemoryLimit() {
+			if n.limit.Refuses() {
 				t.Fatalf("values of %d bytes: write %d is refused with %d bytes in use", size, i, n.memory.Used())
 			}
 			key := fmt.Appendf(nil, "k%d", i)
@@ -98,10 +98,10 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		}
 		c.stop(2)
 		for _, n := range c.nodes[:2] {
-			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.silent(c.ids[2]) })
-			n.cluster.peers.setNewerFlags(c.ids[2], math.MaxUint64, leadersOverMemory)
-			n.SetEviction("allkeys-random")
-			n.evictor.notify()
+			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.Silent(c.ids[2]) })
+			n.cluster.peers.setNewerFlags(c.ids[2], math.MaxUint64, OverMemory)
+			n.limit.Evictor.SetEviction("allkeys-random")
+			n.limit.Evictor.Wake()
 		}
 		time.Sleep(300 * time.Millisecond)
 		for _, n := range c.nodes[:2] {
@@ -132,10 +132,10 @@ func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	seen := &evictions{events: map[string]int{}}
 	n.Observation().Begin(seen)
 	n.Observation().Interest(1)
-	n.SetEviction("allkeys-random")
+	n.limit.Evictor.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		suite.Eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
+		suite.Eventually(t, "the evictor makes room", func() bool { return !n.limit.Refuses() })
 		key := []byte(fmt.Sprint(i))
 		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)

@@ -26,7 +26,7 @@ func (n *Node) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bo
 		return 0, false
 	}
 	if p.mode.Load() != modeSolo || n.admit() != nil || p.hold != nil || n.standby.On() ||
-		p.group.LogTime().Ahead(now) || n.limit.strained() || n.solo.needsTimeline(p) {
+		p.group.LogTime().Ahead(now) || n.limit.Strained() || n.solo.needsTimeline(p) {
 		p.mu.Unlock()
 		return 0, false
 	}
@@ -44,9 +44,9 @@ func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 // bytes: see Outcome and HasRoom. The caller has called LockSolo. now is the time that the entry will get,
 // because recovery checks the session again at that time.
 func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
-	p.nodeClientMemory.acks.record(id)
+	budget := p.clients.Budget(id)
 	_, isNew := p.group.OutcomeAt(id, now)
-	return isNew && p.group.HasRoom(id, bytes, p.room(id))
+	return isNew && p.group.HasRoom(id, bytes, budget)
 }
 
 // SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called

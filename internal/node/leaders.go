@@ -73,15 +73,12 @@ func (l *leaders) noOther(group uint32, self ring.NodeID) bool {
 //	flags u16 | number u64 | length u8, the sender's peer address | for each group that it leads: group u32, term u64
 //
 // The number counts the sender's different frames, because a relayed frame can arrive after a newer
-// one. For the bits 4 to 7 of the flags, see memoryFlags.
+// one. For the bits 2 to 8 of the flags, see Limiter.Flags.
 const (
-	leadersDeclining  = 1 // the sender declines leadership
-	leadersDiskFull   = 2
-	leadersOverMemory = 4      // it has reached its memory limit
-	leadersStrained   = 8      // writes should wait for its memory
-	repliesFull       = 1 << 8 // the sender has no room for large replies
-	scriptOverdue     = 1 << 9 // a script has exceeded the sender's busy-reply-threshold
-	leaderBytes       = 12
+	leadersDeclining = 1 // the sender declines leadership
+	leadersDiskFull  = 2
+	scriptOverdue    = 1 << 9 // a script has exceeded the sender's busy-reply-threshold
+	leaderBytes      = 12
 
 	leadersAddrAt = 11 // offset of the address
 )
@@ -122,12 +119,9 @@ func (c *cluster) sendLeaders(to ring.NodeID) {
 
 // leadersFrame returns this node's frame of leaders, with the present number. On the worker.
 func (c *cluster) leadersFrame(view *meta.State) []byte {
-	flags := uint16(c.flags())
+	flags := uint16(c.flags()) | c.memoryState
 	if c.scriptOverdue {
 		flags |= scriptOverdue
-	}
-	if c.noReplyRoom {
-		flags |= repliesFull
 	}
 	frame := le.AppendUint16([]byte{kindLeaders}, flags)
 	frame = le.AppendUint64(frame, c.leaders.sequence)
@@ -176,8 +170,8 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 		return false
 	}
 	c.peers.setAddr(from, addr)
-	if flags&leadersOverMemory != 0 {
-		c.evictor.notify()
+	if flags&OverMemory != 0 {
+		c.limit.Evictor.Wake()
 	}
 	changed := false
 	for b = b[leadersAddrAt+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
@@ -188,4 +182,19 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 		c.topology.changed()
 	}
 	return true
+}
+
+// broadcastOwnState informs the peers when the state of this node's memory or scripts changes. The
+// worker calls it in each turn.
+func (c *cluster) broadcastOwnState() {
+	c.loop.Host().SetTotalKeepBytes(c.limit.LogBytes(c.worker.n.opts.keepTotal()))
+	flags := c.limit.Flags()
+	overdue := c.overdueScripts.Load() > 0
+	if flags == c.memoryState && overdue == c.scriptOverdue {
+		return
+	}
+	c.memoryState = flags
+	c.scriptOverdue = overdue
+	c.broadcastLeaders()
+	c.limit.Evictor.Wake()
 }

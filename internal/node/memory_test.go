@@ -39,7 +39,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 				continue // its own limit is the server's business
 			}
 			switch err := put(key); {
-			case errors.Is(err, ErrMemoryLimit):
+			case errors.Is(err, ErrLimit):
 				refused = append(refused, key)
 			case err == nil:
 				accepted = append(accepted, key)

@@ -111,7 +111,7 @@ func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
 		Progress: w.loop.Host().Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
-		Heard:     func(node ring.NodeID) bool { return !c.peers.silent(node) },
+		Heard:     func(node ring.NodeID) bool { return !c.peers.Silent(node) },
 		Damaged:   c.peers.isDamaged,
 		Empty:     w.isEmpty,
 		Splitting: func(group uint32) bool { return group > 0 && c.meta.view.Load().Splits(int(group)-1) },

@@ -115,15 +115,13 @@ type Node struct {
 	startedAt time.Time
 	now       monoclock.Clock
 
-	partitions   []*Partition
-	slots        atomic.Pointer[ring.Table] // maps keys to partitions
-	memory       *store.Memory
-	limit        memoryLimit
-	clientMemory clientMemory
-	solo         soloWriter
-	sweeper      sweeper
-	evictor      evictor
-	standby      standby.State
+	partitions []*Partition
+	slots      atomic.Pointer[ring.Table] // maps keys to partitions
+	memory     *store.Memory
+	limit      *Limiter
+	solo       soloWriter
+	sweeper    sweeper
+	standby    standby.State
 	// versionOffset is that of the meta group. An in-memory node has only this copy.
 	versionOffset atomic.Uint64
 	// observation reports changes of keys to the server.
@@ -198,17 +196,17 @@ func (n *Node) makeParts() {
 	if n.opts.Dir != "" {
 		room = ring.MaxPartitionsFor(room)
 	}
+	n.limit = New(n.memory, n, n)
+	n.limit.Clients.Tick(n.opts.Partitions, n.opts.Partitions)
 	n.makePartitions(room)
 	n.meta = newMetaReplica()
 	n.meta.rand, n.meta.now = n.opts.Rand, n.Now
 	n.topology.number.Store(1)
-	n.limit.memory, n.limit.evictor = n.memory, &n.evictor
 	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
 	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory
 		n.solo.timeline = n.timeline
 	}
 	n.sweeper.n = n
-	n.evictor.init(n)
 	n.restorer = restorer{
 		disk:       &n.disk,
 		logger:     n.logger,
@@ -395,8 +393,8 @@ func (n *Node) Partitions() []*Partition { return n.partitions }
 // replace the table at any time, so load it once for each request.
 func (n *Node) Slots() *atomic.Pointer[ring.Table] { return &n.slots }
 
-// Memory returns the accounting of the memory for data.
-func (n *Node) Memory() *store.Memory { return n.memory }
+// Limiter returns the part that keeps the memory within its limits.
+func (n *Node) Limiter() *Limiter { return n.limit }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }

@@ -13,14 +13,14 @@ func (n *Node) CountOverdueScripts(delta int32) {
 
 // PeerHasOverdueScript reports whether another node has reported such a script, and is not silent.
 func (n *Node) PeerHasOverdueScript() bool {
-	if n.cluster == nil || !n.cluster.peers.anyHasFlag(scriptOverdue) {
+	if n.cluster == nil || !n.cluster.peers.AnyHasFlag(scriptOverdue) {
 		return false
 	}
 	peers := &n.cluster.peers
 	peers.mu.Lock()
 	defer peers.mu.Unlock()
 	for node, flags := range peers.flags {
-		if flags&scriptOverdue != 0 && !peers.silent(node) {
+		if flags&scriptOverdue != 0 && !peers.Silent(node) {
 			return true
 		}
 	}

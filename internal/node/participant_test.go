@@ -128,7 +128,7 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 			return errors.Is(err, wal.ErrNoSpace)
 		})
 		for _, n := range c.nodes {
-			n.SetMemoryLimit(1)
+			n.limit.SetMemoryLimit(1)
 		}
 		if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
 			t.Error("a batch is prepared on full disks")
@@ -228,10 +228,9 @@ func TestParticipant_SweeperAndEvictionSkipLockedKeys(t *testing.T) {
 		c.mustParticipate(1, setting(2, locked, 0, 1))
 		n = c.leader(1)
 		suite.Eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
-		var s sample
-		s.refill(n, &evictionPolicy{order: "random"}, n.partitions[1:2], 1<<20)
-		if len(s.candidates) != 1 {
-			t.Errorf("%d candidates for eviction, want only the key without a lock", len(s.candidates))
+		sources, _ := n.EvictionSources()
+		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {
+			t.Error("only the key without a lock may be evicted")
 		}
 	})
 }

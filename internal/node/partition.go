@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,9 +37,8 @@ type Partition struct {
 	proposing sync.Mutex
 	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
 	commands  *command.Table
-	estimator *command.Estimator // guarded by lockWrites
-	reserved  reservations       // guarded by proposing
-	writes    atomic.Uint64      // requests that were proposed to this partition alone
+	admission *Admission    // guarded by lockWrites
+	writes    atomic.Uint64 // requests that were proposed to this partition alone
 
 	// mode determines how writes are ordered. It changes only with mu held, and only by setMode.
 	mode atomic.Int32
@@ -49,12 +47,11 @@ type Partition struct {
 	reading readState
 	batch   pendingBatch
 
-	clientBytes      clientBytes // changed under mu: see countClientBytes
-	nodeClientMemory *clientMemory
-	atBarrier        func(txn.ID, *BackupView) // called by the leader with mu held
-	standby          *standby.State
-	solo             *soloWriter
-	sweepList        *sweepList
+	clients   *ClientAccount            // updated under mu
+	atBarrier func(txn.ID, *BackupView) // called by the leader with mu held
+	standby   *standby.State
+	solo      *soloWriter
+	sweepList *sweepList
 
 	// Used by the sweeper: the round from which it no longer lists the partition, and the time of its last
 	// entry without effect.
@@ -120,15 +117,6 @@ func (p *Partition) lockWrites() *sync.Mutex {
 // Stalled reports whether the partition is applying a long entry. A read of Table may then block until
 // the entry is applied.
 func (p *Partition) Stalled() bool { return p.reading.Stalled() }
-
-// unstalled returns the partitions that background work can use without waiting for a long entry.
-func (n *Node) unstalled() []*Partition {
-	all := n.present()
-	if !slices.ContainsFunc(all, (*Partition).Stalled) {
-		return all
-	}
-	return slices.DeleteFunc(slices.Clone(all), (*Partition).Stalled)
-}
 
 // State returns the position of the last entry that was applied to p.
 func (p *Partition) State() statemachine.State {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -12,7 +11,7 @@ import (
 
 // tableMaker makes the tables of a node.
 type tableMaker struct {
-	memory      *store.Memory
+	limit       *Limiter
 	observation *store.Observation
 	founding    int          // the number of partitions with which the cluster began
 	unused      *store.Table // of the partitions that are not open; a write to it panics
@@ -20,7 +19,7 @@ type tableMaker struct {
 
 // makePartitions creates count partitions, and opens those with which the cluster began.
 func (n *Node) makePartitions(count int) {
-	tables := &tableMaker{memory: n.memory, observation: &n.observation, founding: n.opts.Partitions}
+	tables := &tableMaker{limit: n.limit, observation: &n.observation, founding: n.opts.Partitions}
 	tables.unused = store.New(store.Options{Stripes: 1})
 	tables.unused.Close()
 	unused := statemachine.NewGroup(n.opts.Commands, 0, statemachine.State{})
@@ -28,17 +27,17 @@ func (n *Node) makePartitions(count int) {
 	n.partitions = make([]*Partition, count)
 	for i := range n.partitions {
 		p := &Partition{
-			standby:          &n.standby,
-			solo:             &n.solo,
-			Number:           i,
-			Table:            tables.unused,
-			tables:           tables,
-			group:            unused,
-			commands:         n.opts.Commands,
-			atBarrier:        n.backups.atBarrier,
-			nodeClientMemory: &n.clientMemory,
-			sweepList:        &n.sweepList,
+			standby:   &n.standby,
+			solo:      &n.solo,
+			Number:    i,
+			Table:     tables.unused,
+			tables:    tables,
+			group:     unused,
+			commands:  n.opts.Commands,
+			atBarrier: n.backups.atBarrier,
+			sweepList: &n.sweepList,
 		}
+		p.clients = n.limit.Clients.NewAccount(p)
 		if i < n.opts.Partitions {
 			p.open()
 		} else {
@@ -56,7 +55,7 @@ func (p *Partition) open() {
 		defer p.mu.Unlock()
 		p.Table = p.newTable(0)
 		p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{})
-		p.estimator = command.NewEstimator(p.commands)
+		p.admission = p.tables.limit.NewAdmission(p, p.commands)
 	})
 }
 
@@ -69,7 +68,7 @@ func (p *Partition) newTable(sizeHint int) *store.Table {
 	}
 	return store.New(store.Options{
 		Stripes:     stripesFor(partitions),
-		Memory:      p.tables.memory,
+		Memory:      p.tables.limit.Usage,
 		SizeHint:    sizeHint,
 		Observation: p.tables.observation,
 	})

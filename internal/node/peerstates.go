@@ -15,13 +15,11 @@ import (
 // contact, their addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
 // docs/decisions/0017-soft-state.md). The facts on which all nodes agree are in the meta group.
 type peerStates struct {
-	began time.Time // see steadyMs
+	began time.Time // see NowMs
 	heard sync.Map  // ring.NodeID → *peerContact
 	// joined holds the peer addresses that this node got when it joined, and hints possible addresses of silent
 	// peers, see rediscover.go. Both: ring.NodeID → string.
 	joined, hints sync.Map
-
-	outdatedUntil atomic.Int64 // time in steadyMs; see limitRaised
 
 	mu      sync.Mutex
 	flags   map[ring.NodeID]uint16                 // from the last frame of leaders; guarded by mu
@@ -32,8 +30,8 @@ type peerStates struct {
 // peerContact is the last contact with a node. boot identifies the run of its process.
 type peerContact struct {
 	boot      uint64
-	at        atomic.Int64           // steadyMs of its last message to this node
-	relayedAt atomic.Int64           // steadyMs at which the relay still heard it; see relay.go
+	at        atomic.Int64           // NowMs of its last message to this node
+	relayedAt atomic.Int64           // NowMs at which the relay still heard it; see relay.go
 	sequence  uint64                 // of its newest frame of leaders; guarded by peerStates.mu
 	addr      atomic.Pointer[string] // peer address that the node itself has sent; nil: none yet
 }
@@ -55,10 +53,10 @@ func (s *peerStates) init() {
 	s.flags, s.damaged = make(map[ring.NodeID]uint16), make(map[ring.NodeID]map[uint32]damagedPeer)
 }
 
-// steadyMs returns a time in ms that starts as unix time and ignores later changes of the wall clock. It
+// NowMs returns a time in ms that starts as unix time and ignores later changes of the wall clock. It
 // measures how long ago something happened. With the wall clock, a dead node would seem to be up for an
 // hour after the clock was set back by an hour.
-func (s *peerStates) steadyMs() int64 {
+func (s *peerStates) NowMs() int64 {
 	return s.began.UnixMilli() + time.Since(s.began).Milliseconds()
 }
 
@@ -66,7 +64,7 @@ func (s *peerStates) steadyMs() int64 {
 func (s *peerStates) connected(node ring.NodeID, boot uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.setBootLocked(node, boot).at.Store(s.steadyMs())
+	s.setBootLocked(node, boot).at.Store(s.NowMs())
 }
 
 // relayed records which process of a peer is running according to the relay. It returns false if this
@@ -77,7 +75,7 @@ func (s *peerStates) relayed(node ring.NodeID, boot uint64) bool {
 	if s.inContact(node) && s.contactWith(node).boot != boot {
 		return false
 	}
-	s.setBootLocked(node, boot).relayedAt.Store(s.steadyMs())
+	s.setBootLocked(node, boot).relayedAt.Store(s.NowMs())
 	return true
 }
 
@@ -89,7 +87,7 @@ func (s *peerStates) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
 		return before
 	}
 	contact := &peerContact{boot: boot}
-	contact.relayedAt.Store(s.lastHeard(node)) // readers take no lock, and must not see a silence
+	contact.relayedAt.Store(s.LastHeard(node)) // readers take no lock, and must not see a silence
 	s.heard.Store(node, contact)
 	delete(s.damaged, node)
 	s.setFlagsLocked(node, 0)
@@ -98,7 +96,7 @@ func (s *peerStates) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
 
 // recordRelayed records that the relay hears all members except for the silent ones.
 func (s *peerStates) recordRelayed(view *meta.State, silent []ring.NodeID) {
-	now := s.steadyMs()
+	now := s.NowMs()
 	for i := range view.Members {
 		id := view.Members[i].ID
 		switch contact := s.contactWith(id); {
@@ -114,7 +112,7 @@ func (s *peerStates) recordRelayed(view *meta.State, silent []ring.NodeID) {
 // inContact reports whether a node has sent a message to this node itself within the last few seconds.
 func (s *peerStates) inContact(node ring.NodeID) bool {
 	contact := s.contactWith(node)
-	return contact != nil && s.steadyMs()-contact.at.Load() < silentMs
+	return contact != nil && s.NowMs()-contact.at.Load() < silentMs
 }
 
 // contactWith returns the last contact with a node, or nil.
@@ -128,21 +126,21 @@ func (s *peerStates) contactWith(node ring.NodeID) *peerContact {
 // recordContact records a message of a connected peer.
 func (s *peerStates) recordContact(node ring.NodeID) {
 	if at := s.contactWith(node); at != nil {
-		at.at.Store(s.steadyMs())
+		at.at.Store(s.NowMs())
 	}
 }
 
 // isAlive reports whether this run of a node has given a sign of life within the last few seconds.
 func (s *peerStates) isAlive(node ring.NodeID, boot uint64) bool {
 	at := s.contactWith(node)
-	return at != nil && at.boot == boot && s.steadyMs()-at.last() < silentMs
+	return at != nil && at.boot == boot && s.NowMs()-at.last() < silentMs
 }
 
-// silent reports whether neither this node nor the relay has heard a node for a few seconds.
-func (s *peerStates) silent(node ring.NodeID) bool { return s.steadyMs()-s.lastHeard(node) >= silentMs }
+// Silent reports whether neither this node nor the relay has heard a node for a few seconds.
+func (s *peerStates) Silent(node ring.NodeID) bool { return s.NowMs()-s.LastHeard(node) >= silentMs }
 
-// lastHeard returns the steadyMs time of the last contact with a node; 0: never.
-func (s *peerStates) lastHeard(node ring.NodeID) int64 {
+// LastHeard returns the NowMs time of the last contact with a node; 0: never.
+func (s *peerStates) LastHeard(node ring.NodeID) int64 {
 	if at := s.contactWith(node); at != nil {
 		return at.last()
 	}
@@ -151,8 +149,8 @@ func (s *peerStates) lastHeard(node ring.NodeID) int64 {
 
 // lastHeardUnix is the same in unix ms, for users.
 func (s *peerStates) lastHeardUnix(node ring.NodeID) int64 {
-	if at := s.lastHeard(node); at != 0 {
-		return time.Now().UnixMilli() - (s.steadyMs() - at)
+	if at := s.LastHeard(node); at != 0 {
+		return time.Now().UnixMilli() - (s.NowMs() - at)
 	}
 	return 0
 }
@@ -165,7 +163,7 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 			// has sent itself. If too many nodes have moved, the meta state could not be updated. But if
 			// the node is silent, this may also be the old run, so try both addresses in turn.
 			if at := s.contactWith(node); at != nil && at.boot != m.Boot {
-				if addr := at.addr.Load(); addr != nil && (!s.silent(node) || s.steadyMs()/1000%2 == 0) {
+				if addr := at.addr.Load(); addr != nil && (!s.Silent(node) || s.NowMs()/1000%2 == 0) {
 					return *addr, true
 				}
 			}
@@ -177,7 +175,7 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 	}
 	// A node may have joined while this one was down. If the new node leads the meta group, this
 	// node gets the new meta state only by answering it.
-	if at := s.contactWith(node); at != nil && !s.silent(node) && (view == nil || !view.Tombstoned(node)) {
+	if at := s.contactWith(node); at != nil && !s.Silent(node) && (view == nil || !view.Tombstoned(node)) {
 		if addr := at.addr.Load(); addr != nil {
 			return *addr, true
 		}
@@ -190,7 +188,7 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 
 // hint returns a possible address of a silent peer.
 func (s *peerStates) hint(node ring.NodeID) (addr string, ok bool) {
-	if !s.silent(node) {
+	if !s.Silent(node) {
 		return "", false
 	}
 	a, ok := s.hints.Load(node)
@@ -234,15 +232,18 @@ func (s *peerStates) setFlagsLocked(node ring.NodeID, flags uint16) {
 	s.anyFlag.Store(uint32(all))
 }
 
-// hasFlag reports whether a peer has set a flag.
-func (s *peerStates) hasFlag(node ring.NodeID, flag uint16) bool {
+// Flags returns the last flags of a peer.
+func (s *peerStates) Flags(node ring.NodeID) uint16 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.flags[node]&flag != 0
+	return s.flags[node]
 }
 
-// anyHasFlag reports whether any peer has set a flag. It takes no lock, so that writes can call it.
-func (s *peerStates) anyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
+// hasFlag reports whether a peer has set a flag.
+func (s *peerStates) hasFlag(node ring.NodeID, flag uint16) bool { return s.Flags(node)&flag != 0 }
+
+// AnyHasFlag reports whether any peer has set a flag. It takes no lock, so that writes can call it.
+func (s *peerStates) AnyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
 
 // setDamaged records which replicas are damaged on a peer: their ids, by group.
 func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {

@@ -176,14 +176,10 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
 	stamp := p.group.Stamp()
-	p.countClientBytes()
+	p.clients.Update(p.group.Kept())
 	p.mu.Unlock()
 	p.reading.EndApply(statemachine.LogTime(stamp))
-	p.endReservations(func() {
-		for member := range command.Members(entry) {
-			p.reserved.applied(m.limit, member)
-		}
-	})
+	p.endReservations(func() { p.admission.Applied(entry) })
 	if f != nil {
 		m.splitter.begin(p, f)
 	}

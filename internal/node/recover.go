@@ -73,8 +73,8 @@ func (n *Node) Load(ctx context.Context) error {
 // start starts the node's goroutines.
 func (n *Node) start() {
 	n.wg.Go(n.sweeper.run)
-	n.wg.Go(n.evictor.run)
-	n.wg.Go(n.maintainMemory)
+	n.wg.Go(func() { n.limit.Evictor.Run(n.stop) })
+	n.wg.Go(func() { n.limit.Maintain(n.stop) })
 	if n.cluster != nil {
 		n.loop.Do(n.cluster.broadcastLeaders) // for the peers that greetPeer had to pass over during the load
 	}

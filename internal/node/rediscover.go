@@ -20,7 +20,7 @@ func (s *membership) rediscoverPeers() {
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
-	if at := s.updateContact(); at > 0 && s.peers.steadyMs()-at < contactTimeout.Milliseconds() {
+	if at := s.updateContact(); at > 0 && s.peers.NowMs()-at < contactTimeout.Milliseconds() {
 		s.peers.hints.Clear() // the meta state has the current addresses again
 		return
 	}

@@ -36,19 +36,19 @@ type relayer struct {
 	view     *meta.State // large was computed from it
 	reportTo ring.NodeID // the leader of the meta group at the last report
 	relied   bool        // the result of works at that time
-	newsAt   int64       // steadyMs of the last look for news
+	newsAt   int64       // NowMs of the last look for news
 
 	mu    sync.Mutex
 	table *relay.Table // guarded by mu; see lockTable
 
 	receiving sync.Mutex   // held while an update is applied
 	cursor    relay.Cursor // guarded by receiving
-	updatedAt atomic.Int64 // steadyMs of the last update
+	updatedAt atomic.Int64 // NowMs of the last update
 }
 
 // works reports whether this node can rely on the relay.
 func (r *relayer) works() bool {
-	return r.large.Load() && (r.leads() || r.c.peers.steadyMs()-r.updatedAt.Load() < relayTimeoutMs)
+	return r.large.Load() && (r.leads() || r.c.peers.NowMs()-r.updatedAt.Load() < relayTimeoutMs)
 }
 
 // sendsDirectly reports whether a member gets this node's frame of leaders from this node itself.
@@ -91,7 +91,7 @@ func (r *relayer) maintain() {
 	if !r.large.Load() {
 		return
 	}
-	now := c.peers.steadyMs()
+	now := c.peers.NowMs()
 	if now-r.newsAt < relayNewsMs {
 		return
 	}
@@ -136,7 +136,7 @@ func (r *relayer) requestAll() {
 // silentMembers returns the members without a recent sign of life. On the worker.
 func (r *relayer) silentMembers() (silent []ring.NodeID) {
 	for i := range r.view.Members {
-		if id := r.view.Members[i].ID; id != r.c.self && r.c.peers.silent(id) {
+		if id := r.view.Members[i].ID; id != r.c.self && r.c.peers.Silent(id) {
 			silent = append(silent, id)
 		}
 	}
@@ -197,5 +197,5 @@ func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 		}
 	}
 	c.peers.recordRelayed(view, update.Silent)
-	r.updatedAt.Store(c.peers.steadyMs())
+	r.updatedAt.Store(c.peers.NowMs())
 }

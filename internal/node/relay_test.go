@@ -38,8 +38,8 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	s.relayed(far, 1)
 	s.connected(near, 1)
 	s.recordRelayed(view, []ring.NodeID{far, near})
-	if !s.silent(far) || s.silent(near) {
-		t.Errorf("the relay hears neither; silent: far %v, near %v", s.silent(far), s.silent(near))
+	if !s.Silent(far) || s.Silent(near) {
+		t.Errorf("the relay hears neither; silent: far %v, near %v", s.Silent(far), s.Silent(near))
 	}
 	s.recordRelayed(view, nil)
 	if !s.isAlive(far, 1) || s.inContact(far) {

@@ -49,26 +49,20 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	case r.tooLarge(writes):
 		return wal.ErrTooLarge
 	}
-	var reserve reservation
+	var reserve Reservation
 	if writes != nil {
 		if err := r.spaceFor(p); err != nil {
 			return err
 		}
-		if err := r.peersAdmit(p, writes); err != nil {
-			return err
-		}
 		var err error
-		reserve, err = r.limit.admitProposal(p, writes)
+		reserve, err = p.admission.AdmitProposal(p.Table, writes)
 		if err != nil {
 			return err
 		}
 	}
 	p.stamp(entry, now)
-	if p.needsRoom(entry) {
-		p.setRoom(entry)
-	}
-	reserve.stamp, reserve.at = command.Timestamp(entry), now
-	p.reserved.add(r.limit, reserve)
+	p.clients.SetBudget(entry)
+	p.admission.Reserve(reserve, entry, now)
 	var waiter raftgroup.Waiter // a nil Waiter must not become a non-nil interface
 	if sink != nil {
 		waiter = sink
@@ -123,7 +117,7 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
-	if !r.diskFull.Load() && !r.peers.anyHasFlag(leadersDiskFull) {
+	if !r.diskFull.Load() && !r.peers.AnyHasFlag(leadersDiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{

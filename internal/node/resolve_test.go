@@ -18,10 +18,10 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	view := &meta.State{Members: []meta.Member{{ID: peer, Boot: 2, PeerAddr: known}}}
 	s.connected(peer, 1)
 	s.setAddr(peer, was)
-	if addr, _ := s.resolve(view, peer); addr != was && !s.silent(peer) {
+	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
 		t.Errorf("a run that is heard, and that the state does not know, is looked for at %s", addr)
 	}
-	s.contactWith(peer).at.Store(s.steadyMs() - silentMs)
+	s.contactWith(peer).at.Store(s.NowMs() - silentMs)
 	seen := map[string]bool{}
 	suite.Eventually(t, "a silent one is looked for at both addresses", func() bool {
 		addr, _ := s.resolve(view, peer)

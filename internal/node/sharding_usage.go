@@ -39,8 +39,8 @@ type clusterUsage struct {
 // local returns the measurements of this node.
 func (s *Sharding) local() *usageReport {
 	r := &usageReport{Room: math.MaxInt64}
-	if limit := s.limit.memory.Limit(); limit > 0 {
-		r.Room = ceiling(limit) - s.limit.memory.Data()
+	if limit := s.limit.Usage.Limit(); limit > 0 {
+		r.Room = Ceiling(limit) - s.limit.Usage.Data()
 	}
 	now, since := time.Since(s.began), time.Duration(s.countingSince.Load())
 	recent, minute := s.borders.Window(now, 1), s.borders.Window(now, crossing.Minute)

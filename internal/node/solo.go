@@ -186,9 +186,7 @@ func unlockTables(parts []Part) {
 // prepare sets the time stamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
 	p.group.Prepare(&p.rec, p.standby.Timestamp(p.group.LogTime(), now), entry)
-	if p.needsRoom(entry) {
-		p.setRoom(entry)
-	}
+	p.clients.SetBudget(entry)
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
 		err := p.commands.Validate(entry)
@@ -227,7 +225,7 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 		return err
 	}
 	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions
-		p.countClientBytes()
+		p.clients.Update(p.group.Kept())
 	}
 	return nil
 }

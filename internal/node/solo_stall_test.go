@@ -22,7 +22,7 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	n := open(t, o)
 	defer closeNode(t, n)
 	all, free := n.present(), -1
-	sink := resultHook{f: func() { free = len(n.unstalled()) }}
+	sink := resultHook{f: func() { free = len(n.Tables()) }}
 	parts := []Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},
@@ -30,7 +30,7 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	if _, err := n.SubmitAll(n.Now(), parts); err != nil {
 		t.Fatal(err)
 	}
-	if free != len(all)-2 || len(n.unstalled()) != len(all) {
-		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.unstalled()))
+	if free != len(all)-2 || len(n.Tables()) != len(all) {
+		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.Tables()))
 	}
 }

@@ -28,7 +28,7 @@ type splitter struct {
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	if f, err = p.applyAndFork(index, term, entry, sink); f != nil {
 		p.beginSplit()
-		f.copies.memory = p.tables.memory
+		f.copies.memory = p.tables.limit.Usage
 	}
 	if p.mirror != nil {
 		p.updateMirror(f)

@@ -259,7 +259,7 @@ func (c *earlyCopy) copyChanged(ctx context.Context, m *mirror, duty *snapshot.D
 // awaitPeers sets allReady when this node leads the parent, and no other replica is still copying.
 func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	copying := func(r raftgroup.Replica) bool {
-		if r.Node == s.self || s.peers.silent(r.Node) {
+		if r.Node == s.self || s.peers.Silent(r.Node) {
 			return false
 		}
 		call, cancel := context.WithTimeout(ctx, callTimeout)

@@ -40,7 +40,7 @@ func (t *snapshotSender) offer(st *raftgroup.Status, now time.Time) {
 	}
 	p.lastLeaderAt = now
 	for _, r := range st.Conf.Replicas() {
-		if r.Node == t.self || r.Role != raftgroup.Voter || t.peers.silent(r.Node) {
+		if r.Node == t.self || r.Role != raftgroup.Voter || t.peers.Silent(r.Node) {
 			continue
 		}
 		s := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}

@@ -25,11 +25,11 @@ const (
 )
 
 func (s *splitter) fits(bytes int64) bool {
-	limit := s.limit.memory.Limit()
-	if limit < minMemoryLimit || mutant.On(mutant.RoomlessSplit) {
+	limit := s.limit.Usage.Limit()
+	if limit < MinLimit || mutant.On(mutant.RoomlessSplit) {
 		return true
 	}
-	return s.limit.memory.Data()+s.reserved.Load()+bytes <= ceiling(limit)
+	return s.limit.Usage.Data()+s.reserved.Load()+bytes <= Ceiling(limit)
 }
 
 // awaitRoom reserves the memory for a copy. It returns false if ctx ends first.

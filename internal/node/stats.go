@@ -17,10 +17,10 @@ func (n *Node) Stats() stats.Facts {
 			Partitions: n.slots.Load().Len(),
 			Expired:    n.sweeper.expired.Load(),
 			ClockJumps: n.sweeper.clockJumps.Load(),
-			Evicted:    n.evictor.evicted.Load(),
+			Evicted:    n.limit.Evictor.Evicted(),
 		},
 		Memory: stats.Memory{
-			UsedBytes: n.memory.Data(), LimitBytes: n.memory.Limit(), RefusedWrites: n.limit.refused.Load(),
+			UsedBytes: n.memory.Data(), LimitBytes: n.memory.Limit(), RefusedWrites: n.limit.Refused(),
 		},
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
 		Snapshot: n.SnapshotStatus(),

@@ -322,10 +322,10 @@ func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, ans
 	s.Draining, s.Leaving = m.State == meta.Draining || m.State == meta.Leaving, m.State == meta.Leaving
 	switch {
 	case m.ID == c.self:
-	case c.peers.lastHeard(m.ID) == 0:
+	case c.peers.LastHeard(m.ID) == 0:
 		s.LastSeenMsAgo = -1
 	default:
-		s.LastSeenMsAgo = max(1, c.peers.steadyMs()-c.peers.lastHeard(m.ID))
+		s.LastSeenMsAgo = max(1, c.peers.NowMs()-c.peers.LastHeard(m.ID))
 	}
 	s.State = memberState(m, s.Replicas, answers)
 	if s.State == wire.NodeDown {

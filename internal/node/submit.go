@@ -27,7 +27,7 @@ const largeEntry = 1 << 20
 // before it is Safe(pos). If the node is Clustered, Submit copies entry. sink gets the results and
 // Done, or Failed, later; pos is 0.
 //
-// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, ErrMemoryLimit) the
+// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, memory.ErrLimit) the
 // write was not executed and will not be. If the log or the node has failed, Submit returns that
 // error: the process is about to end.
 func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
@@ -54,7 +54,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
 	}
-	if err := n.limit.admitSolo(parts[:]...); err != nil {
+	if err := n.admitToMemory(parts[:]); err != nil {
 		return 0, err
 	}
 	return n.solo.write(part, now, &pending)
@@ -122,7 +122,7 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 		}
 		return n.submitEach(now, parts, &pending)
 	}
-	if err := n.limit.admitSolo(parts...); err != nil {
+	if err := n.admitToMemory(parts); err != nil {
 		return 0, err
 	}
 	return n.solo.writeAll(parts, now, &pending)
@@ -183,9 +183,8 @@ func (n *Node) Outcome(p *Partition, id command.Session) (r command.Result, isNe
 // HasRoom reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
 // If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
 func (n *Node) HasRoom(p *Partition, id command.Session, bytes int) bool {
-	n.clientMemory.acks.record(id)
 	p.mu.Lock()
-	ok := p.group.HasRoom(id, bytes, p.room(id))
+	ok := p.group.HasRoom(id, bytes, p.clients.Budget(id))
 	p.mu.Unlock()
 	if !ok {
 		_, _ = n.Submit(p, n.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again

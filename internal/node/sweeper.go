@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -17,6 +18,8 @@ const (
 	sweepEvery      = 100 * time.Millisecond
 	sweepBatch      = 256
 	clockEntryEvery = time.Second
+	// reclaimEvery is the interval of the entries that let a group without memory for replies drop old ones.
+	reclaimEvery = 250 * time.Millisecond
 	// restAfter is the number of rounds in which a partition is still swept after its replica has left,
 	// so that the table frees its memory. Later, it shares one sweep in each round with all others.
 	restAfter = 600
@@ -45,12 +48,12 @@ func (s *sweeper) run() {
 				"by", time.Duration(by)*time.Millisecond)
 		}
 		n.backups.open.Expire(began)
-		if n.evictor.needed() { // no write may follow the one that has exceeded the limit
-			n.evictor.notify()
+		if n.limit.Evictor.Needed() { // no write may follow the one that has exceeded the limit
+			n.limit.Evictor.Wake()
 		}
 		all := n.present()
 		list := n.sweepList.update(all, round)
-		n.clientMemory.round(n.sweepList.replicas, len(all))
+		n.limit.Clients.Tick(n.sweepList.replicas, len(all))
 		s.forwardAcks(list)
 		// A very large table may still have memory to free after restAfter rounds.
 		if p := all[round%len(all)]; p.sweptUntil <= round && !p.Stalled() {
@@ -59,14 +62,14 @@ func (s *sweeper) run() {
 		for range list {
 			next %= len(list)                 // it may have become shorter
 			if p := list[next]; p.Stalled() { // the other partitions must not wait for it
-				full = full || n.limit.full.Load()
+				full = full || n.limit.TableFull()
 			} else {
 				s.sweep(p, &p.clockEntryAt, began)
 				full = full || p.Table.Full()
 			}
 			next++
 			if next == len(list) {
-				n.limit.full.Store(full)
+				n.limit.SetTableFull(full)
 				next, full = 0, false
 			}
 			if n.opts.Clock().Sub(began) > n.opts.SweepBudget {
@@ -121,15 +124,15 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
 	stale := p.group.LogTime().Ahead(now) && p.Locks() == nil || p.group.NeedsPurge(due)
-	p.countClientBytes() // the replica may have been loaded, replaced or removed
+	p.clients.Update(p.group.Kept()) // the replica may have been loaded, replaced or removed
 	p.mu.Unlock()
-	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
+	p.endReservations(func() { p.admission.Expire(n.Now(), p.leads()) })
 	swept := p.sweepTable(limit, due)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
 	since := began.Sub(*clockEntryAt)
-	reclaims := since >= reclaimEvery && p.mustReclaim()
+	reclaims := since >= reclaimEvery && p.clients.MustReclaim()
 	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !n.Leads(p) {
 		return
 	}
@@ -236,4 +239,30 @@ func (s *sweepable) safeLimit(n *Node, p *Partition) store.SweepLimit {
 		}
 	}
 	return s.safe
+}
+
+// forwardAcks writes the recent acknowledgements to the partitions in which they free large replies.
+func (s *sweeper) forwardAcks(all []*Partition) {
+	n := s.n
+	acks := n.limit.Clients.TakeAcks()
+	if len(acks) == 0 {
+		return
+	}
+	var until uint64
+	for _, p := range all {
+		if !p.clients.Keeps(statemachine.KeptLarge) || !n.Leads(p) || p.Stalled() {
+			continue
+		}
+		p.mu.Lock()
+		useful := p.group.Acknowledgements(acks)
+		p.mu.Unlock()
+		for _, id := range useful {
+			pos, err := n.Submit(p, n.Now(), command.AppendClock(command.BeginSession(nil, id)), nil)
+			if err != nil {
+				break // the replies are dropped later
+			}
+			until = max(until, pos)
+		}
+	}
+	n.FlushLog(until) // after an error, the process ends
 }

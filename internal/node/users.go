@@ -83,5 +83,5 @@ const isolatedAfterMs = 1000
 // Its replicas then have only writes from before its start.
 func (n *Node) Isolated() bool {
 	c := n.cluster
-	return c != nil && n.Ready() && !c.knewLeader.Load() && c.peers.steadyMs()-c.loadedMs > isolatedAfterMs
+	return c != nil && n.Ready() && !c.knewLeader.Load() && c.peers.NowMs()-c.loadedMs > isolatedAfterMs
 }

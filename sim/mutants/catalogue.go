@@ -148,7 +148,7 @@ var withinPartitions = []entry{
 	{mutant.UncountedCopy, "a copy of a large collection counts no memory, although a restart needs it",
 		"store `Stripe.PutCopy`",
 		"server", "TestCopy_CountsTheMemoryThatARestartNeeds"},
-	{mutant.EvictsNewest, "eviction takes the newest keys first", "node `evictionPolicy.rank`",
+	{mutant.EvictsNewest, "eviction takes the newest keys first", "memory `evictionPolicy.rank`",
 		"node", "TestEviction_TakesTheKeysThatWereNotUsedForLongest"},
 	{mutant.UsersOfTheFile, "a starting node lets the users of its file in", "auth `Manager.Attach`",
 		"auth", "TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers"},

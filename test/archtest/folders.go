@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 		"server/session",
 
 	"server/...":     "command/...",
-	"server/local":   "cluster/nodeapi node",
+	"server/local":   "cluster/nodeapi node/memory node",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
@@ -65,6 +65,8 @@ var mayImport = map[string]string{
 	// Replication and storage.
 	"node":     "node/... cluster/... command changelog/... storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
+
+	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command storage/store storage/wal",
 
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 

@@ -23,6 +23,7 @@ type Dataset struct {
 	Partitions []*node.Partition // with room for those that splits will make
 	Slots      *atomic.Pointer[ring.Table]
 	Memory     *store.Memory
+	Limiter    *node.Limiter
 
 	// Ctx ends when the engine cancels its work. Background has the goroutines that do such work.
 	Ctx        context.Context
@@ -38,7 +39,8 @@ func New(ctx context.Context, n Node, env request.Environment) *Dataset {
 		Node:        n,
 		Partitions:  n.Partitions(),
 		Slots:       n.Slots(),
-		Memory:      n.Memory(),
+		Memory:      n.Limiter().Usage,
+		Limiter:     n.Limiter(),
 		Ctx:         ctx,
 	}
 }
@@ -77,7 +79,7 @@ func (d *Dataset) ReadLimits() command.Limits {
 func (d *Dataset) WriteLimits() command.Limits {
 	l := d.ReadLimits()
 	l.Scratch /= 4
-	l.Growth = d.Node.GrowthLimit()
+	l.Growth = d.Limiter.MaxGrowth()
 	return l
 }
 

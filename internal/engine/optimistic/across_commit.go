@@ -74,7 +74,7 @@ func (b *batch) prepareEntries() error {
 	case refused && refusal.Status == wire.NoSpace:
 		return wal.ErrNoSpace
 	case refused && refusal.Status == wire.MemoryLimit:
-		return node.ErrMemoryLimit
+		return node.ErrLimit
 	case refused && refusal.Status == wire.ReadOnly:
 		return standby.ErrReadOnly
 	}

@@ -63,7 +63,7 @@ func newInPlaceAttempt(e *Runner) *inPlaceAttempt {
 func (c *Conn) TryInPlace(r *request.Request, out *request.Reply) (done bool) {
 	e := c.runner
 	// Eviction locks partitions, so it comes first. A job decides about requests at the limit.
-	if e.Node.MemoryFull() || r.IsReplay() || c.timeIsOld(r) {
+	if e.Limiter.Full() || r.IsReplay() || c.timeIsOld(r) {
 		return false
 	}
 	d := e.inPlaceAttempts.Get().(*inPlaceAttempt)

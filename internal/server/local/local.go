@@ -13,7 +13,7 @@ import (
 type Node interface {
 	nodeapi.State
 	nodeapi.Log
-	nodeapi.Memory
+	Limiter() *node.Limiter
 	Partitions() []*node.Partition
 	Leads(p *node.Partition) bool
 	Holds(p *node.Partition) bool
@@ -34,13 +34,21 @@ type Node interface {
 
 // New returns the interfaces of a node.
 func New(n Node) nodeapi.Local {
+	limiter := n.Limiter()
 	return nodeapi.Local{
-		State: n, Log: n, Memory: n,
+		State: n, Log: n,
+		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
 		Partitions: &partitions{n, n.Partitions()},
 		Admin:      admin{n},
 		Snapshots:  snapshots{n},
 		Backups:    backups{n},
 	}
+}
+
+type limits struct {
+	*node.Limiter
+	*node.Evictor
+	*node.ClientBudget
 }
 
 type partitions struct {

@@ -18,18 +18,20 @@ import (
 // new keys none. Each sample continues where the last one has ended.
 type sample struct {
 	window     store.Window
-	candidates []candidate // in the order of eviction
-	keys       []byte      // memory of their keys
-	led        float64     // the share of the data that this node leads
+	candidates []Victim // in the order of eviction
+	keys       []byte   // memory of their keys
+	led        float64  // the share of the data that this node leads
 }
 
-// candidate is an entry that may be deleted if it still has this version.
-type candidate struct {
-	rank    float64    // the lowest is evicted first
-	p       *Partition // nil: another node leads it
-	key     []byte
-	version uint64
-	bytes   int64
+// Victim is a key that may be deleted if it still has this version.
+type Victim struct {
+	Partition int
+	Key       []byte
+	Version   uint64
+
+	bytes int64
+	rank  float64 // the lowest is evicted first
+	own   bool    // false: another node leads the partition, or the key is too long to keep; Key is nil
 }
 
 const (
@@ -44,7 +46,7 @@ const (
 
 // refill replaces the sample by one from which need bytes can be evicted. It returns false if the policy
 // allows no key of these partitions.
-func (s *sample) refill(n *Node, policy *evictionPolicy, from []*Partition, need int64) bool {
+func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) bool {
 	var entries, eligible int
 	var data, led int64
 	for _, p := range from {
@@ -52,7 +54,7 @@ func (s *sample) refill(n *Node, policy *evictionPolicy, from []*Partition, need
 		entries += st.Entries
 		eligible += policy.eligible(&st)
 		data += st.Data
-		if n.Leads(p) {
+		if p.Leads {
 			led += st.Data
 		}
 	}
@@ -64,34 +66,38 @@ func (s *sample) refill(n *Node, policy *evictionPolicy, from []*Partition, need
 	s.window = s.window.Next(float64(minSample+perVictim*victims) / float64(eligible))
 	clear(s.candidates)
 	s.candidates, s.keys = s.candidates[:0], s.keys[:0]
-	now, best := n.Now(), math.Inf(1)
+	best := math.Inf(1)
 	for _, p := range from {
-		index, leads := p.State().Index, n.Leads(p)
-		locks := p.Locks()
 		p.Table.Sample(s.window, policy.volatile, func(c *store.Candidate) {
-			add := candidate{rank: policy.rank(c, index, now), version: c.Version, bytes: c.Bytes}
+			add := Victim{Partition: p.Number, Version: c.Version, bytes: c.Bytes, rank: policy.rank(c, p.Index, now)}
 			switch {
-			case locks != nil && locks.HasKey(c.Key):
+			case p.Protects(c.Key):
 				return
 			case database.IsStaging(c.Key): // its client is still writing it, or it expires soon
 				return
-			case !leads:
-			case p.splitting.Load() > 0 && n.Partition(c.Key) != p: // the new partition has it, too
-				return
+			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
-				add.p, add.key = p, s.keys[len(s.keys)-len(c.Key):]
+				add.own, add.Key = true, s.keys[len(s.keys)-len(c.Key):]
 			case add.rank < best: // of many long keys, only the best ones so far
-				add.p, add.key = p, bytes.Clone(c.Key)
+				add.own, add.Key = true, bytes.Clone(c.Key)
 			}
-			if add.p != nil {
+			if add.own {
 				best = min(best, add.rank)
 			}
 			s.candidates = append(s.candidates, add)
 		})
 	}
-	slices.SortFunc(s.candidates, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortFunc(s.candidates, func(a, b Victim) int { return cmp.Compare(a.rank, b.rank) })
 	return true
+}
+
+// eligible returns the number of entries of a table that may be evicted.
+func (p *evictionPolicy) eligible(st *store.Stats) int {
+	if p.volatile {
+		return st.Expiring
+	}
+	return st.Entries
 }
 
 // rank orders the candidates. index is the newest version in the candidate's partition.
@@ -115,7 +121,7 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 // choose returns the first candidates that this node leads, up to its share of need bytes, because
 // the other leaders see the same shortage. idle is the number of rounds in which the other leaders
 // have not ended the shortage.
-func (s *sample) choose(need, limit int64, idle int) (victims []candidate) {
+func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
 	// A leader with only new keys does not evict them while other leaders have old keys.
 	considered := (len(s.candidates) + 1) / 2
 	if idle >= yieldNewRounds {
@@ -128,11 +134,11 @@ func (s *sample) choose(need, limit int64, idle int) (victims []candidate) {
 	need = int64(math.Ceil(float64(need) * s.led))
 	for i := 0; i < considered && need > 0 && len(victims) < maxCount; i++ {
 		c := &s.candidates[i]
-		if c.p == nil {
+		if !c.own {
 			continue
 		}
 		// One large key is enough for all leaders, so the leader of the first candidate goes first.
-		if c.bytes > limit/64 && limit > 0 && s.candidates[0].p == nil && idle < yieldLargeRounds {
+		if c.bytes > limit/64 && limit > 0 && !s.candidates[0].own && idle < yieldLargeRounds {
 			break
 		}
 		victims = append(victims, *c)

@@ -1,0 +1,280 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Partitions gives an Evictor the data of a node.
+type Partitions interface {
+	// Clustered reports whether deletions must be committed by Raft groups.
+	Clustered() bool
+	// IsStandby reports whether the node belongs to a standby, which deletes only what its source deletes.
+	IsStandby() bool
+	// Now returns the time with which expiry times are compared, in unix ms.
+	Now() int64
+	// EvictionSources describes all partitions that are not stalled, and reports whether any are.
+	EvictionSources() (sources []Source, stalled bool)
+	// Evict deletes the victims with ordinary writes, and waits for them. It returns the number of deleted
+	// keys, and whether any write was applied. It may reorder victims.
+	Evict(victims []Victim) (deleted int64, applied bool)
+}
+
+// Source is a partition from which keys can be evicted, as it is at the start of a round.
+type Source struct {
+	Number        int
+	Table         *store.Table
+	Index         uint64 // of the last applied entry, and so the newest version of any key
+	Configuration *raftgroup.Configuration
+	Leads         bool // only the leader evicts
+	Splitting     bool // the table still has keys that have moved to another partition
+	// Protects reports whether a key must not be evicted now, for example because a transaction has locked it.
+	Protects func(key []byte) bool
+}
+
+// Evictor deletes keys when memory is short and the setting eviction allows it. A deletion is a write
+// like any other, so all replicas delete the same keys. The leader of a partition chooses them.
+//
+// It works in rounds: it computes the shortage in bytes, chooses keys of that size from a sample of all
+// partitions (sample.go), and waits until they are deleted.
+type Evictor struct {
+	usage      *store.Memory
+	partitions Partitions
+	peers      Peers              // nil: the node cannot have peers
+	view       func() *meta.State // see Limiter.SetPeers
+
+	policy  atomic.Pointer[evictionPolicy] // nil: noeviction
+	wake    chan struct{}
+	evicted atomic.Uint64
+	// exhausted is set if eviction cannot free memory. Then writes are refused.
+	exhausted atomic.Bool
+
+	mu      sync.Mutex                 // held during a round; guards the fields below
+	sample  sample                     // kept for its buffers
+	targets map[ring.NodeID]peerTarget // of the peers that are above their limit
+	// surplus is how many bytes were evicted for peers beyond their steps, because a key cannot be evicted
+	// in part. Without it, a leader of few keys would lose as many as the others.
+	surplus int64
+	idle    int // rounds in a row that have left the eviction to other leaders
+}
+
+// evictionPolicy is the setting eviction.
+type evictionPolicy struct {
+	volatile bool   // only keys that expire
+	order    string // lru, lfu, ttl or random
+}
+
+const (
+	// EvictionPause is the pause after a round without a deletion.
+	EvictionPause = 10 * time.Millisecond
+	// maxRoundsPerWrite bounds how long one write may have to help the evictor.
+	maxRoundsPerWrite = 64
+	// lfuNewAge ranks a key that was used only once before the reused keys, by about the size of
+	// the cache.
+	lfuNewAge = 12
+	// giveUpAfter is the number of idle rounds after which writes are refused instead of delayed.
+	giveUpAfter = 300
+)
+
+func newEvictor(usage *store.Memory, partitions Partitions) *Evictor {
+	return &Evictor{
+		usage: usage, partitions: partitions, wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
+	}
+}
+
+// SetEviction sets which keys may be deleted when the memory limit is reached, by the name that
+// Redis has for the policy, such as allkeys-lru.
+func (e *Evictor) SetEviction(name string) {
+	var policy *evictionPolicy
+	keys, order, ok := strings.Cut(name, "-")
+	if ok {
+		policy = &evictionPolicy{volatile: keys == "volatile", order: order}
+	}
+	e.policy.Store(policy)
+	e.exhausted.Store(false)
+	if order == "lfu" {
+		e.usage.CountUses(true, lfuNewAge)
+	} else {
+		e.usage.CountUses(order == "lru", 0)
+	}
+	e.Wake() // the limit may be lower, too
+}
+
+// Evicted returns the number of keys that this node has evicted as a leader.
+func (e *Evictor) Evicted() uint64 { return e.evicted.Load() }
+
+// Wake makes Run check whether memory is short. It does not block.
+func (e *Evictor) Wake() { timeutil.Signal(e.wake) }
+
+// Needed reports whether keys should be evicted, because this node or another one has too little memory.
+func (e *Evictor) Needed() bool {
+	return e.enabled() && (e.ownShortage() > 0 || e.peers != nil && e.peers.AnyHasFlag(OverMemory))
+}
+
+func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
+
+// canEvict reports whether a write can expect eviction to free memory.
+func (e *Evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }
+
+// freesMemory reports whether eviction frees memory for a write, so that the write may continue at
+// the memory limit. On a single node, the caller evicts keys itself if Run lags behind.
+func (e *Evictor) freesMemory() bool {
+	if !e.enabled() {
+		return false
+	}
+	e.Wake()
+	for range maxRoundsPerWrite {
+		if e.partitions.Clustered() || !farOver(e.usage) || !e.round() {
+			break
+		}
+	}
+	return !e.exhausted.Load()
+}
+
+// Run evicts keys after each Wake for as long as that is Needed. It returns when stop is closed.
+func (e *Evictor) Run(stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-e.wake:
+		}
+		for e.Needed() {
+			if e.round() {
+				continue
+			}
+			select {
+			case <-stop:
+				return
+			case <-time.After(EvictionPause):
+			}
+		}
+		e.reset()
+	}
+}
+
+// reset clears the state of a shortage that has ended.
+func (e *Evictor) reset() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.idle = 0
+	e.exhausted.Store(false)
+	clear(e.targets)
+}
+
+// ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
+// many writes.
+func (e *Evictor) ownShortage() int64 {
+	limit, data := e.usage.Limit(), e.usage.Data()
+	if limit == 0 || data <= limit {
+		return 0
+	}
+	return data - limit + min(limit/128, 1<<20)
+}
+
+// round evicts some keys. It returns false if it has evicted none.
+func (e *Evictor) round() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	policy := e.policy.Load()
+	if policy == nil {
+		return false
+	}
+	from, stalled := e.partitions.EvictionSources()
+	need := e.ownShortage()
+	own := need > 0
+	if !own {
+		from, need = e.peerShortage(from, stalled)
+	}
+	if need <= 0 {
+		return false
+	}
+	if !e.sample.refill(policy, from, need, e.partitions.Now()) {
+		e.exhausted.Store(!stalled) // a stalled partition may have keys for a later round
+		return false
+	}
+	if own { // other deletions may have happened meanwhile
+		need = min(need, e.ownShortage())
+	}
+	victims := e.sample.choose(need, e.usage.Limit(), e.idle)
+	if len(victims) == 0 {
+		e.idle++
+		e.exhausted.Store(e.idle > giveUpAfter && farOver(e.usage))
+		return false
+	}
+	if !own {
+		for i := range victims {
+			need -= victims[i].bytes
+		}
+		e.surplus += max(-need, 0)
+	}
+	e.idle = 0
+	e.exhausted.Store(false)
+	deleted, applied := e.partitions.Evict(victims)
+	e.evicted.Add(uint64(deleted))
+	return applied
+}
+
+// peerTarget is the data that the partitions of a peer above its limit may have.
+type peerTarget struct {
+	bytes int64
+	setAt int64 // Peers.NowMs
+}
+
+// lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
+const lowerTargetAfterMs = 200
+
+// peerShortage returns the bytes to evict for another node, and the partitions of which it has a replica.
+//
+// A peer's flag lags behind, so evicting until it clears could empty the cache. Instead, the leader keeps
+// these partitions one step below the size that they had when the flag appeared. It takes another step
+// only after a while, and only if it has heard from the peer since. A dead node needs no memory.
+func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
+	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
+	if e.peers == nil || stalled || slices.ContainsFunc(all, func(s Source) bool { return s.Splitting }) {
+		clear(e.targets)
+		return nil, 0
+	}
+	view := e.view()
+	for i := 0; view != nil && i < len(view.Members); i++ {
+		id := view.Members[i].ID
+		flags := e.peers.Flags(id)
+		if flags&OverMemory == 0 || e.peers.Silent(id) {
+			delete(e.targets, id)
+			continue
+		}
+		shared, data := sharedWith(id, all)
+		t, known := e.targets[id]
+		if !known || data <= t.bytes && e.peers.LastHeard(id) > t.setAt+lowerTargetAfterMs {
+			step := data << stepOf(flags) / stepsPerData
+			paid := min(step, e.surplus)
+			e.surplus -= paid
+			t = peerTarget{data - step + paid, e.peers.NowMs()}
+			e.targets[id] = t
+		}
+		if len(shared) > 0 && data-t.bytes > need {
+			from, need = shared, data-t.bytes
+		}
+	}
+	return from, need
+}
+
+// sharedWith returns the partitions that have a replica here and on a peer, and the size of their data.
+func sharedWith(peer ring.NodeID, all []Source) (shared []Source, data int64) {
+	for _, s := range all {
+		if s.Configuration.ReplicaOn(peer) != 0 {
+			shared = append(shared, s)
+			data += s.Table.Stats().Data
+		}
+	}
+	return shared, data
+}

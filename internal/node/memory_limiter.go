@@ -1,0 +1,223 @@
+package node
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// ErrLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
+var ErrLimit = errors.New(
+	"a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
+
+// MinLimit is the smallest memory limit that allows any data, in bytes. Programs set less, such as
+// maxmemory 1, to refuse all writes.
+const MinLimit = 1 << 20
+
+// slack returns by how much the data may exceed a limit before writes wait for the evictor.
+func slack(limit int64) int64 { return limit / 32 }
+
+// Ceiling returns the most data that a single large write may lead to without eviction.
+func Ceiling(limit int64) int64 { return limit + limit/4 }
+
+// farOver reports whether the data exceeds the limit by more than the slack.
+func farOver(usage *store.Memory) bool {
+	limit := usage.Limit()
+	return limit > 0 && usage.Data() > limit+slack(limit)
+}
+
+// Tables gives a Limiter the tables of a node. Its methods must not take the lock of a partition.
+type Tables interface {
+	// Ready reports whether recovery has ended, and the tables are not closed yet.
+	Ready() bool
+	// Tables returns the tables that can be locked without waiting for a long entry.
+	Tables() []*store.Table
+}
+
+// Limiter decides whether a node has memory for more data.
+type Limiter struct {
+	Usage   *store.Memory // the limit, and the size of the data
+	Evictor *Evictor
+	Clients *ClientBudget
+
+	tables    Tables
+	tableFull atomic.Bool   // a table has used up its addresses; see store.Table.Full
+	refused   atomic.Uint64 // writes refused at the memory limit
+
+	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
+	proposed, computed, scripts atomic.Int64
+
+	// Set by SetPeers; nil: the node cannot have peers.
+	peers    Peers
+	view     func() *meta.State
+	announce func()
+
+	raisedAt atomic.Pointer[time.Time] // when the limit was raised; nil: its last change has lowered it
+}
+
+// New returns the Limiter of a node without peers, which evicts nothing until SetEviction is called.
+func New(usage *store.Memory, tables Tables, partitions Partitions) *Limiter {
+	return &Limiter{Usage: usage, Evictor: newEvictor(usage, partitions), Clients: new(ClientBudget), tables: tables}
+}
+
+// over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
+func (l *Limiter) over() bool { return l.Usage.Over() || l.tableFull.Load() || l.belowMinimum() }
+
+// belowMinimum reports whether the limit is below MinLimit. Such a limit refuses all growth,
+// whatever the size of the data.
+func (l *Limiter) belowMinimum() bool {
+	limit := l.Usage.Limit()
+	return limit > 0 && limit < MinLimit
+}
+
+// SetTableFull records whether any table has used up its addresses. Eviction does not help then.
+func (l *Limiter) SetTableFull(full bool) { l.tableFull.Store(full) }
+
+// TableFull returns the last value of SetTableFull.
+func (l *Limiter) TableFull() bool { return l.tableFull.Load() }
+
+// Refused returns the number of writes that were refused at the memory limit.
+func (l *Limiter) Refused() uint64 { return l.refused.Load() }
+
+// Full reports whether the node has reached its limit, and eviction cannot help. It may evict keys
+// itself, so the caller must hold no lock.
+func (l *Limiter) Full() bool {
+	if l.Usage.GenerationLate() && l.tables.Ready() {
+		l.Usage.NextGeneration(l.tables.Tables())
+	}
+	return l.over() && (l.tableFull.Load() || !l.Evictor.freesMemory())
+}
+
+// Refuses is Full for a caller that refuses a write if the result is true. It counts the refusal.
+func (l *Limiter) Refuses() bool {
+	full := l.Full()
+	if full {
+		l.refused.Add(1)
+	}
+	return full
+}
+
+// RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
+// ceiling, because the source may be at the same limit, and its next write may be the eviction.
+func (l *Limiter) RefusesReplay() bool {
+	return (l.tableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())) && l.Refuses()
+}
+
+// Strained reports whether writes that add data must wait for the evictor or for the tables' upkeep.
+// The callers of Full evict keys themselves, but only for a bounded time.
+func (l *Limiter) Strained() bool {
+	limit := l.Usage.Limit()
+	return limit >= MinLimit && (l.Usage.UnderPressure() || l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
+}
+
+// Admit returns wal.ErrBusy if a write to standalone partitions must wait, and ErrLimit if it is refused.
+// growth is the sum of Admission.Estimate for its entries.
+func (l *Limiter) Admit(growth command.Growth) error {
+	switch {
+	case !growth.Adds:
+		return nil
+	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
+		return nil
+	case l.Strained():
+		return wal.ErrBusy
+	case !l.fits(growth.Least):
+		return ErrLimit
+	}
+	return nil
+}
+
+// fits reports whether writes may add so many bytes at once, and counts the refusal. With eviction, they
+// must leave a quarter of the limit to the other keys.
+func (l *Limiter) fits(bytes int64) bool {
+	limit := l.Usage.Limit()
+	switch {
+	case bytes <= slack(limit), l.Usage.Data()+bytes <= Ceiling(limit):
+		return true
+	case l.Evictor.enabled() && bytes <= limit/4*3 && l.evictable() >= l.Usage.Data()+bytes-limit:
+		return true
+	}
+	l.refused.Add(1)
+	return false
+}
+
+// evictable estimates the bytes that the eviction policy allows to delete.
+func (l *Limiter) evictable() (bytes int64) {
+	policy := l.Evictor.policy.Load()
+	if policy == nil {
+		return 0
+	}
+	for _, table := range l.tables.Tables() {
+		if st := table.Stats(); st.Entries > 0 {
+			bytes += st.Data / int64(st.Entries) * int64(policy.eligible(&st))
+		}
+	}
+	return bytes
+}
+
+// growthWithoutLimit is what one write may add to the data beyond their present size, in bytes, if
+// there is no memory limit.
+const growthWithoutLimit = 1 << 30
+
+// MaxGrowth returns command.Limits.Growth for a write that is submitted now, in bytes. The data
+// may grow up to the ceiling. With eviction, the result of the write may also replace other keys.
+func (l *Limiter) MaxGrowth() int64 {
+	limit, used := l.Usage.Limit(), l.Usage.Data()
+	if limit < MinLimit { // no limit, or one that refuses all growth anyway
+		return used + growthWithoutLimit
+	}
+	minGrowth := slack(limit)
+	if l.Evictor.canEvict() {
+		minGrowth = limit / 4 * 3
+	}
+	return max(Ceiling(limit)-used, minGrowth)
+}
+
+// Claim is the memory that a running script or transaction will need when it commits. The zero value
+// claims nothing.
+type Claim struct{ bytes int64 }
+
+// SetClaim sets a claim to a number of bytes; 0 ends it. It returns false if the claims of all
+// scripts together do not fit in the memory limit. A small claim always succeeds, so that the limit does
+// not stop an ordinary script halfway.
+func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
+	if limit := l.Usage.Limit(); limit < MinLimit || bytes <= slack(limit) {
+		bytes = 0
+	}
+	more := bytes - c.bytes
+	if more == 0 {
+		return true
+	}
+	if all := l.scripts.Add(more); more > 0 && !l.fits(all) {
+		l.scripts.Add(-more)
+		return false
+	}
+	c.bytes = bytes
+	return true
+}
+
+// LogBytes returns how much of their logs all Raft groups may keep in memory for slow followers:
+// maxBytes, but no more than an eighth of the memory limit. A follower that lags further gets a snapshot.
+func (l *Limiter) LogBytes(maxBytes int64) int64 {
+	const minBytes = 4 << 20
+	if limit := l.Usage.Limit(); limit > 0 {
+		return min(maxBytes, max(limit/8, minBytes))
+	}
+	return maxBytes
+}
+
+// Maintain returns free memory to the system as fast as writes take new memory, until stop is closed.
+func (l *Limiter) Maintain(stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-l.Usage.Due():
+			l.Usage.Maintain(l.tables.Tables())
+		}
+	}
+}

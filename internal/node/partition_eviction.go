@@ -1,0 +1,105 @@
+package node
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// EvictionSources implements Partitions.
+func (n *Node) EvictionSources() (sources []Source, stalled bool) {
+	for _, p := range n.present() {
+		if p.Stalled() {
+			stalled = true
+			continue
+		}
+		locks := p.Locks()
+		s := Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.splitting.Load() > 0}
+		s.Protects = func(key []byte) bool {
+			moved := s.Leads && p.splitting.Load() > 0 && n.Partition(key) != p // the new partition has it, too
+			return moved || locks != nil && locks.HasKey(key)
+		}
+		p.mu.Lock()
+		s.Index, s.Configuration = p.group.State().Index, p.group.Configuration()
+		p.mu.Unlock()
+		sources = append(sources, s)
+	}
+	return sources, stalled
+}
+
+// Evict implements Partitions. In a cluster, it waits until the deletions are committed.
+func (n *Node) Evict(victims []Victim) (deleted int64, applied bool) {
+	flags := command.IfVersion | command.Evicted
+	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
+	if n.opts.MaxRecordBytes > 0 {
+		maxEntryBytes = min(maxEntryBytes, int(n.opts.MaxRecordBytes/4))
+	}
+	slices.SortStableFunc(victims, func(a, b Victim) int { return a.Partition - b.Partition })
+	var outcomes []*evictOutcome
+	var until uint64
+	for len(victims) > 0 {
+		p := n.partitions[victims[0].Partition]
+		entry := command.Begin(nil)
+		count := 0
+		for ; count < len(victims) && victims[count].Partition == p.Number && len(entry) < maxEntryBytes; count++ {
+			v := &victims[count]
+			entry = command.AppendDelete(entry, v.Key, command.DeleteOp{Flags: flags, IfVersion: v.Version})
+		}
+		victims = victims[count:]
+		command.SetCount(entry, count)
+		o := &evictOutcome{p: p, done: make(chan struct{})}
+		if pos, err := n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: o, own: true}}); err == nil {
+			outcomes, until = append(outcomes, o), max(until, pos)
+		}
+	}
+	if n.FlushLog(until) != nil {
+		return 0, false
+	}
+	for _, o := range outcomes {
+		if o.later.Load() {
+			o.await()
+		}
+		deleted += o.evicted.Load()
+		applied = applied || o.applied.Load()
+	}
+	return deleted, applied
+}
+
+// evictOutcome collects the results of one entry. It implements Waiter.
+type evictOutcome struct {
+	p       *Partition
+	done    chan struct{}
+	evicted atomic.Int64
+	applied atomic.Bool
+	later   atomic.Bool // the node has called Later, so it will call Done or Failed
+}
+
+// await waits until the entry is applied or has failed, but not behind a long entry or a lock:
+// the other partitions need the evictor meanwhile.
+func (o *evictOutcome) await() {
+	for {
+		select {
+		case <-o.done:
+			return
+		case <-time.After(EvictionPause):
+			if o.p.Stalled() || o.p.batch.overdue() {
+				return
+			}
+		}
+	}
+}
+
+func (o *evictOutcome) Result(_ int, r *command.Result) {
+	o.evicted.Add(r.Int)
+	o.applied.Store(true)
+}
+
+func (o *evictOutcome) Later() bool {
+	o.later.Store(true)
+	return true
+}
+
+func (o *evictOutcome) Done()        { close(o.done) }
+func (o *evictOutcome) Failed(error) { close(o.done) }
