@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -29,7 +30,7 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it", true
 	case errors.Is(err, wal.ErrClosed):
 		return wire.ShuttingDown, "the server is shutting down", true
-	case errors.Is(err, ErrLimit):
+	case errors.Is(err, memory.ErrLimit):
 		status = wire.MemoryLimit
 	case errors.Is(err, ErrNoLeader), errors.Is(err, ErrNotHere), errors.Is(err, ErrAddressClaimed),
 		errors.Is(err, ErrLocked), errors.Is(err, ErrClockBehind):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -64,7 +65,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			}
 		}
 		suite.Eventually(t, "all nodes know that one is full", func() bool {
-			return c.nodes[1].cluster.peers.AnyHasFlag(RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(RepliesFull)
+			return c.nodes[1].cluster.peers.AnyHasFlag(memory.RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(memory.RepliesFull)
 		})
 		used := small.Used()
 		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -73,7 +74,7 @@ type cluster struct {
 	worker     *worker
 	loop       *raftgroup.Loop
 	topology   *topology
-	limit      *Limiter
+	limit      *memory.Limiter
 	clustered  *atomic.Bool    // of the node
 	wg         *sync.WaitGroup // goroutines for which Close waits
 	fatal      func(doing string, err error)
@@ -118,7 +119,7 @@ type ownState struct {
 	diskFullSince  atomic.Int64 // time on the worker's clock
 	overdueScripts atomic.Int32 // see CountOverdueScripts
 	scriptOverdue  bool         // overdueScripts as the peers know it; used by the worker
-	memoryState    uint16       // see Limiter.Flags; used by the worker
+	memoryState    uint16       // see memory.Limiter.Flags; used by the worker
 }
 
 // declinesLeadership reports whether the node should lead no group: it is about to stop, its disk

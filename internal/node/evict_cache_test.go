@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -64,7 +65,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n, o := c.leader(key), newOutcome()
 	if n.limit.Refuses() {
-		return ErrLimit
+		return memory.ErrLimit
 	}
 	if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
 		return err
@@ -78,7 +79,7 @@ func (c *cacheNodes) write(key string, commands ...string) {
 	entry := callEntry(c.t, commands...)
 	suite.Eventually(c.t, "a write succeeds", func() bool {
 		err := c.try(key, entry)
-		if errors.Is(err, ErrLimit) {
+		if errors.Is(err, memory.ErrLimit) {
 			c.t.Fatalf("the write of %s is refused", key)
 		}
 		return err == nil
@@ -113,7 +114,7 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		for _, other := range c.all {
 			evicted += other.limit.Evictor.Evicted()
 		}
-		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > Ceiling(cacheLimit) {
+		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > memory.Ceiling(cacheLimit) {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
 		}
 	}
@@ -150,7 +151,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	var err error
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.memory.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)
-		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, ErrLimit) {
+		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, memory.ErrLimit) {
 			t.Fatal("a write is refused")
 		}
 		if used := n.memory.Used(); used > cacheLimit+7<<20 {
@@ -230,7 +231,7 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 		err = c.try("huge", huge)
 		return !errors.Is(err, wal.ErrBusy)
 	})
-	if !errors.Is(err, ErrLimit) {
+	if !errors.Is(err, memory.ErrLimit) {
 		t.Errorf("a value of the size of the limit: %v", err)
 	}
 }
@@ -254,7 +255,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 			for _, o := range outcomes {
 				<-o.done
 			}
-			if data := n.memory.Data(); data > Ceiling(cacheLimit) {
+			if data := n.memory.Data(); data > memory.Ceiling(cacheLimit) {
 				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
 			}
 			for i := range 100 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 )
 
 var le = binary.LittleEndian
@@ -73,7 +74,7 @@ func (l *leaders) noOther(group uint32, self ring.NodeID) bool {
 //	flags u16 | number u64 | length u8, the sender's peer address | for each group that it leads: group u32, term u64
 //
 // The number counts the sender's different frames, because a relayed frame can arrive after a newer
-// one. For the bits 2 to 8 of the flags, see Limiter.Flags.
+// one. For the bits 2 to 8 of the flags, see memory.Limiter.Flags.
 const (
 	leadersDeclining = 1 // the sender declines leadership
 	leadersDiskFull  = 2
@@ -170,7 +171,7 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 		return false
 	}
 	c.peers.setAddr(from, addr)
-	if flags&OverMemory != 0 {
+	if flags&memory.OverMemory != 0 {
 		c.limit.Evictor.Wake()
 	}
 	changed := false

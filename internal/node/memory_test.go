@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -39,7 +40,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 				continue // its own limit is the server's business
 			}
 			switch err := put(key); {
-			case errors.Is(err, ErrLimit):
+			case errors.Is(err, memory.ErrLimit):
 				refused = append(refused, key)
 			case err == nil:
 				accepted = append(accepted, key)

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
@@ -118,7 +119,7 @@ type Node struct {
 	partitions []*Partition
 	slots      atomic.Pointer[ring.Table] // maps keys to partitions
 	memory     *store.Memory
-	limit      *Limiter
+	limit      *memory.Limiter
 	solo       soloWriter
 	sweeper    sweeper
 	standby    standby.State
@@ -196,7 +197,7 @@ func (n *Node) makeParts() {
 	if n.opts.Dir != "" {
 		room = ring.MaxPartitionsFor(room)
 	}
-	n.limit = New(n.memory, n, n)
+	n.limit = memory.New(n.memory, n, n)
 	n.limit.Clients.Tick(n.opts.Partitions, n.opts.Partitions)
 	n.makePartitions(room)
 	n.meta = newMetaReplica()
@@ -394,7 +395,7 @@ func (n *Node) Partitions() []*Partition { return n.partitions }
 func (n *Node) Slots() *atomic.Pointer[ring.Table] { return &n.slots }
 
 // Limiter returns the part that keeps the memory within its limits.
-func (n *Node) Limiter() *Limiter { return n.limit }
+func (n *Node) Limiter() *memory.Limiter { return n.limit }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }

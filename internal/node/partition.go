@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -37,8 +38,8 @@ type Partition struct {
 	proposing sync.Mutex
 	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
 	commands  *command.Table
-	admission *Admission    // guarded by lockWrites
-	writes    atomic.Uint64 // requests that were proposed to this partition alone
+	admission *memory.Admission // guarded by lockWrites
+	writes    atomic.Uint64     // requests that were proposed to this partition alone
 
 	// mode determines how writes are ordered. It changes only with mu held, and only by setMode.
 	mode atomic.Int32
@@ -47,7 +48,7 @@ type Partition struct {
 	reading readState
 	batch   pendingBatch
 
-	clients   *ClientAccount            // updated under mu
+	clients   *memory.ClientAccount     // updated under mu
 	atBarrier func(txn.ID, *BackupView) // called by the leader with mu held
 	standby   *standby.State
 	solo      *soloWriter

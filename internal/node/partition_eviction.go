@@ -6,17 +6,18 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 )
 
-// EvictionSources implements Partitions.
-func (n *Node) EvictionSources() (sources []Source, stalled bool) {
+// EvictionSources implements memory.Partitions.
+func (n *Node) EvictionSources() (sources []memory.Source, stalled bool) {
 	for _, p := range n.present() {
 		if p.Stalled() {
 			stalled = true
 			continue
 		}
 		locks := p.Locks()
-		s := Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.splitting.Load() > 0}
+		s := memory.Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.splitting.Load() > 0}
 		s.Protects = func(key []byte) bool {
 			moved := s.Leads && p.splitting.Load() > 0 && n.Partition(key) != p // the new partition has it, too
 			return moved || locks != nil && locks.HasKey(key)
@@ -29,14 +30,14 @@ func (n *Node) EvictionSources() (sources []Source, stalled bool) {
 	return sources, stalled
 }
 
-// Evict implements Partitions. In a cluster, it waits until the deletions are committed.
-func (n *Node) Evict(victims []Victim) (deleted int64, applied bool) {
+// Evict implements memory.Partitions. In a cluster, it waits until the deletions are committed.
+func (n *Node) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	flags := command.IfVersion | command.Evicted
 	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
 	if n.opts.MaxRecordBytes > 0 {
 		maxEntryBytes = min(maxEntryBytes, int(n.opts.MaxRecordBytes/4))
 	}
-	slices.SortStableFunc(victims, func(a, b Victim) int { return a.Partition - b.Partition })
+	slices.SortStableFunc(victims, func(a, b memory.Victim) int { return a.Partition - b.Partition })
 	var outcomes []*evictOutcome
 	var until uint64
 	for len(victims) > 0 {
@@ -83,7 +84,7 @@ func (o *evictOutcome) await() {
 		select {
 		case <-o.done:
 			return
-		case <-time.After(EvictionPause):
+		case <-time.After(memory.EvictionPause):
 			if o.p.Stalled() || o.p.batch.overdue() {
 				return
 			}

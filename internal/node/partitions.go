@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -11,7 +12,7 @@ import (
 
 // tableMaker makes the tables of a node.
 type tableMaker struct {
-	limit       *Limiter
+	limit       *memory.Limiter
 	observation *store.Observation
 	founding    int          // the number of partitions with which the cluster began
 	unused      *store.Table // of the partitions that are not open; a write to it panics

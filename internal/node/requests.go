@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -49,7 +50,7 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	case r.tooLarge(writes):
 		return wal.ErrTooLarge
 	}
-	var reserve Reservation
+	var reserve memory.Reservation
 	if writes != nil {
 		if err := r.spaceFor(p); err != nil {
 			return err

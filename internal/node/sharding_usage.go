@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -40,7 +41,7 @@ type clusterUsage struct {
 func (s *Sharding) local() *usageReport {
 	r := &usageReport{Room: math.MaxInt64}
 	if limit := s.limit.Usage.Limit(); limit > 0 {
-		r.Room = Ceiling(limit) - s.limit.Usage.Data()
+		r.Room = memory.Ceiling(limit) - s.limit.Usage.Data()
 	}
 	now, since := time.Since(s.began), time.Duration(s.countingSince.Load())
 	recent, minute := s.borders.Window(now, 1), s.borders.Window(now, crossing.Minute)

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -26,10 +27,10 @@ const (
 
 func (s *splitter) fits(bytes int64) bool {
 	limit := s.limit.Usage.Limit()
-	if limit < MinLimit || mutant.On(mutant.RoomlessSplit) {
+	if limit < memory.MinLimit || mutant.On(mutant.RoomlessSplit) {
 		return true
 	}
-	return s.limit.Usage.Data()+s.reserved.Load()+bytes <= Ceiling(limit)
+	return s.limit.Usage.Data()+s.reserved.Load()+bytes <= memory.Ceiling(limit)
 }
 
 // awaitRoom reserves the memory for a copy. It returns false if ctx ends first.

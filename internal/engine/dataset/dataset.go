@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -23,7 +24,7 @@ type Dataset struct {
 	Partitions []*node.Partition // with room for those that splits will make
 	Slots      *atomic.Pointer[ring.Table]
 	Memory     *store.Memory
-	Limiter    *node.Limiter
+	Limiter    *memory.Limiter
 
 	// Ctx ends when the engine cancels its work. Background has the goroutines that do such work.
 	Ctx        context.Context

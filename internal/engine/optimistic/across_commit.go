@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -74,7 +74,7 @@ func (b *batch) prepareEntries() error {
 	case refused && refusal.Status == wire.NoSpace:
 		return wal.ErrNoSpace
 	case refused && refusal.Status == wire.MemoryLimit:
-		return node.ErrLimit
+		return memory.ErrLimit
 	case refused && refusal.Status == wire.ReadOnly:
 		return standby.ErrReadOnly
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -156,7 +157,7 @@ func (b *batch) isRefusal(err error) bool {
 	_, coded := errors.AsType[*wire.Error](err)
 	return coded && b.ws.view != nil && err != errSplitMeanwhile ||
 		errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, standby.ErrReadOnly) ||
-		errors.Is(err, node.ErrLimit) || errors.Is(err, remote.ErrValueTooLarge)
+		errors.Is(err, memory.ErrLimit) || errors.Is(err, remote.ErrValueTooLarge)
 }
 
 // mayFollowInFlight reports whether the first job can run while earlier batches are in flight.
@@ -173,7 +174,7 @@ func (b *batch) mayBeInFlight() bool {
 		return false
 	case b.leftLane, b.keys != nil, b.partitions != nil, b.writesReservedKey():
 		return false
-	case ws.claim != node.Claim{}, len(ws.sideloads) > 0, ws.memory.bytes > maxInFlightBytes:
+	case ws.claim != memory.Claim{}, len(ws.sideloads) > 0, ws.memory.bytes > maxInFlightBytes:
 		return false
 	}
 	return !slices.ContainsFunc(b.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
@@ -321,7 +322,7 @@ func (b *batch) mayJoin(n int) bool {
 		return false
 	case ws.memory.bytes > batchBytes:
 		return false
-	case ws.claim != node.Claim{}: // the job must not fail for the memory that the others need
+	case ws.claim != memory.Claim{}: // the job must not fail for the memory that the others need
 		return false
 	}
 	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -13,7 +14,7 @@ import (
 type Node interface {
 	nodeapi.State
 	nodeapi.Log
-	Limiter() *node.Limiter
+	Limiter() *memory.Limiter
 	Partitions() []*node.Partition
 	Leads(p *node.Partition) bool
 	Holds(p *node.Partition) bool
@@ -46,9 +47,9 @@ func New(n Node) nodeapi.Local {
 }
 
 type limits struct {
-	*node.Limiter
-	*node.Evictor
-	*node.ClientBudget
+	*memory.Limiter
+	*memory.Evictor
+	*memory.ClientBudget
 }
 
 type partitions struct {

@@ -1,0 +1,243 @@
+package memory
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+const testLimit = 4 << 20
+
+var follower = raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}
+
+// fakeNode leads one partition, whose table is real, and has one follower.
+type fakeNode struct {
+	*Limiter
+	table   *store.Table
+	version uint64
+	standby bool
+
+	followerFlags  uint16
+	followerSilent bool
+}
+
+func newFakeNode(t *testing.T, limit int64) *fakeNode {
+	usage := store.NewMemory(limit)
+	n := &fakeNode{table: store.New(store.Options{Memory: usage})}
+	t.Cleanup(n.table.Close)
+	n.Limiter = New(usage, n, n)
+	view := &meta.State{Members: []meta.Member{{ID: follower.Node}}}
+	n.SetPeers(fakePeers{n}, func() *meta.State { return view }, func() {})
+	n.Clients.Tick(1, 1)
+	return n
+}
+
+func (n *fakeNode) Ready() bool                   { return true }
+func (n *fakeNode) Tables() []*store.Table        { return []*store.Table{n.table} }
+func (n *fakeNode) Clustered() bool               { return false }
+func (n *fakeNode) IsStandby() bool               { return n.standby }
+func (n *fakeNode) Now() int64                    { return 1 }
+func (n *fakeNode) Stalled() bool                 { return false }
+func (n *fakeNode) Replicas() []raftgroup.Replica { return []raftgroup.Replica{follower} }
+
+func (n *fakeNode) EvictionSources() ([]Source, bool) {
+	return []Source{{
+		Table: n.table, Index: n.version, Configuration: raftgroup.Among(follower), Leads: true,
+		Protects: func(key []byte) bool { return strings.HasPrefix(string(key), "locked") },
+	}}, false
+}
+
+func (n *fakeNode) Evict(victims []Victim) (deleted int64, applied bool) {
+	for _, v := range victims {
+		h := n.table.Hash(v.Key)
+		s := n.table.Stripe(h)
+		s.Lock()
+		s.Delete(h, v.Key)
+		s.Unlock()
+	}
+	return int64(len(victims)), true
+}
+
+// fill adds keys of 4 KB until the data has this size, and returns their number.
+func (n *fakeNode) fill(prefix string, bytes int64) (keys int) {
+	for ; n.Usage.Data() < bytes; keys++ {
+		n.version++
+		key := fmt.Append(nil, prefix, keys)
+		h := n.table.Hash(key)
+		s := n.table.Stripe(h)
+		s.Lock()
+		s.Put(h, key, make([]byte, 4000), store.Meta{Version: n.version})
+		s.Unlock()
+	}
+	return keys
+}
+
+// count returns how many of the first keys with a prefix the table has.
+func (n *fakeNode) count(prefix string, keys int) (found int) {
+	for i := range keys {
+		if n.table.ValueBytes(fmt.Append(nil, prefix, i)) > 0 {
+			found++
+		}
+	}
+	return found
+}
+
+type fakePeers struct{ n *fakeNode }
+
+func (p fakePeers) Flags(ring.NodeID) uint16     { return p.n.followerFlags }
+func (p fakePeers) AnyHasFlag(flags uint16) bool { return p.n.followerFlags&flags != 0 }
+func (p fakePeers) Silent(ring.NodeID) bool      { return p.n.followerSilent }
+func (p fakePeers) LastHeard(ring.NodeID) int64  { return 1 }
+func (p fakePeers) NowMs() int64                 { return 1 }
+
+func putEntry(timestamp int64, valueBytes int) []byte {
+	entry := command.AppendPut(command.Begin(nil), []byte("k"), make([]byte, valueBytes), command.PutOp{})
+	command.SetTimestamp(entry, timestamp)
+	return entry
+}
+
+func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
+	for _, c := range []struct {
+		policy           string
+		standby, refuses bool
+	}{
+		{"noeviction", false, true},
+		{"allkeys-lru", false, false},
+		{"allkeys-lru", true, true},
+		{"volatile-lru", false, true}, // no key expires
+	} {
+		n := newFakeNode(t, testLimit)
+		n.standby = c.standby
+		n.Evictor.SetEviction(c.policy)
+		if n.Refuses() {
+			t.Errorf("%+v: an empty node refuses writes", c)
+		}
+		n.fill("key", testLimit*9/8)
+		if n.Refuses() != c.refuses || n.Refused() > 0 != c.refuses || n.Evictor.Evicted() == 0 != c.refuses {
+			t.Errorf("%+v: %d writes refused, %d keys evicted", c, n.Refused(), n.Evictor.Evicted())
+		}
+	}
+}
+
+func TestLimiter_ClaimsOfAllScriptsStayBelowTheCeiling(t *testing.T) {
+	n := newFakeNode(t, testLimit)
+	var first, second Claim
+	if !n.SetClaim(&first, testLimit) || n.SetClaim(&second, testLimit) {
+		t.Fatal("exactly one claim of the size of the limit must fit")
+	}
+	if !n.SetClaim(&second, 1000) {
+		t.Error("a small claim is refused")
+	}
+	if !n.SetClaim(&first, 0) || !n.SetClaim(&second, testLimit) {
+		t.Error("the memory of an ended claim is not free")
+	}
+}
+
+func TestEvictor_TakesOldKeysFirstAndNoProtectedOnes(t *testing.T) {
+	n := newFakeNode(t, testLimit)
+	n.Evictor.SetEviction("allkeys-lru")
+	locked := n.fill("locked", testLimit/4)
+	old := n.fill("old", testLimit*3/4)
+	recent := n.fill("new", testLimit*9/8)
+	for n.Evictor.Needed() && n.Evictor.round() {
+	}
+	if n.Usage.Data() > testLimit || n.Usage.Data() < testLimit/10*9 {
+		t.Errorf("%d bytes are left", n.Usage.Data())
+	}
+	if n.count("locked", locked) < locked || n.count("old", old) == old || n.count("new", recent) < recent {
+		t.Errorf("left: %d of %d locked keys, %d of %d old and %d of %d new ones",
+			n.count("locked", locked), locked, n.count("old", old), old, n.count("new", recent), recent)
+	}
+}
+
+func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
+	n := newFakeNode(t, 0)
+	n.Evictor.SetEviction("allkeys-random")
+	n.fill("key", testLimit)
+	n.followerFlags, n.followerSilent = OverMemory|largestStep<<stepShift, true
+	if n.Evictor.round() {
+		t.Fatal("keys were evicted for a dead node")
+	}
+	n.followerSilent = false
+	for n.Evictor.round() { // the follower is never heard again, so its flag stays
+	}
+	if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
+		t.Errorf("%d %% of the data are left, want three quarters", percent)
+	}
+}
+
+func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T) {
+	n := newFakeNode(t, testLimit)
+	a := n.NewAdmission(n, types.Table())
+	propose := func(timestamp int64) error {
+		entry := putEntry(timestamp, testLimit/3)
+		r, err := a.AdmitProposal(n.table, entry)
+		a.Reserve(r, entry, timestamp)
+		return err
+	}
+	for i, want := range []error{nil, nil, nil, nil, wal.ErrBusy} {
+		if err := propose(int64(i + 1)); err != want {
+			t.Fatalf("proposal %d: %v, want %v", i+1, err, want)
+		}
+	}
+	a.Applied(putEntry(2, 0)) // the first one was lost
+	if a.count.Load() != 2 || propose(6) != nil {
+		t.Errorf("%d reservations after the second entry was applied", a.count.Load())
+	}
+	a.Expire(7, false)
+	if a.HasReservations() || n.proposed.Load()+n.computed.Load() != 0 {
+		t.Error("a node that no longer leads has reservations")
+	}
+}
+
+func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, testLimit)
+		a := n.NewAdmission(n, types.Table())
+		expect := func(when string, want error) {
+			t.Helper()
+			if _, err := a.AdmitProposal(n.table, putEntry(1, 10)); err != want {
+				t.Errorf("%s: %v, want %v", when, err, want)
+			}
+		}
+		n.followerFlags = Strained
+		expect("the follower lags behind", wal.ErrBusy)
+		n.followerFlags = OverMemory
+		expect("the follower is full", ErrLimit)
+		n.SetMemoryLimit(2 * testLimit)
+		expect("its flags may be outdated", nil)
+		time.Sleep(flagsDelay)
+		expect("it is still full", ErrLimit)
+	})
+}
+
+func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
+	n := newFakeNode(t, 0)
+	buffers := budget.New(func() int64 { return 1 << 20 })
+	n.Clients.ChargeTo(buffers)
+	a, oldest := n.Clients.NewAccount(n), command.Session{Seq: 1}
+	if large := a.Budget(oldest).Large; large < 256<<10 {
+		t.Errorf("an empty account admits %d bytes", large)
+	}
+	a.Update(statemachine.Kept{statemachine.KeptLarge: 256 << 10})
+	if buffers.Used() != 256<<10 || n.Flags() != RepliesFull || !a.MustReclaim() {
+		t.Errorf("a full account: %d bytes charged, flags %b, %+v", buffers.Used(), n.Flags(), a.Budget(oldest))
+	}
+	a.Update(statemachine.Kept{})
+	n.followerFlags = RepliesFull
+	if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
+		t.Errorf("a full follower: %d bytes charged, %+v", buffers.Used(), a.Budget(oldest))
+	}
+}
