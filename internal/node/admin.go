@@ -7,10 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -42,7 +42,7 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
 	defer cancel()
 	var node ring.NodeID
 	if r.Node != "" {
@@ -85,89 +85,42 @@ func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, erro
 
 // change executes op in the meta group.
 func (a *admin) change(ctx context.Context, op meta.Op, message string) ([]byte, error) {
-	before := a.meta.view.Load().Epoch
-	text, err := a.commit(ctx, op)
+	before := a.meta.View().Epoch
+	text, err := a.meta.Commit(ctx, op)
 	if err != nil {
 		return nil, err
 	}
-	after := a.meta.view.Load().Epoch
+	after := a.meta.View().Epoch
 	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, message)})
 }
 
-// commit proposes an administrator's command, and returns the text of its result. The error has a status.
-func (a *admin) commit(ctx context.Context, op meta.Op) (string, error) {
-	result, err := a.meta.propose(ctx, op)
-	if err != nil {
-		return "", wire.Errorf(wire.UnknownOutcome, "%v", err)
-	}
-	if result.Code != meta.OK {
-		return "", wire.Errorf(wire.InvalidArgument, "%s", result.Text)
-	}
-	return result.Text, nil
-}
-
 func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	view := a.meta.view.Load()
+	view := a.meta.View()
 	reply := wire.AdminSettingsReply{Epoch: view.Epoch}
 	if r.Key != "" {
-		op, err := settingOp(r.Key, r.Value)
+		op, err := ChangeSetting(r.Key, r.Value)
 		if err != nil {
 			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 		if err := a.claimArchive(ctx, r); err != nil {
 			return nil, err
 		}
-		if _, err := a.commit(ctx, op); err != nil {
+		if _, err := a.meta.Commit(ctx, op); err != nil {
 			return nil, err
 		}
-		before := settingOf(view, r.Key)
-		view = a.meta.view.Load()
-		reply.Epoch, reply.Changed = view.Epoch, settingOf(view, r.Key) != before
+		before := Setting(view, r.Key)
+		view = a.meta.View()
+		reply.Epoch, reply.Changed = view.Epoch, Setting(view, r.Key) != before
 	}
-	for _, s := range clusterSettings() {
+	for _, s := range Definitions() {
 		reply.Settings = append(reply.Settings, wire.AdminSetting{
-			Key:      s.key,
-			Value:    settingOf(view, s.key),
-			Default:  s.value,
-			Describe: s.about,
+			Key:      s.Key,
+			Value:    Setting(view, s.Key),
+			Default:  s.Default,
+			Describe: s.About,
 		})
 	}
 	return json.Marshal(reply)
-}
-
-func settingOp(key, value string) (meta.Op, error) {
-	for _, s := range clusterSettings() {
-		if s.key != key {
-			continue
-		}
-		if err := s.check(value); err != nil {
-			return nil, fmt.Errorf("%s: %w", key, err)
-		}
-		if key == settingReplicas {
-			replicas, err := strconv.Atoi(value)
-			return &meta.SetReplicas{Replicas: replicas}, err
-		}
-		return &meta.SetSetting{Key: key, Value: value}, nil
-	}
-	return nil, fmt.Errorf("there is no setting %q of the cluster", key)
-}
-
-func checkInt(least, most int) func(string) error {
-	return func(value string) error {
-		v, err := strconv.Atoi(value)
-		if err != nil || v < least || v > most {
-			return fmt.Errorf("%q is not a number from %d to %d", value, least, most)
-		}
-		return nil
-	}
-}
-
-func checkDuration(value string) error {
-	d, err := time.ParseDuration(value)
-	if err != nil || d < time.Second || d > 365*24*time.Hour {
-		return fmt.Errorf("%q is not a time from 1s to a year, such as 10m", value)
-	}
-	return nil
 }
 
 // token returns the secret that a node needs to join.
@@ -191,8 +144,8 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	if partition >= len(a.present()) {
 		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(a.present())-1)
 	}
-	if leader, _ := a.leaders.get(groupID(partition)); leader == node {
-		return json.Marshal(wire.AdminReply{Epoch: a.meta.view.Load().Epoch})
+	if leader, _ := a.leaders.Get(groupID(partition)); leader == node {
+		return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch})
 	}
 	body, err := json.Marshal(transferRequest{partition, node})
 	if err != nil {
@@ -202,7 +155,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	if node == a.self {
 		err = a.handlePinLeader(body)
 	} else {
-		_, err = a.transport.CallNode(ctx, node, callPinLeader, body)
+		_, err = a.network.CallNode(ctx, node, CallPinLeader, body)
 	}
 	if err != nil {
 		return nil, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
@@ -215,18 +168,18 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 	case errors.As(err, &to):
-		if _, err := a.transport.CallNode(ctx, to.Leader, callTransfer, body); err != nil {
+		if _, err := a.network.CallNode(ctx, to.Leader, CallTransfer, body); err != nil {
 			return nil, wire.NewError(wire.Unavailable, err.Error())
 		}
 	default:
 		return nil, err
 	}
-	deadline := time.After(callTimeout)
+	deadline := time.After(CallTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if leader, _ := a.leaders.get(groupID(partition)); leader == node {
-			return json.Marshal(wire.AdminReply{Epoch: a.meta.view.Load().Epoch, Changed: true})
+		if leader, _ := a.leaders.Get(groupID(partition)); leader == node {
+			return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch, Changed: true})
 		}
 		select {
 		case <-tick.C:
@@ -252,7 +205,7 @@ func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
 func (a *admin) handlePinLeader(body []byte) error {
 	r, err := a.decodeTransfer(body)
 	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(groupID(r.Partition)) }) {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	return err
 }
@@ -286,7 +239,7 @@ func (a *admin) handleTransfer(body []byte) error {
 		err = fmt.Errorf("node %v has no voting replica of partition %d", r.Node, r.Partition)
 	})
 	if !ran {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	return err
 }

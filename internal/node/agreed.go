@@ -10,35 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
-// settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
-// its leader changes it, and it only increases.
-const settingAgreed = "peer-protocol"
-
-// agreedVersion returns the highest protocol version that all members support. Features of newer versions
-// must not be sent to peers or proposed to a group.
-func (m *metaReplica) agreedVersion() uint8 { return agreedVersion(m.view.Load()) }
-
-func agreedVersion(view *meta.State) uint8 {
-	if view == nil {
-		return transport.OldestVersion
-	}
-	v, _ := strconv.ParseUint(view.Setting(settingAgreed), 10, 8) // error: not set yet
-	return max(uint8(v), transport.OldestVersion)
-}
-
 // raiseVersion returns the command that stores a higher version, if all members support one; otherwise nil.
 // The version of a member that this node has not heard from since its start is unknown.
 func (c *cluster) raiseVersion(view *meta.State) meta.Op {
 	all := c.newestVersion()
 	for i := range view.Members {
 		if m := &view.Members[i]; m.ID != c.self && m.State != meta.Removed && !mutant.On(mutant.EarlyVersion) {
-			all = min(all, c.transport.Version(m.ID))
+			all = min(all, c.network.Version(m.ID))
 		}
 	}
-	if all <= agreedVersion(view) {
+	if all <= AgreedVersion(view) {
 		return nil
 	}
-	return &meta.SetSetting{Key: settingAgreed, Value: strconv.Itoa(int(all))}
+	return &meta.SetSetting{Key: SettingAgreedVersion, Value: strconv.Itoa(int(all))}
 }
 
 // recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It
@@ -56,7 +40,7 @@ func (c *cluster) recordOwnVersion(ctx context.Context, view *meta.State) error 
 	if op == nil {
 		return nil
 	}
-	_, err := c.meta.propose(ctx, op)
+	_, err := c.meta.Propose(ctx, op)
 	return err
 }
 

@@ -15,7 +15,7 @@ const nextVersion = transport.NewestVersion + 1
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := &peers{t: t, version: transport.OldestVersion}
+		c := &testCluster{t: t, version: transport.OldestVersion}
 		for range 3 {
 			c.add(wal.Always)
 		}
@@ -23,7 +23,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		c.put("key", "value")
 		for i := range c.nodes {
 			for _, n := range c.nodes {
-				if v := n.meta.agreedVersion(); v != transport.OldestVersion {
+				if v := AgreedVersion(n.meta.View()); v != transport.OldestVersion {
 					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 				}
 			}
@@ -31,9 +31,9 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			c.opts[i].Cluster.NewestVersion = nextVersion
 			c.start(i)
 			// Any node may lead the meta group, so the test does not wait for the controller.
-			view := c.nodes[i].meta.view.Load()
-			if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != transport.OldestVersion) {
-				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
+			view := c.nodes[i].meta.View()
+			if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || AgreedVersion(view) != transport.OldestVersion) {
+				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, AgreedVersion(view), op)
 			}
 			c.settled(3)
 			if got := c.get("key"); got != "value" {
@@ -41,7 +41,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			}
 		}
 		for i, n := range c.nodes {
-			suite.Eventually(t, "the newest version is agreed on", func() bool { return n.meta.agreedVersion() == nextVersion })
+			suite.Eventually(t, "the newest version is agreed on", func() bool { return AgreedVersion(n.meta.View()) == nextVersion })
 			if got := c.get("key"); got != "value" {
 				t.Fatalf("read %q when node %d knew", got, i)
 			}
@@ -52,11 +52,11 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 // The second node comes before the first one's controller has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := &peers{t: t, version: nextVersion}
+		c := &testCluster{t: t, version: nextVersion}
 		c.add(wal.Always)
 		c.add(wal.Always)
-		view := c.nodes[0].meta.view.Load()
-		if v := agreedVersion(view); v != nextVersion {
+		view := c.nodes[0].meta.View()
+		if v := AgreedVersion(view); v != nextVersion {
 			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
 		}
 	})

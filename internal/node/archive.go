@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -21,11 +20,6 @@ import (
 
 // What an archiver needs of a node, and the settings of the archive. Package archive does the uploads.
 
-const (
-	settingArchive     = "archive"
-	settingArchiveKeep = "archive-keep"
-)
-
 // Archiver uploads the node's history.
 type Archiver interface {
 	// Claim returns an error unless the cluster can use a place as its archive.
@@ -34,16 +28,9 @@ type Archiver interface {
 	Status() *wire.ArchiveStatus
 }
 
-func checkArchivePlace(place string) error {
-	if place == "" || strings.HasPrefix(place, "s3://") || filepath.IsAbs(place) {
-		return nil
-	}
-	return errors.New("want s3://BUCKET/PREFIX, the absolute path of a directory that all nodes share, or nothing")
-}
-
 // claimArchive prepares the place of a request that sets the archive. It does nothing for other requests.
 func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
-	if r.Key != settingArchive || r.Value == "" {
+	if r.Key != SettingArchive || r.Value == "" {
 		return nil
 	}
 	if a.o.Archiver == nil {
@@ -57,7 +44,7 @@ func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
 
 // archiveStatus returns the worst of the nodes' reports; nil: the cluster has no archive.
 func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.NodeID]nodeReport) *wire.ArchiveStatus {
-	all := &wire.ArchiveStatus{Place: view.Setting(settingArchive)}
+	all := &wire.ArchiveStatus{Place: view.Setting(SettingArchive)}
 	if all.Place == "" {
 		return nil
 	}
@@ -88,12 +75,12 @@ func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.Nod
 
 // ArchiveSettings returns the cluster's settings archive and archive-keep.
 func (n *Node) ArchiveSettings() (place string, keep time.Duration) {
-	view := n.meta.view.Load()
-	if view == nil || view.Setting(settingArchive) == "" {
+	view := n.meta.View()
+	if view == nil || view.Setting(SettingArchive) == "" {
 		return "", 0
 	}
-	keep, _ = time.ParseDuration(settingOf(view, settingArchiveKeep)) // checked when it was set
-	return view.Setting(settingArchive), keep
+	keep, _ = time.ParseDuration(Setting(view, SettingArchiveKeep)) // checked when it was set
+	return view.Setting(SettingArchive), keep
 }
 
 // Led returns the partitions that this node leads.
@@ -111,12 +98,8 @@ func (n *Node) PartitionCount() int { return n.slots.Load().Len() }
 
 // Process returns the fields of archive.Process.
 func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
-	c := n.cluster
-	boots = append(boots, c.boot)
-	for _, contact := range c.peers.heard.Range {
-		boots = append(boots, contact.(*peerContact).boot)
-	}
-	return n.timeline, c.addr, boots
+	self := n.cluster.network.Describe()
+	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
 }
 
 // HistoryEnd returns the place that this node's replica has reached. confirmed is true if that includes each write

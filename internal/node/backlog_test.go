@@ -18,7 +18,7 @@ import (
 
 // holdRecords has records of a node's groups wait for room in its log until the result is called. The disk has some: for
 // a snapshot, say, and not for another segment of the log.
-func (c *peers) holdRecords(i int) (release func()) {
+func (c *testCluster) holdRecords(i int) (release func()) {
 	c.t.Helper()
 	n := c.nodes[i]
 	c.disks[i].SetLimit(c.disks[i].Used() + 64<<10)
@@ -35,7 +35,7 @@ func (c *peers) holdRecords(i int) (release func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = n.meta.propose(ctx, &meta.UpdateMember{Node: n.cluster.describe()})
+		_, _ = n.meta.Propose(ctx, &meta.UpdateMember{Node: n.cluster.network.Describe()})
 	}()
 	end := sync.OnceFunc(func() { cancel(); <-done })
 	c.t.Cleanup(end)
@@ -88,7 +88,7 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 		if err := n.cluster.markClustered(t.Context()); !errors.Is(err, wal.ErrNoSpace) || n.dir.Clustered() {
 			t.Errorf("%v, clustered: %v", err, n.dir.Clustered())
 		}
-		withoutVersion := &meta.State{Members: n.meta.view.Load().Members}
+		withoutVersion := &meta.State{Members: n.meta.View().Members}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		if err := n.cluster.recordOwnVersion(ctx, withoutVersion); !errors.Is(err, wal.ErrNoSpace) {

@@ -46,7 +46,7 @@ type backups struct {
 // In a cluster, this node must be the coordinator. Errors: those of the coordinator, ErrBackupBusy.
 func (n *Node) BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
 	if !n.Ready() {
-		return 0, 0, ErrClosed
+		return 0, 0, nodeapi.ErrClosed
 	}
 	n.backups.open.End(replaced)
 	if n.clustered.Load() {

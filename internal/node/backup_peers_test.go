@@ -12,7 +12,7 @@ import (
 )
 
 // backUp backs up every partition from whoever leads it.
-func (c *peers) backUp() map[string]string {
+func (c *testCluster) backUp() map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
 	var token uint64

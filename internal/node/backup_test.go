@@ -286,7 +286,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	if _, _, err := n.ReadBackup(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
 		t.Errorf("read: %v", err)
 	}
-	if _, err := beginBackupOf(t, n, n.partitions[0]); !errors.Is(err, ErrClosed) {
+	if _, err := beginBackupOf(t, n, n.partitions[0]); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Errorf("begin: %v", err)
 	}
 }

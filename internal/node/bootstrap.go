@@ -26,13 +26,12 @@ import (
 const (
 	joinTimeout   = time.Minute     // limit for a node whose own address is not in the list
 	seedTimeout   = time.Second     // limit for a node that already has a cluster
-	callTimeout   = 5 * time.Second // for one call
 	helloTimeout  = 2 * time.Second // limit for the first answer, because the address may not belong to a node
 	joinPause     = 200 * time.Millisecond
 	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
 )
 
-// clusterInfo is the answer to callInfo.
+// clusterInfo is the answer to CallInfo.
 type clusterInfo struct {
 	Cluster    ring.NodeID `json:"cluster"` // zero: none yet, because the node is new
 	Partitions int         `json:"partitions"`
@@ -127,7 +126,7 @@ func (o *ClusterOptions) peerAddr() string {
 
 // Call answers the seed search of another new node.
 func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([]byte, error) {
-	if kind != callInfo {
+	if kind != CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
 	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds})
@@ -218,7 +217,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 }
 
 func (s *seedSearch) querySeed(ctx context.Context, addr string) (*clusterInfo, error) {
-	reply, err := call(ctx, s.transport, addr, callInfo, nil)
+	reply, err := call(ctx, s.transport, addr, CallInfo, nil)
 	if err != nil {
 		return nil, withAddress(addr, err)
 	}

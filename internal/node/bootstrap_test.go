@@ -158,7 +158,7 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 		if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
-		n.cluster.claim.last.Store(&claim{at: n.cluster.peers.NowMs() - claimDuration.Milliseconds() - 1})
+		n.cluster.claim.Store(&claim{at: n.cluster.peers.NowMs() - claimDuration.Milliseconds() - 1})
 		c.nodes[1].Close()
 		c.nodes[2].Close()
 		suite.Eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })
@@ -188,10 +188,10 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		joiner := c.nodes[1].cluster
 		ask := func(s *membership, addr string) error {
-			next := joiner.describe()
+			next := joiner.network.Describe()
 			next.Boot, next.PeerAddr = next.Boot+2, addr
 			body, _ := json.Marshal(meta.Join{Node: next})
-			suite.Eventually(t, "the earlier run is heard", func() bool { return c.nodes[0].cluster.peers.isAlive(joiner.self, joiner.boot) })
+			suite.Eventually(t, "the earlier run is heard", func() bool { return c.nodes[0].cluster.peers.Alive(joiner.self, joiner.network.Describe().Boot) })
 			_, err := s.requestJoin(t.Context(), body)
 			return err
 		}
@@ -200,7 +200,7 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 			t.Error("a copy at another address is not refused")
 		}
 		for i := range maxConflicts + 1 {
-			if err := ask(s, joiner.o.AdvertisePeer); (err != nil) != (i == maxConflicts) {
+			if err := ask(s, joiner.network.PeerAddr()); (err != nil) != (i == maxConflicts) {
 				t.Errorf("attempt %d: %v", i, err)
 			}
 		}
@@ -213,7 +213,7 @@ func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testin
 		addr := c.nodes[1].PeerAddr()
 		c.stop(1)
 		startSearch(t, addr, []string{addr})
-		if n := c.nodes[0]; n.members.announce(n.cluster.describe(), 1) {
+		if n := c.nodes[0]; n.members.announce(n.cluster.network.Describe(), 1) {
 			t.Error("it takes the refusal for its removal")
 		}
 	})

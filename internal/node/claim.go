@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -30,12 +29,7 @@ const (
 var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
 	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
 
-// addressClaim is the last time that another cluster expected its node here.
-type addressClaim struct {
-	active atomic.Bool // refuse writes
-	last   atomic.Pointer[claim]
-}
-
+// claim is the last time that another cluster expected its node here.
 type claim struct {
 	cluster, node ring.NodeID // the other cluster, and its expected node
 	at            int64       // time in NowMs
@@ -46,16 +40,16 @@ func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
 	if c.clustered.Load() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
-	c.claim.last.Store(&claim{cluster: other, node: expected, at: c.peers.NowMs()})
-	if !c.claim.active.Swap(true) {
+	c.claim.Store(&claim{cluster: other, node: expected, at: c.peers.NowMs()})
+	if !c.own.SetAddressClaimed(true) {
 		c.logger.Error("this node takes no writes: " + c.claimReason())
 	}
 }
 
 // claimReason returns the reason why the node must not accept clients, or "".
 func (c *cluster) claimReason() string {
-	last := c.claim.last.Load()
-	if !c.claim.active.Load() || last == nil {
+	last := c.claim.Load()
+	if !c.own.AddressClaimed() || last == nil {
 		return ""
 	}
 	return fmt.Sprintf(
@@ -68,9 +62,9 @@ func (c *cluster) claimReason() string {
 
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (c *cluster) expireClaim() {
-	if c.claim.active.Load() &&
-		(c.clustered.Load() || c.peers.NowMs()-c.claim.last.Load().at > claimDuration.Milliseconds()) {
-		c.claim.active.Store(false)
+	if c.own.AddressClaimed() &&
+		(c.clustered.Load() || c.peers.NowMs()-c.claim.Load().at > claimDuration.Milliseconds()) {
+		c.own.SetAddressClaimed(false)
 		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}
 }

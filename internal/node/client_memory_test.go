@@ -27,7 +27,7 @@ func sessionAt(now int64, client int) command.Session {
 }
 
 // take deletes a key with a session, and returns the result with the old value.
-func (c *peers) take(key string, id command.Session) (r command.Result) {
+func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader answers", func() bool {
 		n, o := c.leader(c.partitionOf(key)), newOutcome()
 		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)

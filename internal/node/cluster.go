@@ -1,14 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -70,7 +67,7 @@ type cluster struct {
 	logger     *slog.Logger
 	partitions []*Partition
 	slots      *atomic.Pointer[ring.Table]
-	meta       *metaReplica
+	meta       *Replica
 	worker     *worker
 	loop       *raftgroup.Loop
 	topology   *topology
@@ -81,25 +78,24 @@ type cluster struct {
 
 	o         ClusterOptions
 	autoSplit bool // the setting of a cluster that this node begins
-	transport *transport.Transport
-	boot      uint64
+	network   *Network
+	gossip    *Gossip
 	self      ring.NodeID
-	peers     peerStates
+	peers     *States
+	leaders   *Leaders
+	own       *Own
 	lost      lostReplicas
-	ownState
-	// Addresses of this node that others get. Set before Load.
-	addr, redisClusterAddr, adminAddr string
+	now       func() int64
+	rand      io.Reader
 
-	leaders     leaders
-	relay       relayer
-	knewLeader  atomic.Bool // some partition here has had a leader since the start
-	loadedMs    int64       // when the groups began to run, in NowMs; set before the node is ready
-	metaCurrent atomic.Bool // the meta state has been confirmed as current since the start
+	overdueScripts atomic.Int32 // see CountOverdueScripts
+	startedMs      int64        // when the node was opened, on the clock of States
+	loadedMs       int64        // when the groups began to run; set before the node is ready
 
 	noSpace atomic.Uint64 // number of writes refused because disks are full
 
 	contact contact
-	claim   addressClaim
+	claim   atomic.Pointer[claim]
 	busy    atomic.Uint64 // number of writes refused because the queue is full
 
 	wakeController chan struct{}   // wakes the controller
@@ -107,36 +103,6 @@ type cluster struct {
 	cancel         context.CancelFunc
 	mover          *reconfig.Mover // only used by the worker
 	sharding       *Sharding
-}
-
-// ownState is the state that this node reports to its peers: whether it can lead, and whether it
-// can take more data. Only the worker writes it, except for stopping and overdueScripts.
-type ownState struct {
-	stopping       atomic.Bool
-	impeded        atomic.Bool  // groups that were led here could not commit: see raftgroup.Host.Impeded
-	diskStalled    atomic.Bool  // the disk does not respond
-	diskFull       atomic.Bool  // the disk is full; see full_disk.go in package raftgroup
-	diskFullSince  atomic.Int64 // time on the worker's clock
-	overdueScripts atomic.Int32 // see CountOverdueScripts
-	scriptOverdue  bool         // overdueScripts as the peers know it; used by the worker
-	memoryState    uint16       // see memory.Limiter.Flags; used by the worker
-}
-
-// declinesLeadership reports whether the node should lead no group: it is about to stop, its disk
-// is stalled or full, or its entries do not reach the peers.
-func (s *ownState) declinesLeadership() bool {
-	return s.stopping.Load() || s.diskStalled.Load() || s.diskFull.Load() || s.impeded.Load()
-}
-
-// flags returns the state for a frame of leaders. On the worker.
-func (s *ownState) flags() (flags byte) {
-	if s.declinesLeadership() {
-		flags = leadersDeclining
-	}
-	if s.diskFull.Load() {
-		flags |= leadersDiskFull
-	}
-	return flags
 }
 
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
@@ -158,36 +124,8 @@ type clusterParts struct {
 	sharding     *Sharding     // automatic splits
 }
 
-// Kinds of frames between nodes: the first byte.
-var frameMessages = []byte{1}
-
-const (
-	kindMessages = 1
-	kindLeaders  = 2
-	kindDamaged  = 3
-	kindExchange = 4
-	kindReport   = 8 // see package relay
-	kindUpdate   = 9
-)
-
-// Kinds of calls between nodes.
-const (
-	callInfo      = 1 // from a node outside the cluster: which cluster is this?
-	callJoin      = 2
-	callAnnounce  = 3 // from a member: its present addresses
-	callStatus    = 4
-	callTransfer  = 5
-	callPinLeader = 6
-	callCatchUp   = 9  // returns when the node has applied a given index of the meta group
-	callReport    = 10 // see ClusterOptions.Report
-
-	callChangeDatabases = 11 // to the coordinator: see wholebatch.go
-	callWrites          = 12 // the node's recent wire.TransactionCounts
-	callSplitReady      = 13 // has the node copied the keys for a split? See split_copy.go
-	callUsage           = 16 // the node's usageReport
-	callStandby         = 17 // see standbyCall
-	callForget          = 20 // see handleForget
-)
+// frameMessages is the first byte of a frame with Raft messages.
+var frameMessages = []byte{FrameMessages}
 
 // openCluster starts to listen for peers.
 func (n *Node) openCluster() error {
@@ -201,25 +139,18 @@ func (n *Node) openCluster() error {
 	}
 	n.clusterParts = newClusterParts(n, le.Uint64(boot[:])|1)
 	c := n.cluster
-	t, err := transport.New(transport.Options{
+	n.registerHandlers()
+	err := c.network.Listen(transport.Options{
 		Cluster:       n.dir.Cluster,
-		Node:          c.self,
-		Boot:          c.boot,
 		Listen:        o.PeerAddr,
 		Network:       n.opts.Network,
 		Secret:        o.Secret,
 		TLS:           o.TLS,
-		AgreedVersion: n.meta.agreedVersion,
 		NewestVersion: c.newestVersion(),
 		Requests:      o.Requests,
-		Resolve:       func(node ring.NodeID) (string, bool) { return c.peers.resolve(n.meta.view.Load(), node) },
-		Handler:       (*peerHandler)(n),
-		Admit:         c.admitPeer,
 		Refused:       c.refusedByPeer,
 		WrongCluster:  c.peerOfAnotherCluster,
-		Connected:     n.greetPeer,
 		Lost:          c.framesLost,
-		ManyPeers:     c.relay.large.Load,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
 		Limits: transport.Limits{
 			FrameBytes: wal.FormatRecordBytes + raftgroup.SendBytes, QueueBytes: n.opts.messageBytes(),
@@ -228,19 +159,8 @@ func (n *Node) openCluster() error {
 	})
 	if err != nil {
 		c.cancel()
-		return err
 	}
-	c.transport = t
-	if c.o.AdvertisePeer == "" && o.PeerAddr != "" {
-		host, _, err := net.SplitHostPort(t.Addr())
-		if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
-			t.Close()
-			return fmt.Errorf("peer address %s is every address of this machine: "+
-				"say with --advertise-peer-addr which one others reach it by", t.Addr())
-		}
-		c.o.AdvertisePeer = t.Addr()
-	}
-	return nil
+	return err
 }
 
 // newClusterParts makes all parts except for the transport. boot identifies this run of the process.
@@ -258,21 +178,31 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		fatal:          n.fatal,
 		o:              *n.opts.Cluster,
 		autoSplit:      n.byDefault,
-		boot:           boot,
+		peers:          n.peers,
+		leaders:        n.leaders,
+		own:            &n.own,
+		now:            n.Now,
+		rand:           n.opts.Rand,
+		startedMs:      n.peers.NowMs(),
 		self:           n.dir.Node,
 		wakeController: make(chan struct{}, 1),
 		mover:          reconfig.New(n.dir.Partitions),
 	}
 	c.mover.KeepLeaders = c.o.KeepLeaders
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.peers.init()
 	c.lost.init()
-	c.relay.c = c
-	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)
 	c.loop = c.worker.loop
-	c.meta.loop = c.loop
-	n.limit.SetPeers(&c.peers, c.meta.view.Load, c.loop.Wake)
+	c.meta.SetLoop(c.loop)
+	c.network = NewNetwork(meta.Describe{
+		ID: c.self, Boot: boot, PeerAddr: c.o.AdvertisePeer, Zone: c.o.Zone, Capacity: max(c.o.Capacity, 1),
+		Version: c.o.Version,
+	}, n.meta, n.peers, n.Ready, n.Joining)
+	c.gossip = NewGossip(GossipConfig{
+		Network: c.network, Loop: c.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: c.o.LargeFrom,
+		Standalone: c.standaloneGroups, LeadersChanged: n.topology.changed, PeerOverMemory: n.limit.Evictor.Wake,
+	})
+	n.limit.SetPeers(c.peers, c.meta.View, c.loop.Wake)
 	parts := clusterParts{
 		cluster: c, worker: c.worker, loop: c.loop,
 		members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
@@ -304,8 +234,7 @@ func (c *cluster) present() []*Partition { return c.partitions[:c.slots.Load().L
 // before Load.
 func (n *Node) Advertise(addr, redisClusterAddr, adminAddr string) {
 	if n.cluster != nil {
-		n.cluster.addr, n.cluster.adminAddr = addr, adminAddr
-		n.cluster.redisClusterAddr = redisClusterAddr
+		n.cluster.network.Advertise(addr, redisClusterAddr, adminAddr)
 	}
 }
 
@@ -314,33 +243,31 @@ func (n *Node) PeerAddr() string {
 	if n.cluster == nil {
 		return ""
 	}
-	return n.cluster.o.AdvertisePeer
+	return n.cluster.network.PeerAddr()
 }
 
 // DialRequests connects to the member whose clients use an address, to forward requests to it.
 func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) {
-	if view := n.meta.view.Load(); view != nil {
-		for i := range view.Members {
-			if view.Members[i].Addr == addr {
-				return n.cluster.transport.DialRequests(ctx, view.Members[i].ID)
-			}
-		}
-	}
-	return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
+	return n.cluster.network.DialMember(ctx, addr)
 }
 
-// describe returns this node's entry in the list of members. A member must have a peer address, so
-// a node without a peer port uses its address for clients.
-func (c *cluster) describe() meta.Describe {
-	return meta.Describe{
-		ID: c.self, Addr: c.addr, PeerAddr: cmp.Or(c.o.AdvertisePeer, c.addr), AdminAddr: c.adminAddr, Zone: c.o.Zone,
-		Capacity: max(c.o.Capacity, 1), Version: c.o.Version, Boot: c.boot, RedisClusterAddr: c.redisClusterAddr,
+// standaloneGroups returns the partitions that this node leads without Raft. On the worker.
+func (c *cluster) standaloneGroups(view *meta.State) (groups []uint32) {
+	if c.worker.onlyRaft {
+		return nil
 	}
+	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
+		target := view.Placements[i].Target
+		if len(target) == 1 && target[0].Node == c.self && p.mode.Load() == modeSolo {
+			groups = append(groups, groupID(i))
+		}
+	}
+	return groups
 }
 
 // metaChanged is called after each change of the meta state.
 func (c *cluster) metaChanged() {
-	if view := c.meta.view.Load(); view != nil {
+	if view := c.meta.View(); view != nil {
 		c.addSplitsFrom(view)
 		if len(view.Members) > 1 {
 			c.clustered.Store(true)
@@ -366,48 +293,11 @@ func (c *cluster) groupChanged(group uint32) {
 	}
 	if group > 0 {
 		c.partitions[group-1].reading.SetStatus(&st)
-		if st.Leader != 0 {
-			c.knewLeader.Store(true)
-		}
 	}
 	c.worker.maintainSoon.Store(true)
 	c.loop.Wake()
-	changed := false
-	switch {
-	case st.Leads:
-		changed = c.leaders.set(group, st.Term, c.self)
-		c.broadcastLeaders()
-	case st.Leader != 0 && !st.LeaderNode.IsZero():
-		changed = c.leaders.set(group, st.Term, st.LeaderNode)
-	default:
-		changed = c.leaders.clear(group, st.Term)
-	}
+	c.gossip.GroupChanged(&st)
 	c.loop.Host().Redirect(group)
-	if changed {
-		c.topology.changed()
-	}
-}
-
-// admission returns how other nodes prove that they belong to the cluster.
-func (c *cluster) admission() string {
-	switch {
-	case c.o.PeerAddr == "": // it has no port for other nodes
-		return ""
-	case c.o.TLS != nil:
-		return wire.AdmitCertificate
-	case c.o.Secret != nil:
-		return wire.AdmitSecret
-	}
-	return wire.AdmitAnyone
-}
-
-// admitPeer refuses removed members.
-func (c *cluster) admitPeer(node ring.NodeID, _ uint64) error {
-	if view := c.meta.view.Load(); view != nil && view.Tombstoned(node) {
-		return fmt.Errorf(
-			"the node %v was removed from the cluster: it can come back with a new data directory and --join", node)
-	}
-	return nil
 }
 
 // framesLost makes the leaders on this node probe the log of a peer, because frames were lost.
@@ -426,26 +316,6 @@ func (c *cluster) refusedByPeer(err *transport.RefusedError) {
 	c.logger.Log(c.ctx, level, "a peer refuses this node", "err", err)
 }
 
-// addMeta adds the meta group's replica to the host.
-func (c *cluster) addMeta(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
-	m := c.meta
-	st, conf := m.group.State(), m.group.Configuration()
-	return c.loop.Host().Add(raftgroup.RaftConfig{
-		Group:       0,
-		Hard:        hard,
-		Conf:        conf,
-		Machine:     m,
-		Applied:     st.Index,
-		AppliedTerm: st.Term,
-		Entries:     tail,
-		Diverged:    diverged,
-		Stamp:       m.stamp,
-		StampAt:     0,
-		Forward:     true,
-		Campaign:    slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
-	})
-}
-
 // setUpGroups creates the groups after recovery and starts the worker.
 func (n *Node) setUpGroups(ctx context.Context) error {
 	recovered := n.recovered
@@ -458,20 +328,20 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	if err := n.groups.restore(ctx, recovered); err != nil {
 		return err
 	}
-	n.meta.changed = func() {
-		n.seeVersionOffset(n.meta.view.Load().VersionOffset()) // before a promoted standby takes writes
-		n.standby.Update(n.meta.view.Load())
+	n.meta.OnChange(func(*meta.State) {
+		n.seeVersionOffset(n.meta.View().VersionOffset()) // before a promoted standby takes writes
+		n.standby.Update(n.meta.View())
 		n.cluster.metaChanged()
-	}
-	n.seeVersionOffset(n.meta.view.Load().VersionOffset())
-	n.standby.Update(n.meta.view.Load())
+	})
+	n.seeVersionOffset(n.meta.View().VersionOffset())
+	n.standby.Update(n.meta.View())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	if n.clustered.Load() {
 		n.sharding.beginCounting()
 	}
 	n.cluster.loadedMs = n.cluster.peers.NowMs()
 	n.wg.Go(n.worker.run)
-	if n.meta.view.Load() == nil {
+	if n.meta.View() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
 		n.progress.begin("joining the cluster")
 		if err := n.members.join(ctx); err != nil {

@@ -33,12 +33,12 @@ func (n *Node) ClusterStats() *stats.Cluster {
 
 // stats returns the statistics. ready reports whether the partitions can be used.
 func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Cluster {
-	leader, term := c.leaders.get(0)
+	leader, term := c.leaders.Get(0)
 	s := &stats.Cluster{
 		Clustered:  c.clustered.Load(),
 		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.updateContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
-		Raft: c.loop.Stats(), Peers: c.transport.Stats(), Transactions: c.transactionStats(),
+		Raft: c.loop.Stats(), Peers: c.network.Stats(), Transactions: c.transactionStats(),
 	}
 	s.Partitions.Total = c.slots.Load().Len()
 	s.Raft.LogMemoryBytes, s.Raft.Busy = c.loop.LogBytes(), c.busy.Load()
@@ -59,7 +59,7 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 			s.Sessions += int64(p.sessions())
 		}
 	}
-	if view := c.meta.view.Load(); view != nil {
+	if view := c.meta.View(); view != nil {
 		c.addView(s, view, topology)
 	}
 	return s
@@ -91,7 +91,7 @@ func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.To
 			AdminAddr: m.AdminAddr,
 			Zone:      m.Zone,
 			Version:   m.Version,
-			LastHeard: fromUnixMs(c.peers.lastHeardUnix(m.ID)),
+			LastHeard: fromUnixMs(c.peers.LastHeardUnix(m.ID)),
 		}
 		for k := range s.Peers {
 			if s.Peers[k].ID == s.Members[i].ID {
@@ -122,7 +122,7 @@ func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.To
 	}
 	for i := range view.Members {
 		m := &view.Members[i]
-		s.Members[i].State = memberState(m, s.Members[i].Replicas, m.ID == c.self || c.peers.isAlive(m.ID, m.Boot))
+		s.Members[i].State = memberState(m, s.Members[i].Replicas, m.ID == c.self || c.peers.Alive(m.ID, m.Boot))
 	}
 	addPlacements(s, view)
 	for _, m := range meta.Moves(view) {

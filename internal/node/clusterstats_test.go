@@ -76,13 +76,8 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			c.nodes[i].Close()
 		}
 		c.nodes[1], c.nodes[2] = nil, nil
-		suite.Eventually(t, "there is no contact", func() bool {
-			at := left.cluster.updateContact()
-			return left.cluster.updateContact() == at && time.Since(time.UnixMilli(at)) > 50*time.Millisecond
-		})
-		long := time.Now().Add(-time.Minute).UnixMilli() // no need to wait for it
-		left.cluster.contact.at.Store(long)
-		left.cluster.peers.heard.Range(func(_, s any) bool { s.(*peerContact).at.Store(long); return true })
+		time.Sleep(2 * SilentMs * time.Millisecond) // on the simulated clock
+		time.Sleep(time.Until(time.UnixMilli(left.cluster.updateContact()).Add(time.Minute)))
 		if why := left.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf("out of touch for a minute: %q", why)
 		}

@@ -78,7 +78,7 @@ func (c *cluster) detached() string {
 	if !c.clustered.Load() {
 		return ""
 	}
-	if view := c.meta.view.Load(); c.contact.removed.Load() || view != nil && view.Tombstoned(c.self) {
+	if view := c.meta.View(); c.contact.removed.Load() || view != nil && view.Tombstoned(c.self) {
 		return "this node was removed from its cluster: stop it; it can come back with a new data directory and --join"
 	}
 	at := c.updateContact()
@@ -98,7 +98,7 @@ func (c *cluster) detached() string {
 
 // updateContact checks for contact now, and returns the time of the last contact.
 func (c *cluster) updateContact() (at int64) {
-	leader, _ := c.leaders.get(0)
+	leader, _ := c.leaders.Get(0)
 	now := c.peers.NowMs()
 	if leader == c.self || !leader.IsZero() && !c.peers.Silent(leader) {
 		c.contact.at.Store(now)

@@ -5,82 +5,18 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
-
-// The settings of the whole cluster.
-const (
-	settingReplicas     = "replicas"
-	settingMoveRate     = "move-rate"
-	settingMaxMoves     = "max-moves"
-	settingReplaceAfter = "replace-after"
-	settingPerNode      = "partitions-per-node"
-	settingAutoSplit    = "auto-split"
-	settingSplitBytes   = "split-bytes"
-	settingSplitRate    = "split-rate"
-	settingLeaders      = "leaders"
-	settingEvents       = "keyspace-events"
-)
-
-// clusterSetting is one setting of the whole cluster, with its description and default value.
-type clusterSetting struct {
-	key, value, about string
-	check             func(value string) error
-}
-
-// clusterSettings returns all settings that the meta group stores.
-func clusterSettings() []clusterSetting {
-	return []clusterSetting{
-		{settingReplicas, "3", "replicas of each partition", checkInt(1, meta.MaxReplicas)},
-		{settingMoveRate, "0", "bytes per second that each node may send to move replicas; 0: no limit",
-			checkInt(0, 1<<40)},
-		{settingMaxMoves, "4", "partitions that are moved at the same time", checkInt(1, 1024)},
-		{settingReplaceAfter, "10m", "how long a node may be down before other nodes get new replicas", checkDuration},
-		{settingAutoSplit, switchOff,
-			"split partitions for balance, size and load; on in a cluster that began without --partitions",
-			checkOneOf(switchOn, switchOff)},
-		{settingSplitBytes, "1073741824", "auto-split divides a partition of this size; 0: never", checkInt(0, 1<<50)},
-		{settingSplitRate, "100000",
-			"auto-split divides a partition with so many requests per second; 0: never", checkInt(0, 1<<30)},
-		{settingPerNode, "0",
-			"split until each node has so many partitions, whatever the requests are", checkInt(0, 16)},
-		{settingLeaders, placeAuto,
-			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
-			checkOneOf(placeAuto, placeTogether, placeSpread)},
-		{settingEvents, "", "if not empty, it replaces the setting of this name on each node", config.CheckKeyspaceEvents},
-		{settingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
-		{settingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},
-	}
-}
-
-// settingOf returns the value of a setting.
-func settingOf(view *meta.State, key string) string {
-	if key == settingReplicas {
-		return strconv.Itoa(view.Replicas)
-	}
-	for _, s := range view.Settings {
-		if s.Key == key {
-			return s.Value
-		}
-	}
-	for _, s := range clusterSettings() {
-		if s.key == key {
-			return s.value
-		}
-	}
-	return ""
-}
 
 // KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own.
 func (n *Node) KeyspaceEvents() string {
 	if n.cluster == nil {
 		return ""
 	}
-	if view := n.meta.view.Load(); view != nil {
-		return view.Setting(settingEvents)
+	if view := n.meta.View(); view != nil {
+		return view.Setting(SettingEvents)
 	}
 	return ""
 }
@@ -113,9 +49,9 @@ func (c *controller) run(stop <-chan struct{}) {
 				return
 			}
 		}
-		view := c.meta.view.Load()
+		view := c.meta.View()
 		v := meta.View{
-			NowMs:        c.meta.now(),
+			NowMs:        c.now(),
 			Alive:        map[ring.NodeID]bool{},
 			SilentMs:     map[ring.NodeID]int64{},
 			Leaderless:   map[int]bool{},
@@ -133,10 +69,10 @@ func (c *controller) run(stop <-chan struct{}) {
 			since = time.Now()
 		}
 		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
-		v.MaxMoves, _ = strconv.Atoi(settingOf(view, settingMaxMoves))
-		v.Splits, v.Usage = splitRules(view), c.sharding.take(view)
-		v.LeadersTogether = wantsLeadersTogether(view)
-		if grace, err := time.ParseDuration(settingOf(view, settingReplaceAfter)); err == nil {
+		v.MaxMoves, _ = strconv.Atoi(Setting(view, SettingMaxMoves))
+		v.Splits, v.Usage = SplitRules(view), c.sharding.take(view)
+		v.LeadersTogether = LeadersTogether(view)
+		if grace, err := time.ParseDuration(Setting(view, SettingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
 		}
 		plan := meta.Plan(view, &v)
@@ -161,7 +97,7 @@ func (c *controller) fillView(v *meta.View) bool {
 	v.MetaCaughtUp[st.Replica] = true
 	c.loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
 	for i, p := range c.present() {
-		if leader, _ := c.leaders.get(groupID(i)); leader.IsZero() && !p.isSolo() {
+		if leader, _ := c.leaders.Get(groupID(i)); leader.IsZero() && !p.isSolo() {
 			v.Leaderless[i] = true
 		}
 	}
@@ -169,21 +105,21 @@ func (c *controller) fillView(v *meta.View) bool {
 }
 
 func (c *controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod bool) {
-	self := c.describe()
+	self := c.network.Describe()
 	for i := range view.Members {
 		m := &view.Members[i]
-		if self.Is(m) || c.peers.isAlive(m.ID, m.Boot) || inGracePeriod && m.Up() {
+		if self.Is(m) || c.peers.Alive(m.ID, m.Boot) || inGracePeriod && m.Up() {
 			v.Alive[m.ID] = true
 			continue
 		}
-		v.SilentMs[m.ID] = c.peers.NowMs() - max(c.peers.LastHeard(m.ID), c.peers.began.UnixMilli())
+		v.SilentMs[m.ID] = c.peers.NowMs() - max(c.peers.LastHeard(m.ID), c.startedMs)
 	}
 }
 
 func (c *controller) executePlan(d meta.Decision) {
 	for _, op := range d.Commands {
-		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
-		result, err := c.meta.propose(ctx, op)
+		ctx, cancel := context.WithTimeout(c.ctx, CallTimeout)
+		result, err := c.meta.Propose(ctx, op)
 		cancel()
 		if err != nil {
 			return // leadership or the majority is lost

@@ -85,16 +85,16 @@ func (t *Transactions) leader(partition int) ring.NodeID {
 	if partition >= len(t.n.partitions) {
 		return ring.NodeID{}
 	}
-	leader, _ := t.n.cluster.leaders.get(groupID(partition))
+	leader, _ := t.n.cluster.leaders.Get(groupID(partition))
 	return leader
 }
 
 func (t *Transactions) send(to ring.NodeID, head, body []byte) {
 	if len(body) >= largeEntry {
-		t.n.cluster.transport.SendLarge(to, append([]byte{kindExchange}, head...), body)
+		t.n.cluster.network.SendLarge(to, append([]byte{FrameExchange}, head...), body)
 		return
 	}
-	t.n.cluster.transport.SendParts(to, []byte{kindExchange}, head, body)
+	t.n.cluster.network.SendParts(to, []byte{FrameExchange}, head, body)
 }
 
 // handle implements exchange.Handler.
@@ -158,7 +158,7 @@ func (t *Transactions) checkClock(p *Partition, head coordinator.PrepareHead) er
 	case max(ahead, -ahead) > monoclock.Tolerance:
 		return wire.Errorf(wire.InvalidArgument,
 			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
-			t.addressOfLeader(0), t.n.cluster.addr, p.Number, max(ahead, -ahead)/1000)
+			t.addressOfLeader(0), t.n.cluster.network.Describe().Addr, p.Number, max(ahead, -ahead)/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return ErrCheckFailed
 	}
@@ -166,7 +166,7 @@ func (t *Transactions) checkClock(p *Partition, head coordinator.PrepareHead) er
 }
 
 func (t *Transactions) addressOfLeader(partition int) string {
-	if view := t.n.meta.view.Load(); view != nil {
+	if view := t.n.meta.View(); view != nil {
 		if m := view.Member(t.leader(partition)); m != nil {
 			return m.Addr
 		}
@@ -204,7 +204,7 @@ type coordinatorNode Transactions
 
 // Epoch returns the term in which this node leads partition 0.
 func (c *coordinatorNode) Epoch() uint64 {
-	leader, term := c.n.cluster.leaders.get(groupID(0)) // both at once, so no other node has led in this term
+	leader, term := c.n.cluster.leaders.Get(groupID(0)) // both at once, so no other node has led in this term
 	if leader != c.n.cluster.self {
 		return 0
 	}

@@ -17,22 +17,6 @@ import (
 
 // The statistics of transactions across partitions, and the setting leaders, which depends on them.
 
-// Values of the setting leaders.
-const (
-	placeAuto     = "auto"
-	placeTogether = "together"
-	placeSpread   = "spread"
-)
-
-// settingGathered is not empty while "leaders auto" keeps the leaders together. Users cannot set it.
-const settingGathered = "leaders-gathered"
-
-// wantsLeadersTogether reports whether the coordinator's node should lead all partitions that it has.
-func wantsLeadersTogether(view *meta.State) bool {
-	mode := settingOf(view, settingLeaders)
-	return mode == placeTogether || mode == placeAuto && view.Setting(settingGathered) != ""
-}
-
 // Crossings counts the writes that cross partitions on this node. It is safe for concurrent use.
 type Crossings struct {
 	t                *Transactions
@@ -75,8 +59,8 @@ func (c *Crossings) totals() wire.TransactionCounts {
 // is cut off would do so for ever.
 func (c *Crossings) local() *wire.TransactionStatus {
 	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crossing.Minute), CrossPartition: c.meter.Top()}
-	if view := c.t.n.meta.view.Load(); view != nil {
-		s.LeadersTogether = wantsLeadersTogether(view)
+	if view := c.t.n.meta.View(); view != nil {
+		s.LeadersTogether = LeadersTogether(view)
 	}
 	for _, p := range c.t.n.cluster.present() {
 		if b := p.Pending(); b.Locks != nil && p.reading.Leads() {
@@ -105,7 +89,7 @@ func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
 
 // mergeTransactions combines the reports of all nodes.
 func mergeTransactions(view *meta.State, reports map[ring.NodeID]nodeReport) *wire.TransactionStatus {
-	s := &wire.TransactionStatus{LeadersTogether: wantsLeadersTogether(view)}
+	s := &wire.TransactionStatus{LeadersTogether: LeadersTogether(view)}
 	for _, r := range reports {
 		if r.Transactions == nil {
 			continue
@@ -130,13 +114,13 @@ func (c *Crossings) run(stop <-chan struct{}) {
 	var policy crossing.Policy
 	for range timeutil.Ticks(stop, crossing.Period) {
 		c.meter.EndPeriod(c.totals())
-		view := cluster.meta.view.Load()
-		if leader, _ := cluster.leaders.get(0); leader != cluster.self || view == nil {
+		view := cluster.meta.View()
+		if leader, _ := cluster.leaders.Get(0); leader != cluster.self || view == nil {
 			policy = crossing.Policy{}
 			continue
 		}
-		was, gather := view.Setting(settingGathered) != "", false
-		if settingOf(view, settingLeaders) == placeAuto {
+		was, gather := view.Setting(SettingLeadersTogether) != "", false
+		if Setting(view, SettingLeaders) == PlaceAuto {
 			counts := c.ofCluster(view)
 			gather = policy.Observe(was, counts.Across, counts.Within)
 		} else {
@@ -152,7 +136,7 @@ func (c *Crossings) run(stop <-chan struct{}) {
 func (c *Crossings) ofCluster(view *meta.State) wire.TransactionCounts {
 	n := c.t.n
 	sum := c.lastPeriod()
-	for _, reply := range n.admin.status.callPeers(n.cluster.ctx, view, callWrites, nil) {
+	for _, reply := range n.cluster.network.CallAll(n.cluster.ctx, CallWrites, nil) {
 		var counts wire.TransactionCounts
 		if json.Unmarshal(reply, &counts) == nil {
 			sum.Add(counts)
@@ -164,13 +148,13 @@ func (c *Crossings) ofCluster(view *meta.State) wire.TransactionCounts {
 // storeDecision tries once. After a failure, the next period has the same result.
 func (c *Crossings) storeDecision(gather bool) {
 	cluster := c.t.n.cluster
-	op := &meta.SetSetting{Key: settingGathered}
+	op := &meta.SetSetting{Key: SettingLeadersTogether}
 	if gather {
 		op.Value = "yes"
 	}
-	ctx, cancel := context.WithTimeout(cluster.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(cluster.ctx, CallTimeout)
 	defer cancel()
-	if _, err := cluster.meta.propose(ctx, op); err == nil {
+	if _, err := cluster.meta.Propose(ctx, op); err == nil {
 		cluster.logger.Info("the setting leaders auto has a new result", "together", gather)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -90,7 +91,7 @@ func (r *remover) quarantine(
 // checkReplaceable returns "" if the other replicas of the group can replace this one, as far as this node
 // knows. Otherwise it returns the reason.
 func (r *remover) checkReplaceable(group uint32) string {
-	view := r.meta.view.Load()
+	view := r.meta.View()
 	if view == nil || view.Group(uint64(group)) == nil {
 		// the meta group's log here may end before the split that made the partition
 		return "this node does not know where the group's other replicas are"
@@ -117,11 +118,11 @@ const damagedBytes = 12
 // broadcastDamaged sends the list of this node's damaged replicas to all other members.
 func (c *cluster) broadcastDamaged() {
 	groups := c.lost.damagedGroups()
-	view := c.meta.view.Load()
+	view := c.meta.View()
 	if len(groups) == 0 || view == nil || mutant.On(mutant.UntoldDamage) {
 		return
 	}
-	frame := []byte{kindDamaged}
+	frame := []byte{FrameDamaged}
 	for _, group := range groups {
 		if damaged := c.lost.damagedIn(group); damaged != nil {
 			frame = le.AppendUint32(frame, group)
@@ -130,7 +131,7 @@ func (c *cluster) broadcastDamaged() {
 	}
 	for i := range view.Members {
 		if id := view.Members[i].ID; id != c.self {
-			c.transport.Send(id, frame)
+			c.network.Send(id, frame)
 		}
 	}
 }
@@ -144,21 +145,16 @@ func (c *cluster) receiveDamaged(from ring.NodeID, b []byte) {
 	for ; len(b) > 0; b = b[damagedBytes:] {
 		replicas[le.Uint32(b)] = le.Uint64(b[4:])
 	}
-	c.peers.setDamaged(from, replicas)
+	c.peers.SetDamaged(from, replicas)
 	c.worker.maintainSoon.Store(true)
 	c.loop.Wake()
 }
-
-// damageReportDelay is how long a node must report a damaged replica before the group removes it. In this
-// time, an old leader without a majority steps down, which takes up to two election timeouts. Otherwise its
-// proposal to remove the replica could stay in its log, and take effect after the files were restored.
-const damageReportDelay = 4 * raftgroup.ElectionTicks * raftgroup.TickMs * time.Millisecond
 
 // removeDamaged starts to discard a damaged replica after its group has removed it. On the worker.
 func (w *worker) removeDamaged(group uint32, pl *meta.Placement) {
 	c := w.n.cluster
 	damaged := c.lost.damagedIn(group)
-	if damaged == nil || damaged.discarding || !c.metaCurrent.Load() ||
+	if damaged == nil || damaged.discarding || !c.meta.Current() ||
 		!reconfig.Unwanted(&raftgroup.Status{Group: group, Replica: damaged.hard.Replica}, pl, c.self) {
 		return
 	}
@@ -176,7 +172,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 			if err == nil {
 				break
 			}
-			if r.ctx.Err() != nil || errors.Is(err, ErrClosed) {
+			if r.ctx.Err() != nil || errors.Is(err, nodeapi.ErrClosed) {
 				return // continued after the next start
 			}
 			r.logger.Error("cannot remove a damaged replica; will try again", "partition", p.Number, "err", err)
@@ -216,7 +212,7 @@ func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damaged
 		r.lost.setGone(group, id)
 	})
 	if !ran || errors.Is(err, wal.ErrClosed) {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 	}
 	body, err := json.Marshal(upTo)
 	if n.Clustered() {
-		n.admin.status.callPeers(ctx, n.meta.view.Load(), callForget, body)
+		n.cluster.network.CallAll(ctx, CallForget, body)
 	}
 	return false, errors.Join(err, n.handleForget(body))
 }
@@ -115,7 +115,7 @@ func (n *Node) withCopies(upTo int64) (found []*Partition) {
 	return found
 }
 
-// handleForget answers callForget, whose body is a log time.
+// handleForget answers CallForget, whose body is a log time.
 func (n *Node) handleForget(body []byte) error {
 	var upTo int64
 	if err := json.Unmarshal(body, &upTo); err != nil || !n.Ready() {

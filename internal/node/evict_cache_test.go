@@ -31,7 +31,7 @@ func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
 }
 
-func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *peers) {
+func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *testCluster) {
 	c := startPeers(t, len(limits), wal.Never)
 	c.settled(3)
 	for i, n := range c.nodes {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -21,8 +22,8 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		c := &cluster{loop: loop}
 		c.partitions = []*Partition{p}
-		c.leaders.init(2)
-		c.meta = new(metaReplica)
+		c.leaders = NewLeaders(ring.NodeID{}, 2)
+		c.meta = new(Replica)
 		n := &Node{clusterParts: clusterParts{loop: loop, requests: &raftRequests{cluster: c}}}
 		n.memory = new(store.Memory)
 		p.mode.Store(modeRaft)

@@ -31,7 +31,7 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 		ID:            g.dir.Node,
 		Joined:        !g.dir.Joined.IsZero(),
 		Clustered:     g.dir.Clustered(),
-		View:          g.meta.view.Load(),
+		View:          g.meta.View(),
 		Founding:      g.dir.Partitions,
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
 		Configuration: func(group uint32) *raftgroup.Configuration { return g.partitions[group-1].group.Configuration() },
@@ -132,26 +132,26 @@ func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool)
 			return nil // join will create it
 		}
 		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
-		if g.meta.state == nil {
+		if g.meta.View() == nil {
 			if err := g.beginCluster(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	return g.addMeta(hard, r.Tail(), r.Diverged())
+	return g.meta.Start(hard, r.Tail(), r.Diverged())
 }
 
 // beginCluster writes the state of a new cluster with one member to disk.
 func (g *groups) beginCluster(ctx context.Context) error {
-	d := g.describe()
-	self := meta.Member{JoinedMs: g.meta.now()}
+	d := g.network.Describe()
+	self := meta.Member{JoinedMs: g.now.Now()}
 	d.CopyTo(&self)
 	state := meta.Bootstrap(g.dir.Cluster, self, g.dir.Partitions, g.o.Replicas)
 	state.UsersDoc, state.UsersRevision = g.o.FirstUsers, 1
 	if g.autoSplit {
-		state.Settings = []meta.Setting{{Key: settingAutoSplit, Value: switchOn}}
+		state.Settings = []meta.Setting{{Key: SettingAutoSplit, Value: On}}
 	}
-	g.meta.bootstrap(state, raftgroup.Alone(g.self), g.meta.now())
+	g.meta.Bootstrap(state, raftgroup.Alone(g.self))
 	if err := g.files.writeMeta(ctx); err != nil {
 		return fmt.Errorf("begin the cluster's state: %w", err)
 	}
@@ -161,7 +161,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 // createOnFirstMessage creates an empty replica when a group first contacts this node, if the
 // group's placement includes this node. On the worker.
 func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
-	view := g.meta.view.Load()
+	view := g.meta.View()
 	to := m.Raft.GetTo()
 	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil {
 		return

@@ -25,7 +25,7 @@ import (
 
 // written is a cluster of three with data, part of it in snapshots that the log does not
 // reach behind, and what it holds.
-func written(t *testing.T) (c *peers, want map[string]string) {
+func written(t *testing.T) (c *testCluster, want map[string]string) {
 	c, want = startPeers(t, 3, wal.Always), map[string]string{}
 	c.settled(3)
 	for round := 0; !c.shortened(); round++ {
@@ -44,7 +44,7 @@ func written(t *testing.T) (c *peers, want map[string]string) {
 }
 
 // shortened reports whether every node's log has lost its beginning.
-func (c *peers) shortened() bool {
+func (c *testCluster) shortened() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().TruncatedSegments == 0 })
 }
 
@@ -72,12 +72,12 @@ func damageGroup(t *testing.T, disk vfs.FS, group uint32) int {
 }
 
 // replicaOn is the replica that the cluster has of a group on node i, as node by knows it.
-func (c *peers) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
+func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 	for _, n := range c.nodes {
 		if n == nil {
 			continue
 		}
-		pl := n.meta.view.Load().Group(group)
+		pl := n.meta.View().Group(group)
 		for _, r := range pl.Actual {
 			if r.Node == c.ids[i] {
 				return r, pl.Converged()
@@ -124,7 +124,7 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 }
 
 // healed waits until node i has a replica of the group that is newer than id, with a vote.
-func (c *peers) healed(i int, group, id uint64) {
+func (c *testCluster) healed(i int, group, id uint64) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the node has a new replica, with a vote", func() bool {
 		r, settled := c.replicaOn(i, group)
@@ -256,7 +256,7 @@ func TestHeal_InterruptedHealingIsTakenUpAgain(t *testing.T) {
 }
 
 // keyOf is a key of a partition.
-func (c *peers) keyOf(partition int) string {
+func (c *testCluster) keyOf(partition int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("of-", i); c.partitionOf(key) == partition {
 			return key
@@ -387,18 +387,18 @@ func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T
 		told := time.Now()
 		n.cluster.receiveDamaged(peer, frame)
 		n.cluster.receiveDamaged(peer, frame) // it says so every second
-		if early := n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
+		if early := n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < DamageReportDelay {
 			t.Error("it was acted on at once")
 		}
-		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) })
-		if since := time.Since(told); since < damageReportDelay {
+		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) })
+		if since := time.Since(told); since < DamageReportDelay {
 			t.Errorf("it was acted on after %v", since)
 		}
-		if n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, raftgroup.Replica{ID: 7, Node: peer}) {
+		if n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 8, Node: peer}) || n.cluster.peers.IsDamaged(2, raftgroup.Replica{ID: 7, Node: peer}) {
 			t.Error("another replica counts as damaged")
 		}
 		n.cluster.receiveDamaged(peer, nil)
-		if n.cluster.peers.isDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) {
+		if n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) {
 			t.Error("it is damaged although its node does not say so any more")
 		}
 	})

@@ -39,7 +39,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 
 func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := &peers{t: t, history: time.Hour}
+		c := &testCluster{t: t, history: time.Hour}
 		for range 4 {
 			c.add(wal.Never)
 			c.settled(min(len(c.nodes), 3))

@@ -102,11 +102,11 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	}
 	report := &LastCopy{Node: r.dir.Node.String(), Cluster: r.dir.Cluster.String()}
 	for _, e := range groups[0].Tail() { // the last change of a password may be among them
-		if err := r.meta.replay(e); err != nil {
+		if err := r.meta.Replay(e); err != nil {
 			return nil, err
 		}
 	}
-	if state := r.meta.state; state != nil && state.Member(r.dir.Node) != nil {
+	if state := r.meta.View(); state != nil && state.Member(r.dir.Node) != nil {
 		report.Users = state.UsersDoc
 	}
 	for i, g := range groups[1:] {
@@ -190,7 +190,7 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 		}
 		splitOff[into-r.dir.Partitions] = &from
 	}
-	if view := r.meta.view.Load(); view != nil {
+	if view := r.meta.View(); view != nil {
 		for i := range view.Placements {
 			if pl := &view.Placements[i]; pl.From != nil && !pl.Splitting() {
 				learn(i, *pl.From)
@@ -272,7 +272,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 func (f *snapshotFiles) bootstrapMeta(
 	ctx context.Context, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
 ) error {
-	old := f.meta.state
+	old := f.meta.View()
 	if old == nil {
 		return nil // the first start creates the state
 	}
@@ -295,7 +295,7 @@ func (f *snapshotFiles) bootstrapMeta(
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
 	}
-	f.meta.bootstrap(state, self, f.meta.now())
-	f.meta.snapshotIndex.Store(0)
+	f.meta.Bootstrap(state, self)
+	f.meta.SnapshotIndex.Store(0)
 	return f.writeMeta(ctx)
 }

@@ -32,12 +32,10 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 	if n.cluster == nil {
 		return n.libraries.load(), nil
 	}
-	if !n.cluster.metaCurrent.Load() {
-		if err := n.cluster.syncMeta(ctx, callTimeout); err != nil {
-			return nil, err
-		}
+	if !n.meta.Current() && !n.meta.Sync(ctx, CallTimeout) {
+		return nil, ErrNoLeader
 	}
-	return n.meta.view.Load().Libraries, nil
+	return n.meta.View().Libraries, nil
 }
 
 // SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
@@ -57,29 +55,29 @@ func (n *Node) SetLibraries(
 	if n.cluster == nil {
 		return libraryError(n.libraries.set(by, op))
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
 	defer cancel()
 	// Applications load the same library at each start or connection. That needs no entry.
 	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && n.cluster.hasLatestLibraries(ctx, seen) {
-		n.cluster.awaitPeers(ctx)
+		n.cluster.network.AwaitPeers(ctx)
 		return nil
 	}
 	var result meta.Result
 	var err error
 	if by == nil {
-		result, err = n.meta.propose(ctx, op)
+		result, err = n.meta.Propose(ctx, op)
 	} else {
-		id, _ := attemptOf(n.meta.view.Load(), by)
-		result, err = n.meta.proposeAs(ctx, id, op)
+		id, _ := attemptOf(n.meta.View(), by)
+		result, err = n.meta.ProposeAs(ctx, id, op)
 	}
 	if err != nil {
 		return wire.NewError(wire.UnknownOutcome, err.Error())
 	}
-	if result.Code != meta.OK && !replayed && n.meta.view.Load().Standby() {
+	if result.Code != meta.OK && !replayed && n.meta.View().Standby() {
 		return standby.ErrReadOnly
 	}
 	if err = libraryError(result); err == nil {
-		n.cluster.awaitPeers(ctx)
+		n.cluster.network.AwaitPeers(ctx)
 	}
 	return err
 }
@@ -89,9 +87,9 @@ func sameLibrary(a, b Library) bool { return a.Name == b.Name && bytes.Equal(a.C
 // hasLatestLibraries reports whether a linearizable read of the meta group finds these libraries. It
 // returns false if the read fails.
 func (c *cluster) hasLatestLibraries(ctx context.Context, l *Libraries) bool {
-	err := c.syncMeta(ctx, catchUpTimeout)
-	latest := c.meta.view.Load().Libraries
-	return err == nil && latest != nil && latest.Revision == l.Revision
+	synced := c.meta.Sync(ctx, CatchUpTimeout)
+	latest := c.meta.View().Libraries
+	return synced && latest != nil && latest.Revision == l.Revision
 }
 
 // LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits
@@ -103,9 +101,9 @@ func (n *Node) LibrariesSetBy(ctx context.Context, by *command.Session) (done bo
 		_, done = attemptOf(&n.libraries.state, by)
 		return done
 	}
-	view := n.meta.view.Load()
+	view := n.meta.View()
 	if _, done = attemptOf(view, by); done {
-		n.cluster.awaitPeers(ctx)
+		n.cluster.network.AwaitPeers(ctx)
 	}
 	return done
 }

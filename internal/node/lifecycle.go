@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
 // lifecycle ensures that Load is called once, and that Close can interrupt it.
@@ -19,7 +21,7 @@ func (l *lifecycle) beginLoad(ctx context.Context) (context.Context, chan<- stru
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
-		return nil, nil, ErrClosed
+		return nil, nil, nodeapi.ErrClosed
 	}
 	if l.loading != nil {
 		return nil, nil, errors.New("the node has been loaded before")
@@ -34,7 +36,7 @@ func (l *lifecycle) endLoad(start func()) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	start()
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
@@ -51,7 +52,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 			t.Error("Close does not wait for Load")
 		}
 		close(release)
-		if err := <-loaded; !errors.Is(err, context.Canceled) && !errors.Is(err, ErrClosed) {
+		if err := <-loaded; !errors.Is(err, context.Canceled) && !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("%s: load ends with %v", at.Name, err)
 		}
 		if err := <-closed; err != nil {
@@ -87,13 +88,13 @@ func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 		if err := n.Flush(t.Context(), database.All); !errors.Is(err, wal.ErrClosed) {
 			t.Errorf("flush: %v", err)
 		}
-		if err := n.Load(t.Context()); !errors.Is(err, ErrClosed) {
+		if err := n.Load(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("load: %v", err)
 		}
-		if err := n.Snapshot(t.Context()); !errors.Is(err, ErrClosed) && !errors.Is(err, ErrNotPersistent) {
+		if err := n.Snapshot(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, ErrNotPersistent) {
 			t.Errorf("snapshot: %v", err)
 		}
-		if err := n.Sync(t.Context()); dir != "" && !errors.Is(err, ErrClosed) {
+		if err := n.Sync(t.Context()); dir != "" && !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("sync: %v", err)
 		}
 	}
@@ -123,7 +124,7 @@ func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		closeNode(t, n)
-		if err := <-done; !errors.Is(err, ErrClosed) {
+		if err := <-done; !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("%v: the snapshot that was asked for before Load: %v", policy, err)
 		}
 	}
@@ -167,7 +168,7 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 		t.Errorf("close: %v", err)
 	}
 	for _, done := range []<-chan error{running, queued} {
-		if err := <-done; !errors.Is(err, ErrClosed) {
+		if err := <-done; !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("who waited for the snapshot is told %v", err)
 		}
 	}

@@ -24,7 +24,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		var p *Partition
 		suite.Eventually(t, "the restarted node leads something for good", func() bool {
 			for _, p = range n.present() {
-				if n.Leads(p) && n.meta.view.Load().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
+				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
 					return true
 				}
 			}

@@ -24,7 +24,7 @@ func (w *blockingWaiter) Result(int, *command.Result) {
 }
 
 // beginLongEntry returns when the leader of a key's partition applies an entry that ends with release.
-func (c *peers) beginLongEntry(key string) (n *Node, w *blockingWaiter, release func()) {
+func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, release func()) {
 	w = &blockingWaiter{reached: make(chan struct{}), release: make(chan struct{})}
 	release = sync.OnceFunc(func() { close(w.release) })
 	c.t.Cleanup(release)

@@ -22,7 +22,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		}
 		const group = 1
 		node, _, _ := c.follower(group - 1)
-		pl := node.meta.view.Load().Group(group)
+		pl := node.meta.View().Group(group)
 		dropped := pl.NextID // what the next replica on that node is given
 		node.cluster.lost.setGone(group, dropped)
 		target := make([]meta.Replica, 0, 2)
@@ -32,8 +32,8 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 			}
 		}
 		suite.Eventually(t, "the target leaves the node out", func() bool {
-			pl := node.meta.view.Load().Group(group)
-			r, err := node.meta.propose(t.Context(), &meta.SetTargets{Groups: []meta.GroupTarget{
+			pl := node.meta.View().Group(group)
+			r, err := node.meta.Propose(t.Context(), &meta.SetTargets{Groups: []meta.GroupTarget{
 				{Group: group, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target},
 			}})
 			if err != nil {
@@ -42,7 +42,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 			return r.Code == meta.OK
 		})
 		suite.Eventually(t, "the node has another replica", func() bool {
-			pl := node.meta.view.Load().Group(group)
+			pl := node.meta.View().Group(group)
 			for _, r := range pl.Actual {
 				if r.Node == node.cluster.self && r.ID > dropped && r.Role == meta.Voter {
 					return pl.Converged()

@@ -78,7 +78,7 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	}
 	c.put("key-0", "the last word")
 	suite.Eventually(t, "all three vote in the meta group", func() bool {
-		pl := c.nodes[node].meta.view.Load().Group(0)
+		pl := c.nodes[node].meta.View().Group(0)
 		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
 	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.Floors()[0] > 0 })
@@ -223,7 +223,7 @@ func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 		n := c.nodes[2]
 		suite.Eventually(t, "the seeds know of its vote", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
-				_, voter := findVote(seed.meta.view.Load(), n.cluster.self)
+				_, voter := findVote(seed.meta.View(), n.cluster.self)
 				return !voter
 			})
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
@@ -34,7 +35,7 @@ func verdictOf(r meta.Result) verdict {
 	}
 }
 
-// joinReply is the answer to callJoin.
+// joinReply is the answer to CallJoin.
 type joinReply struct {
 	verdict
 	// Replica is the id of the new node's meta group replica.
@@ -52,11 +53,11 @@ type peerInfo struct {
 }
 
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
-	calling, cancel := context.WithTimeout(ctx, callTimeout)
+	calling, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	reply, err := t.Call(calling, addr, kind, body)
 	if err != nil && calling.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("no answer within %v: %w", callTimeout, err)
+		return nil, fmt.Errorf("no answer within %v: %w", CallTimeout, err)
 	}
 	return reply, err
 }
@@ -87,7 +88,7 @@ func (s *membership) join(ctx context.Context) error {
 	body, err := json.Marshal(meta.Join{
 		Cluster:    s.dir.Cluster,
 		Partitions: s.dir.Partitions,
-		Node:       s.describe(),
+		Node:       s.network.Describe(),
 	})
 	if err != nil {
 		return err
@@ -99,15 +100,15 @@ func (s *membership) join(ctx context.Context) error {
 		}
 		if reply != nil {
 			for _, p := range reply.Peers {
-				s.peers.joined.Store(p.ID, p.PeerAddr)
+				s.peers.SetJoined(p.ID, p.PeerAddr)
 			}
 			var addErr error
 			if !s.loop.DoAndWait(func() {
 				if _, here := s.loop.Host().Has(0); !here {
-					addErr = s.addMeta(raftgroup.HardState{Replica: reply.Replica}, nil, false)
+					addErr = s.meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
 				}
 			}) {
-				return ErrClosed
+				return nodeapi.ErrClosed
 			}
 			if addErr != nil {
 				return addErr
@@ -129,9 +130,9 @@ func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
 func (s *membership) awaitState(ctx context.Context) bool {
-	waiting, cancel := context.WithTimeout(ctx, callTimeout)
+	waiting, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
-	for s.meta.view.Load() == nil {
+	for s.meta.View() == nil {
 		if !timeutil.Sleep(waiting, joinPause/10) {
 			return ctx.Err() != nil
 		}
@@ -147,10 +148,10 @@ const maxConflicts = 4
 // requestJoin asks each --join address once. If it returns nil without an error, try again.
 func (s *membership) requestJoin(ctx context.Context, body []byte) (*joinReply, error) {
 	for _, addr := range s.o.Join {
-		if addr == s.o.AdvertisePeer {
+		if addr == s.network.PeerAddr() {
 			continue // skip this node's own address
 		}
-		b, err := call(ctx, s.transport, addr, callJoin, body)
+		b, err := call(ctx, s.network.Transport, addr, CallJoin, body)
 		if err != nil {
 			s.logger.Warn("cannot join yet", "seed", addr, "err", err)
 			// A seed that is new itself has no cluster yet. findCluster has already detected seeds
@@ -184,31 +185,47 @@ func (s *membership) requestJoin(ctx context.Context, body []byte) (*joinReply, 
 
 // handleAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
 // run as ended, because this node is connected to the new one.
-func (s *membership) handleAnnounce(ctx context.Context, d *meta.Describe) ([]byte, error) {
-	if m := s.meta.view.Load().Member(d.ID); m != nil && m.Up() && m.Boot != d.Boot && s.peers.isAlive(d.ID, d.Boot) {
-		if _, err := s.meta.propose(ctx, &meta.MarkDown{Node: m.ID, Boot: m.Boot}); err != nil {
+func (s *membership) handleAnnounce(ctx context.Context, body []byte) ([]byte, error) {
+	var d meta.Describe
+	if err := json.Unmarshal(body, &d); err != nil {
+		return nil, err
+	}
+	if m := s.meta.View().Member(d.ID); m != nil && m.Up() && m.Boot != d.Boot && s.peers.Alive(d.ID, d.Boot) {
+		if _, err := s.meta.Propose(ctx, &meta.MarkDown{Node: m.ID, Boot: m.Boot}); err != nil {
 			return nil, err
 		}
 	}
-	result, err := s.meta.propose(ctx, &meta.UpdateMember{Node: *d})
+	result, err := s.meta.Propose(ctx, &meta.UpdateMember{Node: d})
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(verdictOf(result))
 }
 
+// handleInfo tells a node which cluster this is. This call comes first, so a node that is too old is refused
+// before it can ask to join.
+func (s *membership) handleInfo(ctx context.Context, _ []byte) ([]byte, error) {
+	if err := s.recordOwnVersion(ctx, s.meta.View()); err != nil {
+		return nil, err
+	}
+	return json.Marshal(clusterInfo{Cluster: s.dir.Cluster, Partitions: s.dir.Partitions, Node: s.self})
+}
+
 func (s *membership) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
+	if err := s.recordOwnVersion(ctx, s.meta.View()); err != nil {
+		return nil, err
+	}
 	var op meta.Join
 	if err := json.Unmarshal(body, &op); err != nil {
 		return nil, err
 	}
-	if m := s.meta.view.Load().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.isAlive(m.ID, m.Boot) {
+	if m := s.meta.View().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.Alive(m.ID, m.Boot) {
 		// At the same address, the node was restarted while it joined.
 		return json.Marshal(joinReply{verdict: verdict{Conflict: m.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
 			m.ID, m.PeerAddr)}})
 	}
-	if group, voter := findVote(s.meta.view.Load(), op.Node.ID); voter {
+	if group, voter := findVote(s.meta.View(), op.Node.ID); voter {
 		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
 			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory",
@@ -220,16 +237,16 @@ func (s *membership) handleJoin(ctx context.Context, body []byte) ([]byte, error
 	if err := s.markClustered(ctx); err != nil {
 		return nil, err
 	}
-	result, err := s.meta.propose(ctx, &op)
+	result, err := s.meta.Propose(ctx, &op)
 	if err != nil {
 		return nil, err
 	}
 	reply := joinReply{verdict: verdictOf(result)}
 	if reply.OK {
 		s.logger.Info("admitted a node to the cluster",
-			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", s.admission())
+			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", s.network.Admission())
 	}
-	view := s.meta.view.Load()
+	view := s.meta.View()
 	for _, r := range view.Meta.Target {
 		if r.Node == op.Node.ID {
 			reply.Replica = r.ID
@@ -273,18 +290,18 @@ func (s *membership) run(stop <-chan struct{}) {
 			recorded = s.recordPeersJoined()
 		}
 		if round%5 == 0 {
-			s.loop.Do(s.broadcastLeaders)
+			s.loop.Do(s.gossip.Broadcast)
 			s.broadcastDamaged()
-			if !s.metaCurrent.Load() {
-				s.loop.Read(raftgroup.Read{Waiter: &metaReadWaiter{s.cluster}})
+			if !s.meta.Current() {
+				s.meta.StartSync()
 			}
 		}
 		if removed > 0 {
 			removed--
 			continue
 		}
-		view := s.meta.view.Load()
-		d := s.describe()
+		view := s.meta.View()
+		d := s.network.Describe()
 		if m := view.Member(d.ID); m == nil || !sameMember(m, &d) {
 			if s.announce(d, round) {
 				removed = removedRetryRounds
@@ -292,15 +309,6 @@ func (s *membership) run(stop <-chan struct{}) {
 		}
 	}
 }
-
-// metaReadWaiter is a linearizable read of the meta group. When it is done, the meta state here is current.
-type metaReadWaiter struct{ c *cluster }
-
-// Done is called when everything committed by then is applied here.
-func (w *metaReadWaiter) Done() { w.c.metaCurrent.Store(true) }
-
-// Failed does nothing, because membership.run tries again.
-func (w *metaReadWaiter) Failed(error) {}
 
 // sameMember reports whether the cluster has the description d of a member.
 func sameMember(m *meta.Member, d *meta.Describe) bool {
@@ -314,7 +322,7 @@ const removedRetryRounds = 300
 
 // conflictGraceMs is how long after its start a node expects conflicts with its own earlier process, which
 // the cluster still counts as up.
-const conflictGraceMs = 5 * silentMs
+const conflictGraceMs = 5 * SilentMs
 
 // announce sends the present addresses of this node to the cluster. It calls a different member
 // each time, because after a change of address this node may not know the leader. It returns true
@@ -322,13 +330,13 @@ const conflictGraceMs = 5 * silentMs
 func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*time.Second)
 	defer cancel()
-	view := s.meta.view.Load()
+	view := s.meta.View()
 	others := slices.DeleteFunc(slices.Clone(view.Members), func(m meta.Member) bool { return m.ID == d.ID })
 	var v verdict
 	var err error
 	if len(others) == 0 || round%2 == 0 {
 		var result meta.Result
-		result, err = s.meta.propose(ctx, &meta.UpdateMember{Node: d})
+		result, err = s.meta.Propose(ctx, &meta.UpdateMember{Node: d})
 		v = verdictOf(result)
 	} else {
 		v, err = s.announceTo(ctx, &others[round/2%len(others)], d)
@@ -340,7 +348,7 @@ func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 		s.contact.removed.Store(true)
 		s.logger.Error("this node is not a member of its cluster any more: stop it; "+
 			"it can come back with a new data directory and --join", "said", v.Text)
-	case !v.OK && time.Since(s.peers.began).Milliseconds() < conflictGraceMs:
+	case !v.OK && s.peers.NowMs()-s.startedMs < conflictGraceMs:
 		s.logger.Debug("the cluster does not accept this node's addresses yet", "said", v.Text)
 	case !v.OK:
 		s.logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
@@ -354,7 +362,7 @@ func (s *membership) announceTo(ctx context.Context, m *meta.Member, d meta.Desc
 	if err != nil {
 		return v, err
 	}
-	reply, err := s.transport.CallNode(ctx, m.ID, callAnnounce, body)
+	reply, err := s.network.CallNode(ctx, m.ID, CallAnnounce, body)
 	if err != nil {
 		return v, err
 	}

@@ -37,7 +37,7 @@ func (w *worker) maintain() {
 	}
 	w.maintainSoon.Store(false)
 	w.lastMaintained = now
-	view := w.n.meta.view.Load()
+	view := w.n.meta.View()
 	if view == nil || !w.n.ready.Load() {
 		return
 	}
@@ -68,7 +68,7 @@ func (w *worker) maintain() {
 			if r := w.advanceMove(&st, pl, others, now); r != nil {
 				reports = append(reports, *r)
 			}
-		case group > 0 && w.n.cluster.metaCurrent.Load() && len(pl.Actual) > 0:
+		case group > 0 && w.n.cluster.meta.Current() && len(pl.Actual) > 0:
 			// without Actual, the partition is new and not in the meta state yet
 			w.removeReplica(&st, pl)
 		}
@@ -110,11 +110,11 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
-		Progress: w.loop.Host().Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
+		Progress: w.loop.Host().Progress, Declines: c.own.DeclinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
 		Heard:     func(node ring.NodeID) bool { return !c.peers.Silent(node) },
-		Damaged:   c.peers.isDamaged,
+		Damaged:   c.peers.IsDamaged,
 		Empty:     w.isEmpty,
-		Splitting: func(group uint32) bool { return group > 0 && c.meta.view.Load().Splits(int(group)-1) },
+		Splitting: func(group uint32) bool { return group > 0 && c.meta.View().Splits(int(group)-1) },
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *worker) isEmpty(group uint32) bool {
 
 // peerDeclinesLeadership reports whether a peer should lead no group.
 func (c *cluster) peerDeclinesLeadership(node ring.NodeID) bool {
-	return c.peers.hasFlag(node, leadersDeclining)
+	return c.peers.HasFlag(node, Declining)
 }
 
 // advanceMove executes the next step for a group that this node leads. It returns the group's configuration if
@@ -169,7 +169,7 @@ func (w *worker) transfer(group uint32, to uint64) {
 // reach it again.
 func (w *worker) checkImpeded() {
 	impeded := w.loop.Host().Impeded()
-	if w.n.cluster.impeded.Swap(impeded) == impeded {
+	if !w.n.cluster.gossip.SetFlag(Impeded, impeded) {
 		return
 	}
 	if impeded {
@@ -178,7 +178,6 @@ func (w *worker) checkImpeded() {
 	} else {
 		w.n.logger.Info("this node may lead again")
 	}
-	w.n.cluster.broadcastLeaders()
 }
 
 // handOverTimeout limits the time of HandOver.
@@ -195,8 +194,7 @@ func (n *Node) HandOver(ctx context.Context) {
 }
 
 func (c *cluster) handOver(ctx context.Context) {
-	c.stopping.Store(true)
-	c.loop.Do(c.broadcastLeaders)
+	c.loop.Do(func() { c.gossip.SetFlag(Stopping, true) })
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for {
@@ -236,9 +234,9 @@ func (c *cluster) toHandOver() (count int) {
 // lost, the next call of maintain repeats it.
 func (c *cluster) report(groups []meta.GroupReport) {
 	c.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, CallTimeout)
 		defer cancel()
-		if _, err := c.meta.propose(ctx, &meta.Report{Groups: groups}); err != nil {
+		if _, err := c.meta.Propose(ctx, &meta.Report{Groups: groups}); err != nil {
 			c.loop.Do(func() {
 				for _, g := range groups {
 					c.mover.NotReported(uint32(g.Group))
@@ -325,7 +323,7 @@ func (w *worker) removeReplica(st *raftgroup.Status, pl *meta.Placement) {
 	n.cluster.lost.dropped.Add(1)
 	p.reading.Drop() // reads in progress must not return data that is about to be deleted
 	w.loop.Host().Remove(st.Group)
-	n.cluster.relay.requestAll()
+	n.cluster.gossip.ReloadLeaders()
 	n.cluster.lost.setGone(st.Group, st.Replica)
 	if err != nil {
 		n.logger.Error("cannot record that a replica is gone", "err", err)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
@@ -100,9 +102,6 @@ type Options struct {
 // defaultQueueBytes limits the size of accepted entries that are not on disk yet.
 const defaultQueueBytes = 64 << 20
 
-// ErrClosed is the error of requests that were not complete when the node closed.
-var ErrClosed = errors.New("the node is closed")
-
 // Node is a running node with its data directory. Its methods are safe for concurrent use.
 type Node struct {
 	disk
@@ -128,7 +127,10 @@ type Node struct {
 	// observation reports changes of keys to the server.
 	observation store.Observation
 
-	meta      *metaReplica
+	meta      *Replica
+	peers     *States
+	leaders   *Leaders
+	own       Own
 	libraries localLibraries
 	imported  [][]byte    // see ImportedLibraries
 	clustered atomic.Bool // the node has, or once had, peers
@@ -199,9 +201,10 @@ func (n *Node) makeParts() {
 	}
 	n.limit = memory.New(n.memory, n, n)
 	n.limit.Clients.Tick(n.opts.Partitions, n.opts.Partitions)
+	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
+	n.peers, n.leaders = NewStates(), NewLeaders(self, room+1)
 	n.makePartitions(room)
-	n.meta = newMetaReplica()
-	n.meta.rand, n.meta.now = n.opts.Rand, n.Now
+	n.meta = New(n.opts.Rand, n.Now)
 	n.topology.number.Store(1)
 	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
 	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory
@@ -343,7 +346,7 @@ func (n *Node) close() error {
 	var errs []error
 	if n.cluster != nil {
 		n.cluster.cancel()
-		errs = append(errs, n.cluster.transport.Close())
+		errs = append(errs, n.cluster.network.Close())
 	}
 	if n.log != nil {
 		errs = append(errs, n.log.Close())
@@ -367,7 +370,7 @@ func (n *Node) Sync(ctx context.Context) error {
 		return nil
 	}
 	if !n.Ready() {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	return n.log.Sync(ctx)
 }
@@ -399,3 +402,5 @@ func (n *Node) Limiter() *memory.Limiter { return n.limit }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }
+
+var le = binary.LittleEndian

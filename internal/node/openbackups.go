@@ -4,6 +4,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
 // Open backups. A client reads the files of a backup in pieces, and the node keeps them meanwhile. Invariants:
@@ -52,7 +54,7 @@ func (d *openBackups) Reserve(limit int, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	if len(d.open)+d.opening >= limit {
 		var idle *openBackup
@@ -78,7 +80,7 @@ func (d *openBackups) Add(b *openBackup, err error, now time.Time) error {
 	d.mu.Lock()
 	d.opening--
 	if err == nil && d.closed {
-		err = ErrClosed
+		err = nodeapi.ErrClosed
 	}
 	if err == nil {
 		if d.open == nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
 // countedFile counts how often it is closed.
@@ -73,7 +75,7 @@ func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	if d.Close(); g.closed != 1 {
 		t.Errorf("closed %d times", g.closed)
 	}
-	if err := d.Reserve(2, firstRead); !errors.Is(err, ErrClosed) {
+	if err := d.Reserve(2, firstRead); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 }

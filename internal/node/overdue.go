@@ -12,17 +12,18 @@ func (n *Node) CountOverdueScripts(delta int32) {
 }
 
 // PeerHasOverdueScript reports whether another node has reported such a script, and is not silent.
-func (n *Node) PeerHasOverdueScript() bool {
-	if n.cluster == nil || !n.cluster.peers.AnyHasFlag(scriptOverdue) {
-		return false
+func (n *Node) PeerHasOverdueScript() bool { return n.peers.AnyAliveHasFlag(ScriptOverdue) }
+
+// broadcastOwnState informs the peers when the state of this node's memory or scripts changes. The
+// worker calls it in each turn.
+func (c *cluster) broadcastOwnState() {
+	c.loop.Host().SetTotalKeepBytes(c.limit.LogBytes(c.worker.n.opts.keepTotal()))
+	flags := c.limit.Flags()
+	if c.overdueScripts.Load() > 0 {
+		flags |= ScriptOverdue
 	}
-	peers := &n.cluster.peers
-	peers.mu.Lock()
-	defer peers.mu.Unlock()
-	for node, flags := range peers.flags {
-		if flags&scriptOverdue != 0 && !peers.Silent(node) {
-			return true
-		}
+	const mask = OverMemory | Strained | MemoryStep | RepliesFull | ScriptOverdue
+	if c.gossip.SetFlags(mask, flags) {
+		c.limit.Evictor.Wake()
 	}
-	return false
 }

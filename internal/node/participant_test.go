@@ -18,14 +18,14 @@ import (
 
 // The tests act as the coordinator. They leave partition 0 alone, so the real one recovers nothing.
 
-func startParticipants(t *testing.T) *peers {
+func startParticipants(t *testing.T) *testCluster {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	return c
 }
 
 // nthKey returns the n-th key of a partition.
-func (c *peers) nthKey(partition, n int) string {
+func (c *testCluster) nthKey(partition, n int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("key-", n, "-", i); c.partitionOf(key) == partition {
 			return key
@@ -48,7 +48,7 @@ func participate(n *Node, partition int, m txn.Message) error {
 }
 
 // mustParticipate repeats a message until a leader has answered yes.
-func (c *peers) mustParticipate(partition int, m txn.Message) {
+func (c *testCluster) mustParticipate(partition int, m txn.Message) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("%+v is accepted", m), func() bool { return participate(c.leader(partition), partition, m) == nil })
 }

@@ -44,7 +44,7 @@ func (n *Node) makePartitions(count int) {
 		} else {
 			p.setMode(modeAbsent)
 		}
-		p.reading.Init(nowMs, func() bool { return n.cluster.leaders.noOther(groupID(i), n.cluster.self) })
+		p.reading.Init(nowMs, func() bool { return n.leaders.NoOther(groupID(i)) })
 		n.partitions[i] = p
 	}
 }

@@ -24,9 +24,9 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-// peers is a cluster of nodes in this process, with disks in memory, for a test in a bubble.
+// testCluster is a cluster of nodes in this process, with disks in memory, for a test in a bubble.
 // Unlike vegadbtest, which imports this package, it gives access to the inside of each node.
-type peers struct {
+type testCluster struct {
 	t     *testing.T
 	nodes []*Node
 	disks []*vfs.Mem
@@ -51,8 +51,8 @@ func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string)
 	return o
 }
 
-func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *peers {
-	c := &peers{t: t}
+func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
+	c := &testCluster{t: t}
 	for range n {
 		c.add(policy)
 	}
@@ -60,7 +60,7 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *peers {
 }
 
 // add starts one more node and has it join.
-func (c *peers) add(policy wal.SyncPolicy) *Node {
+func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	disk, hook := vfs.NewMem(), new(switchable)
 	o := peerOptions(c.t, hook.on(disk), policy)
 	if len(c.nodes) > 0 {
@@ -82,7 +82,7 @@ func (c *peers) add(policy wal.SyncPolicy) *Node {
 	return c.nodes[i]
 }
 
-func (c *peers) start(i int) {
+func (c *testCluster) start(i int) {
 	c.t.Helper()
 	o := c.opts[i]
 	o.OnFatal = func(err error) {
@@ -112,7 +112,7 @@ func (c *peers) start(i int) {
 
 // stop cuts the power of a node, which is to come back at the same address. The node acknowledges nothing
 // between the cut and its end: the others would rely on records that its disk does not have.
-func (c *peers) stop(i int) {
+func (c *testCluster) stop(i int) {
 	n := c.nodes[i]
 	c.nodes[i] = nil
 	disk := c.disks[i].CutPower(nil)
@@ -122,7 +122,7 @@ func (c *peers) stop(i int) {
 }
 
 // settled waits until the cluster has settled according to every node, with this number of replicas.
-func (c *peers) settled(replicas int) {
+func (c *testCluster) settled(replicas int) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
 		for _, n := range c.nodes {
@@ -144,7 +144,7 @@ func (c *peers) settled(replicas int) {
 // leadsItsShare reports whether n leads all partitions that prefer it, and at least one.
 func leadsItsShare(n *Node) bool {
 	led := 0
-	for i, pl := range n.meta.view.Load().Placements {
+	for i, pl := range n.meta.View().Placements {
 		if pl.Target[0].Node != n.cluster.self {
 			continue
 		}
@@ -157,7 +157,7 @@ func leadsItsShare(n *Node) bool {
 }
 
 // leader waits for a node that leads p.
-func (c *peers) leader(partition int) (n *Node) {
+func (c *testCluster) leader(partition int) (n *Node) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
 		for _, n = range c.nodes {
@@ -183,7 +183,7 @@ func (o *outcome) Done()                           { o.done <- nil }
 func (o *outcome) Failed(err error)                { o.done <- err }
 
 // put writes at the leader until it is acknowledged.
-func (c *peers) put(key, value string) {
+func (c *testCluster) put(key, value string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "put "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
@@ -206,7 +206,7 @@ func (c *peers) put(key, value string) {
 	})
 }
 
-func (c *peers) partitionOf(key string) int {
+func (c *testCluster) partitionOf(key string) int {
 	for _, n := range c.nodes {
 		if n != nil {
 			return n.Partition([]byte(key)).Number
@@ -216,7 +216,7 @@ func (c *peers) partitionOf(key string) int {
 }
 
 // get reads linearizably at the leader.
-func (c *peers) get(key string) (value string) {
+func (c *testCluster) get(key string) (value string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "get "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
@@ -253,7 +253,7 @@ func lookUp(p *Partition, key string) string {
 }
 
 // holdEverywhere waits until all replicas of all partitions hold exactly want.
-func (c *peers) holdEverywhere(want map[string]string) {
+func (c *testCluster) holdEverywhere(want map[string]string) {
 	c.t.Helper()
 	var why string
 	suite.Eventually(c.t, "all replicas hold the same", func() bool {
@@ -378,16 +378,16 @@ func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Never)
 		suite.Eventually(t, "the setting is stored", func() bool {
-			r, err := c.nodes[0].meta.propose(t.Context(), &meta.SetSetting{Key: settingMoveRate, Value: "7"})
+			r, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: SettingMoveRate, Value: "7"})
 			return err == nil && r.Code == meta.OK
 		})
 		c.stop(0)
 		c.start(0)
 		suite.Eventually(t, "the meta group has applied its log", func() bool {
-			_, err := c.nodes[0].meta.propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.describe()})
+			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.network.Describe()})
 			return err == nil
 		})
-		if got := c.nodes[0].meta.view.Load().Setting(settingMoveRate); got != "7" {
+		if got := c.nodes[0].meta.View().Setting(SettingMoveRate); got != "7" {
 			t.Errorf("the setting is %q", got)
 		}
 	})

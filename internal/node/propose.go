@@ -149,8 +149,8 @@ func (c *cluster) leaderOf(p *Partition) error {
 	if p.transferringLeadership() {
 		return ErrTransferring
 	}
-	leader, _ := c.leaders.get(groupID(p.Number))
-	view := c.meta.view.Load()
+	leader, _ := c.leaders.Get(groupID(p.Number))
+	view := c.meta.View()
 	if leader.IsZero() || leader == c.self || view == nil {
 		return NoLeaderError(p.Number)
 	}

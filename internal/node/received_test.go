@@ -65,11 +65,11 @@ func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 }
 
 func (s sending) to(ctx context.Context, n *Node) error {
-	return (*peerHandler)(n).Snapshot(ctx, n.cluster.self, s.header, int64(len(s.file)), bytes.NewReader(s.file))
+	return n.receiver.receive(ctx, n.cluster.self, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
 // follower is a node that has a replica of p and does not lead it.
-func (c *peers) follower(partition int) (*Node, *Partition, *switchable) {
+func (c *testCluster) follower(partition int) (*Node, *Partition, *switchable) {
 	c.t.Helper()
 	leader := c.leader(partition)
 	for i, n := range c.nodes {
@@ -299,10 +299,8 @@ func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) 
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
 		for round := range uint64(50) {
-			n.meta.mu.Lock()
-			st := n.meta.group.State()
-			n.meta.group.Advance(st.Index+1, st.Term, nil)
-			n.meta.mu.Unlock()
+			st, _ := n.meta.SnapshotState()
+			n.meta.Advance(st.Index+1, st.Term, nil)
 			var writers sync.WaitGroup
 			for range 4 {
 				writers.Go(func() {

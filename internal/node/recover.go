@@ -76,7 +76,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.limit.Evictor.Run(n.stop) })
 	n.wg.Go(func() { n.limit.Maintain(n.stop) })
 	if n.cluster != nil {
-		n.loop.Do(n.cluster.broadcastLeaders) // for the peers that greetPeer had to pass over during the load
+		n.loop.Do(n.cluster.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
 	}
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.run(n.stop) })

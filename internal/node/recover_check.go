@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -135,7 +136,7 @@ func (c *cluster) checkAppended() error {
 	waits := false
 	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
 		if !c.loop.DoAndWait(func() { waits = c.loop.HasBacklog() }) {
-			return ErrClosed
+			return nodeapi.ErrClosed
 		}
 	}
 	if waits {
@@ -148,7 +149,7 @@ func (c *cluster) checkAppended() error {
 // members joined. It returns true if no further check is needed. Without this marker, a log that
 // has lost its end would look like the log of a first node that nobody has joined.
 func (s *membership) recordPeersJoined() bool {
-	view := s.meta.view.Load()
+	view := s.meta.View()
 	if !s.dir.Joined.IsZero() {
 		return true // a node that has joined cannot be mistaken for a first node
 	}

@@ -16,12 +16,12 @@ const rediscoverEvery = 5 * time.Second
 
 // rediscoverPeers asks the --join addresses for their node ids while this node has no contact with its cluster.
 func (s *membership) rediscoverPeers() {
-	view := s.meta.view.Load()
+	view := s.meta.View()
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
 	if at := s.updateContact(); at > 0 && s.peers.NowMs()-at < contactTimeout.Milliseconds() {
-		s.peers.hints.Clear() // the meta state has the current addresses again
+		s.peers.ClearHints() // the meta state has the current addresses again
 		return
 	}
 	if now := time.Now(); now.Sub(s.lastRediscovery) >= rediscoverEvery {
@@ -34,17 +34,17 @@ func (s *membership) rediscoverPeers() {
 
 // identifyPeer records which peer is at an address, if there is one.
 func (s *membership) identifyPeer(addr string) {
-	if addr == s.o.AdvertisePeer {
+	if addr == s.network.PeerAddr() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
-	reply, err := call(ctx, s.transport, addr, callInfo, nil)
+	reply, err := call(ctx, s.network.Transport, addr, CallInfo, nil)
 	var info clusterInfo
 	if err != nil || json.Unmarshal(reply, &info) != nil || info.Node.IsZero() || info.Node == s.self {
 		return
 	}
-	if was, known := s.peers.hints.Swap(info.Node, addr); !known || was != addr {
+	if s.peers.SetHint(info.Node, addr) {
 		s.logger.Info("found a peer with --join", "peer", info.Node, "addr", addr)
 	}
 }

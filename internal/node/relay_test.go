@@ -1,51 +1,11 @@
 package node
 
 import (
-	"encoding/binary"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
-
-func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
-	c, peer := &cluster{}, ring.NodeID{7}
-	c.peers.init()
-	frame := func(flags byte, sequence uint64) []byte {
-		return append(binary.LittleEndian.AppendUint64([]byte{flags, 0}, sequence), 0)
-	}
-	c.peers.connected(peer, 1)
-	c.receiveLeaders(peer, frame(leadersDiskFull, 5))
-	c.peers.connected(peer, 1)
-	if c.receiveLeaders(peer, frame(0, 4)) || !c.peers.hasFlag(peer, leadersDiskFull) {
-		t.Error("an older frame has cleared the flag")
-	}
-	if c.peers.relayed(peer, 2) || !c.peers.isAlive(peer, 1) {
-		t.Error("the relay has replaced the process that this node hears")
-	}
-	c.peers.connected(peer, 2)
-	if !c.receiveLeaders(peer, frame(leadersDeclining, 1)) || c.peers.hasFlag(peer, leadersDiskFull) {
-		t.Error("the first frame after a restart does not count")
-	}
-}
-
-func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T) {
-	var s peerStates
-	s.init()
-	far, near := ring.NodeID{1}, ring.NodeID{2}
-	view := &meta.State{Members: []meta.Member{{ID: far}, {ID: near}}}
-	s.relayed(far, 1)
-	s.connected(near, 1)
-	s.recordRelayed(view, []ring.NodeID{far, near})
-	if !s.Silent(far) || s.Silent(near) {
-		t.Errorf("the relay hears neither; silent: far %v, near %v", s.Silent(far), s.Silent(near))
-	}
-	s.recordRelayed(view, nil)
-	if !s.isAlive(far, 1) || s.inContact(far) {
-		t.Errorf("the relay hears the peer; alive %v, in contact %v", s.isAlive(far, 1), s.inContact(far))
-	}
-}
 
 // amongMany returns a node that knows 900 partitions, and has a replica of none.
 func amongMany() *Node {

@@ -32,7 +32,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 // proposeWith is propose for an entry that contains the entry with its writes; nil: it has none.
 func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte, copied bool, sink Waiter) error {
 	switch {
-	case p.mode.Load() == modeConverting && r.diskFull.Load():
+	case p.mode.Load() == modeConverting && r.own.HasFlag(DiskFull):
 		r.noSpace.Add(1)
 		return wal.ErrNoSpace
 	case p.mode.Load() == modeConverting, sink != nil && !sink.Later():
@@ -118,15 +118,15 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
-	if !r.diskFull.Load() && !r.peers.AnyHasFlag(leadersDiskFull) {
+	if !r.own.HasFlag(DiskFull) && !r.peers.AnyHasFlag(DiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{
 		Self:       r.self,
-		Full:       r.diskFull.Load(),
-		FullMs:     r.loop.NowMs() - r.diskFullSince.Load(),
+		Full:       r.own.HasFlag(DiskFull),
+		FullMs:     r.loop.NowMs() - r.own.DiskFullSince(),
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
-		PeerFull:   func(node ring.NodeID) bool { return r.peers.hasFlag(node, leadersDiskFull) },
+		PeerFull:   func(node ring.NodeID) bool { return r.peers.HasFlag(node, DiskFull) },
 	}
 	err := disks.Refusal(p.reading.Configuration())
 	if err == wal.ErrNoSpace {

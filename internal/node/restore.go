@@ -18,7 +18,7 @@ type restorer struct {
 	*disk
 	logger     *slog.Logger
 	partitions []*Partition
-	meta       *metaReplica
+	meta       *Replica
 	progress   *loadProgress
 	files      *snapshotFiles
 }
@@ -47,7 +47,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		}
 		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Timestamp}
 		if l.Group == 0 {
-			if err := r.meta.restore(state, l.Meta.State); err != nil {
+			if err := r.meta.Restore(state, l.Meta.State); err != nil {
 				return nil, fmt.Errorf("%s: %w", l.Path, err)
 			}
 			continue
@@ -95,7 +95,7 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 		group := loaded[i].Group
 		groups[i] = newRecoveringGroup(&loaded[i], floors[group], group == 0 && r.alone())
 		if group == 0 {
-			groups[i].Apply, groups[i].Reset = r.meta.replay, r.meta.reset
+			groups[i].Apply, groups[i].Reset = r.meta.Replay, r.meta.Reset
 			continue
 		}
 		p := r.partitions[group-1]
@@ -110,7 +110,7 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 // alone reports whether no other node has ever relied on this one, according to FLOORS and the newest
 // snapshot of the meta group.
 func (r *restorer) alone() bool {
-	view := r.meta.view.Load()
+	view := r.meta.View()
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
 }
 

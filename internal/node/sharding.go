@@ -1,9 +1,6 @@
 package node
 
 import (
-	"fmt"
-	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,21 +10,6 @@ import (
 )
 
 // The node's part of automatic splits. Package meta has the policy, and sharding_usage.go the measurements.
-
-// Values of the setting auto-split.
-const (
-	switchOn  = "on"
-	switchOff = "off"
-)
-
-func checkOneOf(values ...string) func(string) error {
-	return func(value string) error {
-		if !slices.Contains(values, value) {
-			return fmt.Errorf("%q is not one of %v", value, values)
-		}
-		return nil
-	}
-}
 
 const (
 	// severalPartitions is the default for a node that needs several and cannot split.
@@ -44,15 +26,6 @@ func (o *Options) defaultPartitions() int {
 		return severalPartitions
 	}
 	return 1
-}
-
-// splitRules returns the settings of automatic splits.
-func splitRules(view *meta.State) (rules meta.SplitRules) {
-	rules.Auto = settingOf(view, settingAutoSplit) == switchOn
-	rules.Bytes, _ = strconv.ParseInt(settingOf(view, settingSplitBytes), 10, 64)
-	rules.PerSecond, _ = strconv.ParseInt(settingOf(view, settingSplitRate), 10, 64)
-	rules.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
-	return rules
 }
 
 // Sharding measures the requests of a node for automatic splits. It is safe for concurrent use.
@@ -113,12 +86,12 @@ func (s *Sharding) run(stop <-chan struct{}) {
 		case <-tick.C:
 		case <-s.wake:
 		}
-		view := s.meta.view.Load()
+		view := s.meta.View()
 		if view == nil {
 			continue
 		}
-		leader, _ := s.leaders.get(0)
-		if leader == s.self && meta.MaySplit(view, splitRules(view)) {
+		leader, _ := s.leaders.Get(0)
+		if leader == s.self && meta.MaySplit(view, SplitRules(view)) {
 			s.usage.Store(s.collect(view))
 			s.notifyController()
 		}

@@ -35,7 +35,7 @@ type snapshotFiles struct {
 	opts       *Options
 	partitions []*Partition
 	states     []snapshotState // index: partition
-	meta       *metaReplica
+	meta       *Replica
 	pacer      *snapshot.Pacer
 	sizes      snapshotSizes
 	sideloaded *sideload.Files
@@ -152,10 +152,10 @@ func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *sto
 
 // writeMeta writes a snapshot of the meta group, unless nothing has changed since the newest one.
 func (f *snapshotFiles) writeMeta(ctx context.Context) error {
-	f.meta.snapshotting.Lock()
-	defer f.meta.snapshotting.Unlock()
-	state, b := f.meta.snapshotState()
-	if b == nil || state.Index == f.meta.snapshotIndex.Load() {
+	f.meta.Snapshotting.Lock()
+	defer f.meta.Snapshotting.Unlock()
+	state, b := f.meta.SnapshotState()
+	if b == nil || state.Index == f.meta.SnapshotIndex.Load() {
 		return nil
 	}
 	o := snapshot.WriteOptions{Now: f.opts.Clock}
@@ -169,7 +169,7 @@ func (f *snapshotFiles) writeMeta(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.meta.snapshotIndex.Store(state.Index)
+	f.meta.SnapshotIndex.Store(state.Index)
 	return f.prune(0)
 }
 
@@ -197,7 +197,7 @@ func (f *snapshotFiles) openCovering(
 		if err := f.writeMeta(ctx); err != nil {
 			return nil, 0, 0, err
 		}
-		return f.open(filepath.Join(f.dir.SnapshotDir(), snapshot.FileName(0, f.meta.snapshotIndex.Load())))
+		return f.open(filepath.Join(f.dir.SnapshotDir(), snapshot.FileName(0, f.meta.SnapshotIndex.Load())))
 	}
 	return f.writeForSend(ctx, f.partitions[group-1])
 }

@@ -208,7 +208,7 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 func (t *snapshotReceiver) load(a receivedSnapshot) error {
 	m := a.meta
 	if m.Group == 0 {
-		return t.meta.restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
+		return t.meta.Restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
 	}
 	p := t.partitions[m.Group-1]
 	err := p.Replace(m, func() error {

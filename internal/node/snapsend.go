@@ -80,7 +80,7 @@ func (t *snapshotSender) send(ctx context.Context, s raftgroup.SendSnapshot) err
 	at := &sendProgress{began: time.Now(), to: s.Node, total: size}
 	t.progress.Store(s.Group, at)
 	defer at.ended.Store(true)
-	return t.transport.SendSnapshot(ctx, s.Node, header, size, f, t.paced(at))
+	return t.network.SendSnapshot(ctx, s.Node, header, size, f, t.paced(at))
 }
 
 // sendProgress is the progress of a snapshot that is being sent.
@@ -98,7 +98,7 @@ func (t *snapshotSender) paced(s *sendProgress) func(bytes int) {
 	return func(bytes int) {
 		s.bytes.Add(int64(bytes))
 		t.sentBytes.Add(uint64(bytes))
-		rate, _ := strconv.ParseInt(settingOf(t.meta.view.Load(), settingMoveRate), 10, 64)
+		rate, _ := strconv.ParseInt(Setting(t.meta.View(), SettingMoveRate), 10, 64)
 		if rate <= 0 {
 			return
 		}

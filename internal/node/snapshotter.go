@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -89,7 +90,7 @@ func (n *Node) startRound(erases bool) (<-chan error, error) {
 	}
 	s.mu.Unlock()
 	if closed {
-		return nil, ErrClosed
+		return nil, nodeapi.ErrClosed
 	}
 	timeutil.Signal(s.request)
 	return done, nil
@@ -209,7 +210,7 @@ func (s *snapshotter) close() {
 	s.closed = true
 	s.mu.Unlock()
 	s.begin()
-	s.finish(ErrClosed)
+	s.finish(nodeapi.ErrClosed)
 }
 
 // round writes a snapshot of every partition that has changed since its last one. Then it deletes the part of
@@ -220,7 +221,7 @@ func (s *snapshotter) round() (err error) {
 	var bytes int64
 	defer func() {
 		if err != nil && s.ctx.Err() != nil {
-			err = ErrClosed
+			err = nodeapi.ErrClosed
 		} else if err != nil && s.roundCtx.Err() != nil {
 			err = ErrSnapshotCancelled
 		}
@@ -234,7 +235,7 @@ func (s *snapshotter) round() (err error) {
 			st.LastBytes = bytes
 			s.unchangedAt, s.roundTook = began, now.Sub(began)
 			st.LastOK, st.LastDurationSeconds = now, max(now.Sub(began), 0).Seconds()
-		case !errors.Is(err, ErrClosed) && err != ErrSnapshotCancelled:
+		case !errors.Is(err, nodeapi.ErrClosed) && err != ErrSnapshotCancelled:
 			st.Failed, st.LastError = st.Failed+1, err.Error()
 		}
 		s.mu.Unlock()

@@ -24,7 +24,7 @@ import (
 
 // tryPut writes at the leader, and returns the result. Like a client, it tries again while leadership moves.
 // A node whose disk is full gives up its leaderships, so a write that is under way can have an unknown outcome.
-func (c *peers) tryPut(key, value string) error {
+func (c *testCluster) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
 		var elsewhere *NotLeaderError
@@ -35,7 +35,7 @@ func (c *peers) tryPut(key, value string) error {
 	}
 }
 
-func (c *peers) putOnce(key, value string) error {
+func (c *testCluster) putOnce(key, value string) error {
 	n := c.leader(c.partitionOf(key))
 	p := n.Partition([]byte(key))
 	o := newOutcome()
@@ -52,11 +52,11 @@ func (c *peers) putOnce(key, value string) error {
 }
 
 // fillDisk takes all space on a node's disk beyond what it has.
-func (c *peers) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
-func (c *peers) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
+func (c *testCluster) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
+func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 
 // fillLogs writes until every partition has refused a write for lack of space, and returns what was acknowledged.
-func (c *peers) fillLogs(want map[string]string) {
+func (c *testCluster) fillLogs(want map[string]string) {
 	c.t.Helper()
 	refused := map[int]bool{}
 	for i := 0; len(refused) < len(c.nodes[0].present()); i++ {
@@ -77,7 +77,7 @@ func (c *peers) fillLogs(want map[string]string) {
 }
 
 // readAll reads every key at every level. What a client tries again because leadership moves may take a moment.
-func (c *peers) readAll(want map[string]string) {
+func (c *testCluster) readAll(want map[string]string) {
 	c.t.Helper()
 	for key, value := range want {
 		for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
@@ -92,7 +92,7 @@ func (c *peers) readAll(want map[string]string) {
 	}
 }
 
-func (c *peers) read(key string, level wire.Consistency) (string, error) {
+func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	n := c.leader(c.partitionOf(key))
 	p := n.Partition([]byte(key))
 	arg := uint64(0)
@@ -183,7 +183,7 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 }
 
 // allLed reports whether each replica knows a leader, and no leadership moves.
-func (c *peers) allLed() bool {
+func (c *testCluster) allLed() bool {
 	led := true
 	for _, n := range c.nodes {
 		n.loop.DoAndWait(func() {
@@ -197,7 +197,7 @@ func (c *peers) allLed() bool {
 }
 
 // emptyDisksWithoutLeader empties all disks as soon as a group has no leader, and sets emptied before that.
-func (c *peers) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
+func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
 	for c.allLed() {
 		if !timeutil.Sleep(ctx, 20*time.Millisecond) {
 			return
@@ -232,11 +232,11 @@ func readWithoutRoom(t *testing.T) bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
-				if n.cluster.peers.hasFlag(id, leadersDiskFull) {
+				if n.cluster.peers.HasFlag(id, DiskFull) {
 					known++
 				}
 			}
-			return known != len(c.nodes)-1 || !n.cluster.diskFull.Load()
+			return known != len(c.nodes)-1 || !n.cluster.own.HasFlag(DiskFull)
 		}) && c.allLed()
 	})
 	for _, n := range c.nodes {
@@ -251,7 +251,7 @@ func readWithoutRoom(t *testing.T) bool {
 	ctx, cancel := context.WithCancel(t.Context())
 	var background sync.WaitGroup
 	var emptied atomic.Bool
-	background.Go(func() { _, _ = c.nodes[0].meta.propose(ctx, &meta.Pause{}) })
+	background.Go(func() { _, _ = c.nodes[0].meta.Propose(ctx, &meta.Pause{}) })
 	background.Go(func() { c.emptyDisksWithoutLeader(ctx, &emptied) })
 	defer func() { cancel(); background.Wait() }()
 	suite.Eventually(t, "something waits for room", func() bool {
@@ -292,12 +292,12 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		var full *Node
 		suite.Eventually(t, "the preferred leader leads", func() bool {
 			full = c.leader(p)
-			return full.meta.view.Load().Group(uint64(p) + 1).Target[0].Node == full.cluster.self
+			return full.meta.View().Group(uint64(p) + 1).Target[0].Node == full.cluster.self
 		})
 		i := slices.Index(c.nodes, full)
 		c.fillDisk(i)
 		want := map[string]string{}
-		for round := 0; !full.cluster.diskFull.Load(); round++ {
+		for round := 0; !full.cluster.own.HasFlag(DiskFull); round++ {
 			key := fmt.Sprint("fill-", round)
 			want[key] = strings.Repeat("x", 1000)
 			c.put(key, want[key])

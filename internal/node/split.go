@@ -63,7 +63,7 @@ func (p *Partition) updateMirror(f *fork) {
 // resume repeats the splits that recovery has found in the log, after the replicas of all
 // partitions are set up.
 func (s *splitter) resume() {
-	if view := s.meta.view.Load(); view != nil {
+	if view := s.meta.View(); view != nil {
 		s.addSplitsFrom(view)
 	}
 	for _, p := range s.partitions {

@@ -14,7 +14,7 @@ var errOnlyPartition = wire.NewError(wire.InvalidArgument,
 
 // split proposes to split a partition in the middle of its slots.
 func (a *admin) split(ctx context.Context, partition int, force bool) ([]byte, error) {
-	view := a.meta.view.Load()
+	view := a.meta.View()
 	slots := view.Slots()
 	if partition >= slots.Len() {
 		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", slots.Len()-1)

@@ -262,9 +262,9 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		if r.Node == s.self || s.peers.Silent(r.Node) {
 			return false
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
+		call, cancel := context.WithTimeout(ctx, CallTimeout)
 		defer cancel()
-		ready, err := s.transport.CallNode(call, r.Node, callSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
+		ready, err := s.network.CallNode(call, r.Node, CallSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
 		return err == nil && !slices.Equal(ready, []byte{1})
 	}
 	reading := &c.parent.reading
@@ -282,7 +282,7 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	}
 }
 
-// handleReady answers callSplitReady: 1 if the split need not wait for this node, otherwise 0.
+// handleReady answers CallSplitReady: 1 if the split need not wait for this node, otherwise 0.
 func (s *splitter) handleReady(view *meta.State, body []byte) ([]byte, error) {
 	into, size := binary.Uvarint(body)
 	if size <= 0 || into >= uint64(len(s.partitions)) {

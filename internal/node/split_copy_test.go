@@ -22,22 +22,22 @@ import (
 )
 
 // reserveSplit lets the meta group order a split in the middle, and returns the new partition.
-func (c *peers) reserveSplit(parent int) (into int) {
+func (c *testCluster) reserveSplit(parent int) (into int) {
 	c.t.Helper()
 	n := c.nodes[0]
-	into = len(n.meta.view.Load().Placements)
+	into = len(n.meta.View().Placements)
 	suite.Eventually(c.t, "the split is reserved", func() bool {
-		view := n.meta.view.Load()
+		view := n.meta.View()
 		if len(view.Placements) == into {
-			_, _ = n.meta.propose(c.t.Context(), &meta.Split{Partition: parent, At: view.Slots().Middle(parent)})
+			_, _ = n.meta.Propose(c.t.Context(), &meta.Split{Partition: parent, At: view.Slots().Middle(parent)})
 		}
-		return len(n.meta.view.Load().Placements) > into
+		return len(n.meta.View().Placements) > into
 	})
 	return into
 }
 
 // failSnapshotsOf lets no node write a snapshot of a partition.
-func (c *peers) failSnapshotsOf(partition int) {
+func (c *testCluster) failSnapshotsOf(partition int) {
 	name, _, _ := strings.Cut(snapshot.FileName(groupID(partition), 0), "-")
 	for _, hook := range c.hooks {
 		hook.set(func(op vfs.Op) error {
@@ -49,7 +49,7 @@ func (c *peers) failSnapshotsOf(partition int) {
 	}
 }
 
-func (c *peers) putMany(want map[string]string, prefix string, count int, value string) {
+func (c *testCluster) putMany(want map[string]string, prefix string, count int, value string) {
 	c.t.Helper()
 	for i := range count {
 		key := fmt.Sprint(prefix, i)
@@ -59,7 +59,7 @@ func (c *peers) putMany(want map[string]string, prefix string, count int, value 
 }
 
 // restartAll cuts the power of all nodes, and starts them again.
-func (c *peers) restartAll() {
+func (c *testCluster) restartAll() {
 	for i := range c.nodes {
 		c.stop(i)
 	}
@@ -149,7 +149,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 }
 
 // backUpAtOneMoment returns the entries of a backup of all partitions. Each key must be in one file.
-func (c *peers) backUpAtOneMoment() (all map[string]string) {
+func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "a backup is read", func() bool {
 		token, partitions, err := c.leader(0).BeginBackup(c.t.Context(), 0)
@@ -181,7 +181,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		mayDrop := make(chan struct{})
-		c := &peers{t: t, beforeDrop: func(ctx context.Context) {
+		c := &testCluster{t: t, beforeDrop: func(ctx context.Context) {
 			select {
 			case <-mayDrop:
 			case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -57,7 +58,7 @@ func (t *snapshotSender) offer(st *raftgroup.Status, now time.Time) {
 // missesReplica reports whether this node should have a replica of a partition that was split off, and has
 // never begun it. On the worker.
 func (t *snapshotReceiver) missesReplica(group uint32, id uint64) bool {
-	view := t.meta.view.Load()
+	view := t.meta.View()
 	if view == nil || group == 0 || uint64(group) > uint64(len(t.partitions)) {
 		return false
 	}
@@ -105,7 +106,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 	t.files.setNewest(q.Number, 0) // load has counted the offered file
 	if !t.splitter.writeFirst(q) ||
 		!t.splitter.run(q, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
 		"partition", group-1, "index", first.Index)

@@ -76,7 +76,7 @@ func (s *splitter) awaitRoom(ctx context.Context, c *earlyCopy) bool {
 // blocksRepair reports whether a node of the partition is down or leaves. Its replica cannot be
 // replaced before the split has ended, and that is more urgent than the memory limit.
 func (s *splitter) blocksRepair(c *earlyCopy) bool {
-	view := s.meta.view.Load()
+	view := s.meta.View()
 	return slices.ContainsFunc(view.Placements[c.Into].Target, func(r meta.Replica) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up() || m.State != meta.Active

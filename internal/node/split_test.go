@@ -19,7 +19,7 @@ import (
 )
 
 // split orders a partition to give its upper half to a new one, until its leader has done it.
-func (c *peers) split(parent, into int) {
+func (c *testCluster) split(parent, into int) {
 	c.t.Helper()
 	first, last := c.leader(parent).slots.Load().Range(parent)
 	at := first + (last-first)/2 + 1
@@ -37,7 +37,7 @@ func (c *peers) split(parent, into int) {
 }
 
 // divided waits until nothing of a split is left to do on any node.
-func (c *peers) divided(parent, into int) {
+func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
@@ -180,7 +180,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 			c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
 		}
 		suite.Eventually(t, "the split is reserved", func() bool {
-			r, err := n.meta.propose(t.Context(), &meta.Split{Partition: 1, At: first + (last-first)/2})
+			r, err := n.meta.Propose(t.Context(), &meta.Split{Partition: 1, At: first + (last-first)/2})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -190,7 +190,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 		c.settled(3)
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
-			if got := len(n.meta.view.Load().Placements); got != into+1 {
+			if got := len(n.meta.View().Placements); got != into+1 {
 				t.Errorf("%d placements", got)
 			}
 		}
@@ -279,8 +279,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		into := n.slots.Load().Len()
 		first, last := n.slots.Load().Range(parent)
 		suite.Eventually(t, "the split is reserved", func() bool {
-			_, err := n.meta.propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
-			return err == nil && len(n.meta.view.Load().Placements) > into
+			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
+			return err == nil && len(n.meta.View().Placements) > into
 		})
 		m, img := n.files.imageOf(n.partitions[parent], NoSnapshot)
 		m.Group = groupID(into)

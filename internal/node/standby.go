@@ -16,7 +16,7 @@ import (
 // IsStandby reports whether the cluster refuses the writes of clients.
 func (n *Node) IsStandby() bool { return n.standby.On() }
 
-// standbyCall is the body of callStandby. The reply is a wire.StandbyStatus, or null.
+// standbyCall is the body of CallStandby. The reply is a wire.StandbyStatus, or null.
 type standbyCall struct {
 	Await    string `json:"await,omitempty"` // a value of the setting
 	Complete int64  `json:"complete,omitempty"`
@@ -34,7 +34,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 			return nil, err
 		}
 	}
-	if r.Value == switchOn {
+	if r.Value == On {
 		timeout += MaxLockWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -43,7 +43,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	view := n.meta.view.Load()
+	view := n.meta.View()
 	members := view.Members
 	statuses, errs := make([]wire.StandbyStatus, len(members)), make([]error, len(members))
 	var all sync.WaitGroup
@@ -54,7 +54,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	}
 	all.Wait()
 	reply := wire.AdminStandbyReply{Standby: n.standby.Status(n.Now())}
-	reply.Promoted = view.Setting(meta.SettingStandby) == switchOff
+	reply.Promoted = view.Setting(meta.SettingStandby) == Off
 	for i := range members {
 		if errs[i] != nil {
 			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, errs[i]))
@@ -66,9 +66,9 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 }
 
 func (n *Node) setStandby(ctx context.Context, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
 	defer cancel()
-	_, err := n.admin.commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
+	_, err := n.meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
 	return err
 }
 
@@ -77,7 +77,7 @@ func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to 
 	case m.ID == n.cluster.self:
 		body, err = n.handleStandby(ctx, body)
 	case m.Up():
-		body, err = n.cluster.transport.CallNode(ctx, m.ID, callStandby, body)
+		body, err = n.cluster.network.CallNode(ctx, m.ID, CallStandby, body)
 	default:
 		err = errors.New("it is down")
 	}
@@ -87,7 +87,7 @@ func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to 
 	return json.Unmarshal(body, to)
 }
 
-// handleStandby answers callStandby. With Await "on", it returns when this node has applied the last write of a
+// handleStandby answers CallStandby. With Await "on", it returns when this node has applied the last write of a
 // client that it has accepted as a leader.
 func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	var call standbyCall
@@ -96,12 +96,12 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+MaxLockWait)
 	defer cancel()
-	for call.Await != "" && n.standby.On() != (call.Await == switchOn) {
+	for call.Await != "" && n.standby.On() != (call.Await == On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return nil, errors.New("the setting has not arrived in time")
 		}
 	}
-	if call.Await == switchOn {
+	if call.Await == On {
 		for _, p := range n.present() {
 			if err := n.finishWrites(ctx, p); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", p.Number, err)

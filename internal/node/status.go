@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,8 +51,8 @@ type sendReport struct {
 // local returns this node's part of a cluster status.
 func (c *statusCollector) local() nodeReport {
 	r := nodeReport{Sends: c.sender.reports(), Transactions: c.crossings.local()}
-	if view := c.meta.view.Load(); view != nil {
-		if rules := splitRules(view); rules.Auto || rules.PerNode > 0 {
+	if view := c.meta.View(); view != nil {
+		if rules := SplitRules(view); rules.Auto || rules.PerNode > 0 {
 			r.Usage = c.sharding.local()
 		}
 	}
@@ -62,7 +61,7 @@ func (c *statusCollector) local() nodeReport {
 	if c.o.Archiver != nil {
 		r.Archive = c.o.Archiver.Status()
 	}
-	r.Node.Admission, r.Node.ClockJumps = c.admission(), c.clockJumps.Load()
+	r.Node.Admission, r.Node.ClockJumps = c.network.Admission(), c.clockJumps.Load()
 	if settings := c.o.Settings; settings != nil {
 		r.Node.Settings = settings()
 	}
@@ -150,7 +149,7 @@ func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 
 // collect combines the reports of all nodes.
 func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
-	view := c.meta.view.Load()
+	view := c.meta.View()
 	reports := c.fetchReports(ctx, view)
 	s := &wire.ClusterStatus{
 		TimeMs:       time.Now().UnixMilli(),
@@ -159,12 +158,12 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		Epoch:        view.Epoch,
 		Paused:       view.Paused,
 		Replicas:     view.Replicas,
-		PeerProtocol: int(agreedVersion(view)),
+		PeerProtocol: int(AgreedVersion(view)),
 		Partitions:   make([]wire.PartitionStatus, view.Slots().Len()),
 		Moves:        []wire.MoveStatus{},
 		Nodes:        []wire.NodeStatus{},
 	}
-	if leader, term := c.leaders.get(0); !leader.IsZero() {
+	if leader, term := c.leaders.Get(0); !leader.IsZero() {
 		s.Meta.Leader, s.Meta.Term = leader.String(), term
 	}
 	roles := map[ring.NodeID]string{}
@@ -235,16 +234,16 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.ChangeLog = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
-	s.Standby = c.standby.Status(c.meta.now())
+	s.Standby = c.standby.Status(c.now())
 	s.MovesWaiting = meta.Waiting(view)
-	s.TargetsChange = !meta.KeepsTargets(view, wantsLeadersTogether(view))
+	s.TargetsChange = !meta.KeepsTargets(view, LeadersTogether(view))
 	s.Splits = splitStatus(view, reports)
 	return s
 }
 
 // describeLeaderless fills the status of a partition from the meta state, because its leader has not answered.
 func (c *statusCollector) describeLeaderless(part *wire.PartitionStatus, pl *meta.Placement) {
-	if leader, term := c.leaders.get(groupID(part.Number)); !leader.IsZero() {
+	if leader, term := c.leaders.Get(groupID(part.Number)); !leader.IsZero() {
 		part.Leader, part.Term = leader.String(), term
 	}
 	for _, r := range pl.Actual {
@@ -329,9 +328,9 @@ func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, ans
 	}
 	s.State = memberState(m, s.Replicas, answers)
 	if s.State == wire.NodeDown {
-		s.Since = max(m.DownSinceMs-silentMs, 1)
+		s.Since = max(m.DownSinceMs-SilentMs, 1)
 		if m.Up() { // it was silent for some time before the cluster marked it as down
-			s.Since = c.peers.lastHeardUnix(m.ID)
+			s.Since = c.peers.LastHeardUnix(m.ID)
 		}
 	}
 }
@@ -354,7 +353,7 @@ func memberState(m *meta.Member, replicas int, answers bool) string {
 // fetchReports requests the reports of all reachable nodes in parallel.
 func (c *statusCollector) fetchReports(ctx context.Context, view *meta.State) map[ring.NodeID]nodeReport {
 	reports := map[ring.NodeID]nodeReport{c.self: c.local()}
-	for id, reply := range c.callPeers(ctx, view, callStatus, nil) {
+	for id, reply := range c.network.CallAll(ctx, CallStatus, nil) {
 		var r nodeReport
 		if json.Unmarshal(reply, &r) == nil {
 			reports[id] = r
@@ -369,37 +368,9 @@ func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]b
 	if n.cluster == nil || !n.Ready() {
 		return nil
 	}
-	view := n.meta.view.Load()
+	view := n.meta.View()
 	if view == nil {
 		return nil
 	}
-	return n.admin.status.callPeers(ctx, view, callReport, request)
-}
-
-// callPeers calls all other reachable nodes in parallel, and returns the replies that arrive in time.
-func (c *statusCollector) callPeers(
-	ctx context.Context, view *meta.State, kind uint8, body []byte,
-) map[ring.NodeID][]byte {
-	replies := map[ring.NodeID][]byte{}
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	for i := range view.Members {
-		id := view.Members[i].ID
-		if id == c.self || !c.peers.isAlive(id, view.Members[i].Boot) {
-			continue
-		}
-		all.Go(func() {
-			reply, err := c.transport.CallNode(ctx, id, kind, body)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			replies[id] = reply
-			mu.Unlock()
-		})
-	}
-	all.Wait()
-	return replies
+	return n.cluster.network.CallAll(ctx, CallReport, request)
 }

@@ -134,7 +134,7 @@ func (n *Node) admit() error {
 	if !n.ready.Load() {
 		return wal.ErrClosed
 	}
-	if n.cluster != nil && n.cluster.claim.active.Load() {
+	if n.cluster != nil && n.cluster.own.AddressClaimed() {
 		return ErrAddressClaimed
 	}
 	return nil

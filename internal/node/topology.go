@@ -49,7 +49,7 @@ func (n *Node) OnTopology(f func()) { n.topology.listeners = append(n.topology.l
 // client already knows the address.
 func (n *Node) Topology() (*wire.Topology, uint64) {
 	return n.topology.get(func() *wire.Topology {
-		view := n.meta.view.Load()
+		view := n.meta.View()
 		if n.cluster == nil || view == nil || !n.clustered.Load() {
 			t := singleNodeTopology(n.clusterID, n.nodeID, n.slots.Load().Len(), view)
 			t.Firsts, t.Standby = n.slots.Load().Firsts(), n.IsStandby()
@@ -97,7 +97,7 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 		group := uint32(p + 1)
 		part := &t.Partitions[p]
 		part.Leader = wire.NoLeader
-		if leader, term := c.leaders.get(group); !leader.IsZero() {
+		if leader, term := c.leaders.Get(group); !leader.IsZero() {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}

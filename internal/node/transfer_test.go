@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-func (c *peers) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
+func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID, Partition: &partition}
 	suite.Eventually(c.t, "the transfer is possible", func() bool { // not while a leader is elected
@@ -62,10 +62,10 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 
 // staysAt has a partition transferred and reports whether it stays there for longer than a
 // look for preferred leaders.
-func (c *peers) staysAt(partition int, asked, to *Node) bool {
+func (c *testCluster) staysAt(partition int, asked, to *Node) bool {
 	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
-		known, _ := asked.cluster.leaders.get(groupID(partition))
+		known, _ := asked.cluster.leaders.Get(groupID(partition))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.Leads(leader.partitions[partition])
 	})
@@ -89,8 +89,7 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
 		for _, n := range c.nodes {
-			n.cluster.stopping.Store(true)
-			n.loop.Do(n.cluster.broadcastLeaders)
+			n.loop.Do(func() { n.cluster.gossip.SetFlag(Stopping, true) })
 		}
 		// For a moment, all groups may be between two leaders. That would show nothing.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -34,8 +35,8 @@ func (k *truncatorAdapter) Groups() []uint32 {
 
 func (k *truncatorAdapter) Idle(group uint32) (index uint64, peers, idle bool) {
 	if group == 0 {
-		state, _ := k.meta.snapshotState()
-		return state.Index, false, state.Index == k.meta.snapshotIndex.Load()
+		state, _ := k.meta.SnapshotState()
+		return state.Index, false, state.Index == k.meta.SnapshotIndex.Load()
 	}
 	p := k.partitions[group-1]
 	index = p.State().Index
@@ -96,7 +97,7 @@ func (k *truncatorAdapter) recordStates() (err error) {
 		err = n.loop.Record(recs...)
 	})
 	if !ran {
-		return ErrClosed
+		return nodeapi.ErrClosed
 	}
 	if err != nil {
 		return err
@@ -134,10 +135,10 @@ func (k *truncatorAdapter) AppendEmpty(group uint32) (bytes int64, err error) {
 // there is no majority.
 func (k *truncatorAdapter) appendToMeta() error {
 	n := (*Node)(k)
-	ctx, cancel := context.WithTimeout(n.snapshots.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(n.snapshots.ctx, CallTimeout)
 	defer cancel()
 	// This repeats the node's entry in the meta state, so it changes nothing.
-	if _, err := n.meta.propose(ctx, &meta.UpdateMember{Node: n.cluster.describe()}); err != nil {
+	if _, err := n.meta.Propose(ctx, &meta.UpdateMember{Node: n.cluster.network.Describe()}); err != nil {
 		return fmt.Errorf("%w: %w", errCannotAppend, err)
 	}
 	return nil

@@ -23,7 +23,7 @@ var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
 
 // SyncUsers is a linearizable read of the meta group.
 func (s UserStore) SyncUsers(ctx context.Context) error {
-	if s.cluster.syncMeta(ctx, callTimeout) != nil {
+	if !s.cluster.meta.Sync(ctx, CallTimeout) {
 		return errUsersUnconfirmed
 	}
 	s.cluster.publishUsers()
@@ -32,16 +32,16 @@ func (s UserStore) SyncUsers(ctx context.Context) error {
 
 // SwapUsers also waits until the other reachable nodes use the new users.
 func (s UserStore) SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
 	defer cancel()
-	result, err := s.cluster.meta.propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
+	result, err := s.cluster.meta.Propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
 	if err != nil {
 		return false, wire.NewError(wire.UnknownOutcome, "the users may still change: "+err.Error())
 	}
 	s.cluster.publishUsers()
 	switch result.Code {
 	case meta.OK:
-		s.cluster.awaitPeers(ctx)
+		s.cluster.network.AwaitPeers(ctx)
 		return true, nil
 	case meta.Stale:
 		return false, nil
@@ -56,7 +56,7 @@ func (s UserStore) LoadUsersRecord() (string, error) { return s.cluster.dir.User
 // users on the disk. And so no old password returns if the end of the log is lost: by a power cut under
 // fsync never, or by a repair.
 func (s UserStore) SaveUsersRecord(ctx context.Context, lines string) error {
-	if view := s.cluster.meta.view.Load(); view != nil && view.UsersRevision > 1 { // the first snapshot has 1
+	if view := s.cluster.meta.View(); view != nil && view.UsersRevision > 1 { // the first snapshot has 1
 		if err := s.files.writeMeta(ctx); err != nil {
 			return err
 		}
@@ -66,12 +66,12 @@ func (s UserStore) SaveUsersRecord(ctx context.Context, lines string) error {
 
 // NewOperatorPassword writes the file OPERATOR.
 func (s UserStore) NewOperatorPassword() (string, error) {
-	return s.cluster.dir.NewOperatorPassword(s.cluster.meta.rand)
+	return s.cluster.dir.NewOperatorPassword(s.cluster.rand)
 }
 
 // publishUsers passes this node's replica of the users to the server.
 func (c *cluster) publishUsers() {
-	if view := c.meta.view.Load(); view != nil && c.o.UsersChanged != nil {
+	if view := c.meta.View(); view != nil && c.o.UsersChanged != nil {
 		c.o.UsersChanged(view.UsersDoc, view.UsersRevision)
 	}
 }
@@ -83,5 +83,5 @@ const isolatedAfterMs = 1000
 // Its replicas then have only writes from before its start.
 func (n *Node) Isolated() bool {
 	c := n.cluster
-	return c != nil && n.Ready() && !c.knewLeader.Load() && c.peers.NowMs()-c.loadedMs > isolatedAfterMs
+	return c != nil && n.Ready() && !c.gossip.KnewLeader() && c.peers.NowMs()-c.loadedMs > isolatedAfterMs
 }

@@ -30,12 +30,12 @@ func (n *Node) raiseVersionOffset(ctx context.Context, offset uint64) error {
 		return errVersionOffset
 	}
 	if n.cluster != nil {
-		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+		ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
 		defer cancel()
-		if _, err := n.admin.commit(ctx, &meta.RaiseVersionOffset{Offset: offset}); err != nil {
+		if _, err := n.meta.Commit(ctx, &meta.RaiseVersionOffset{Offset: offset}); err != nil {
 			return err
 		}
-		n.cluster.awaitPeers(ctx)
+		n.cluster.network.AwaitPeers(ctx)
 	}
 	n.seeVersionOffset(offset)
 	return nil

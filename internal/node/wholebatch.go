@@ -92,14 +92,14 @@ func (n *Node) beginBarrier(ctx context.Context) (token uint64, partitions int, 
 	return barrierToken(id), partitions, err
 }
 
-// databaseChange is a flush or a swap. It is the body of callChangeDatabases.
+// databaseChange is a flush or a swap. It is the body of CallChangeDatabases.
 type databaseChange struct {
 	Swap    bool
 	A, B    int // a flush has only A, which may be database.All
 	Session command.Session
 }
 
-// changeResult is the reply to callChangeDatabases.
+// changeResult is the reply to CallChangeDatabases.
 type changeResult struct {
 	Status wire.Status
 	Text   string
@@ -156,7 +156,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	var result changeResult
 	reply, err := json.Marshal(c)
 	if err == nil {
-		reply, err = n.cluster.transport.CallNode(ctx, leader, callChangeDatabases, reply)
+		reply, err = n.cluster.network.CallNode(ctx, leader, CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
 		return WireError(ErrUnknownOutcome)
@@ -167,7 +167,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	return wire.NewError(result.Status, result.Text)
 }
 
-// handleChange answers callChangeDatabases.
+// handleChange answers CallChangeDatabases.
 func (n *Node) handleChange(ctx context.Context, body []byte) ([]byte, error) {
 	var c databaseChange
 	if err := json.Unmarshal(body, &c); err != nil {

@@ -63,7 +63,7 @@ func (o *Options) messageBytes() int {
 func (w *worker) run() {
 	w.loop.Run(w.n.stop, raftgroup.Environment{
 		Log:         w.n.log,
-		Transport:   w.n.cluster.transport,
+		Transport:   w.n.cluster.network.Transport,
 		FramePrefix: frameMessages,
 		Supervisor:  w,
 		Disk:        w,
@@ -82,7 +82,7 @@ func (w *worker) Changed(group uint32) { w.n.cluster.groupChanged(group) }
 
 // Maintain implements raftgroup.Supervisor.
 func (w *worker) Maintain() {
-	w.n.cluster.relay.maintain()
+	w.n.cluster.gossip.Maintain()
 	w.n.cluster.broadcastOwnState()
 	w.maintain()
 }
@@ -111,13 +111,11 @@ func (w *worker) Full(full bool, roomBytes int64) {
 	if full {
 		n.logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
 			"roomBytes", roomBytes, "do", "free some space: nothing else is needed")
-		c.diskFullSince.Store(w.loop.NowMs())
 	} else {
 		n.logger.Info("there is space on the disk again: writes are taken")
 	}
-	c.diskFull.Store(full)
+	c.gossip.SetFlag(DiskFull, full)
 	w.maintainSoon.Store(true)
-	n.cluster.broadcastLeaders()
 }
 
 // Stalled is called when this node's disk stops responding or responds again.
@@ -128,7 +126,6 @@ func (w *worker) Stalled(stalled bool) {
 	} else {
 		n.logger.Info("the disk answers again")
 	}
-	n.cluster.diskStalled.Store(stalled)
+	n.cluster.gossip.SetFlag(DiskStalled, stalled)
 	w.maintainSoon.Store(true)
-	n.cluster.broadcastLeaders()
 }

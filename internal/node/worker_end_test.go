@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -60,10 +61,10 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 			if n.loop.DoAndWait(func() {}) || n.loop.Do(func() {}) {
 				t.Error("the worker does something")
 			}
-			if _, err := n.meta.propose(t.Context(), &meta.Report{}); !errors.Is(err, ErrClosed) {
+			if _, err := n.meta.Propose(t.Context(), &meta.Report{}); !errors.Is(err, nodeapi.ErrClosed) {
 				t.Errorf("a command to the meta group: %v", err)
 			}
-			if err := (*truncatorAdapter)(n).recordStates(); !errors.Is(err, ErrClosed) { // before the log is shortened
+			if err := (*truncatorAdapter)(n).recordStates(); !errors.Is(err, nodeapi.ErrClosed) { // before the log is shortened
 				t.Errorf("shortening the log: %v", err)
 			}
 		}()

@@ -70,6 +70,9 @@ var mayImport = map[string]string{
 
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 
+	"node/metagroup": "cluster/... command",
+	"node/peers":     "cluster/... node/metagroup",
+
 	"cluster/...":          "cluster/ring",
 	"cluster/coordinator":  "cluster/exchange cluster/txn",
 	"cluster/nodeapi":      "cluster/ring storage/store",

@@ -19,3 +19,6 @@ var ErrBackupBusy = wire.NewError(wire.Busy,
 // ErrBackupGone is the error for a token that is not open. Never change it.
 var ErrBackupGone = wire.NewError(wire.NotFound,
 	"this backup is not open: it has ended, or was closed after a time without reads")
+
+// ErrClosed is the error of requests that were not complete when the node closed.
+var ErrClosed = errors.New("the node is closed")

@@ -12,16 +12,15 @@ import (
 // run of the other only by the meta state. It has heard an earlier run, at another address.
 func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	t.Parallel()
-	var s peerStates
-	s.init()
+	s := NewStates()
 	peer, known, was := ring.NodeID{7}, "192.0.2.2:1", "192.0.2.1:1"
 	view := &meta.State{Members: []meta.Member{{ID: peer, Boot: 2, PeerAddr: known}}}
-	s.connected(peer, 1)
+	s.Connected(peer, 1)
 	s.setAddr(peer, was)
 	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
 		t.Errorf("a run that is heard, and that the state does not know, is looked for at %s", addr)
 	}
-	s.contactWith(peer).at.Store(s.NowMs() - silentMs)
+	s.contactWith(peer).at.Store(s.NowMs() - SilentMs)
 	seen := map[string]bool{}
 	suite.Eventually(t, "a silent one is looked for at both addresses", func() bool {
 		addr, _ := s.resolve(view, peer)
@@ -31,10 +30,9 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 }
 
 func TestResolve_NodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
-	var s peerStates
-	s.init()
+	s := NewStates()
 	peer := ring.NodeID{7}
-	s.connected(peer, 1)
+	s.Connected(peer, 1)
 	s.setAddr(peer, "192.0.2.1:1")
 	if addr, _ := s.resolve(&meta.State{}, peer); addr != "192.0.2.1:1" {
 		t.Errorf("it is looked for at %q", addr)

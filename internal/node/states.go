@@ -11,14 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// peerStates is the information about other nodes from their own messages or from the relay: the last
-// contact, their addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
-// docs/decisions/0017-soft-state.md). The facts on which all nodes agree are in the meta group.
-type peerStates struct {
+// States is the information about other nodes from their own messages or from the relay: the last
+// contact, their addresses, their flags and their damaged replicas. It is safe for concurrent use.
+type States struct {
 	began time.Time // see NowMs
 	heard sync.Map  // ring.NodeID → *peerContact
 	// joined holds the peer addresses that this node got when it joined, and hints possible addresses of silent
-	// peers, see rediscover.go. Both: ring.NodeID → string.
+	// peers, see SetHint. Both: ring.NodeID → string.
 	joined, hints sync.Map
 
 	mu      sync.Mutex
@@ -32,7 +31,7 @@ type peerContact struct {
 	boot      uint64
 	at        atomic.Int64           // NowMs of its last message to this node
 	relayedAt atomic.Int64           // NowMs at which the relay still heard it; see relay.go
-	sequence  uint64                 // of its newest frame of leaders; guarded by peerStates.mu
+	sequence  uint64                 // of its newest frame of leaders; guarded by States.mu
 	addr      atomic.Pointer[string] // peer address that the node itself has sent; nil: none yet
 }
 
@@ -45,23 +44,27 @@ type damagedPeer struct {
 	since time.Time
 }
 
-// silentMs is how long a node may be silent before it counts as down.
-const silentMs = 3000
+// SilentMs is how long a node may be silent before it counts as down.
+const SilentMs = 3000
 
-func (s *peerStates) init() {
-	s.began = time.Now()
-	s.flags, s.damaged = make(map[ring.NodeID]uint16), make(map[ring.NodeID]map[uint32]damagedPeer)
+// NewStates returns the states of a node that has not heard from any peer.
+func NewStates() *States {
+	return &States{
+		began:   time.Now(),
+		flags:   make(map[ring.NodeID]uint16),
+		damaged: make(map[ring.NodeID]map[uint32]damagedPeer),
+	}
 }
 
 // NowMs returns a time in ms that starts as unix time and ignores later changes of the wall clock. It
 // measures how long ago something happened. With the wall clock, a dead node would seem to be up for an
 // hour after the clock was set back by an hour.
-func (s *peerStates) NowMs() int64 {
+func (s *States) NowMs() int64 {
 	return s.began.UnixMilli() + time.Since(s.began).Milliseconds()
 }
 
-// connected records that a peer has connected.
-func (s *peerStates) connected(node ring.NodeID, boot uint64) {
+// Connected records that a peer has connected.
+func (s *States) Connected(node ring.NodeID, boot uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.setBootLocked(node, boot).at.Store(s.NowMs())
@@ -69,7 +72,7 @@ func (s *peerStates) connected(node ring.NodeID, boot uint64) {
 
 // relayed records which process of a peer is running according to the relay. It returns false if this
 // node itself hears another one, because the relay's entry may be older.
-func (s *peerStates) relayed(node ring.NodeID, boot uint64) bool {
+func (s *States) relayed(node ring.NodeID, boot uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.inContact(node) && s.contactWith(node).boot != boot {
@@ -82,7 +85,7 @@ func (s *peerStates) relayed(node ring.NodeID, boot uint64) bool {
 // setBootLocked returns the contact with a process of a peer. If the peer has restarted, the flags of its
 // earlier process are outdated and are cleared. After a mere reconnect the flags stay: a node that declines
 // leadership must not get groups in between.
-func (s *peerStates) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
+func (s *States) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
 	if before := s.contactWith(node); before != nil && before.boot == boot {
 		return before
 	}
@@ -95,14 +98,14 @@ func (s *peerStates) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
 }
 
 // recordRelayed records that the relay hears all members except for the silent ones.
-func (s *peerStates) recordRelayed(view *meta.State, silent []ring.NodeID) {
+func (s *States) recordRelayed(view *meta.State, silent []ring.NodeID) {
 	now := s.NowMs()
 	for i := range view.Members {
 		id := view.Members[i].ID
 		switch contact := s.contactWith(id); {
 		case contact == nil:
 		case slices.Contains(silent, id):
-			contact.relayedAt.Store(min(contact.relayedAt.Load(), now-silentMs))
+			contact.relayedAt.Store(min(contact.relayedAt.Load(), now-SilentMs))
 		default:
 			contact.relayedAt.Store(now)
 		}
@@ -110,45 +113,53 @@ func (s *peerStates) recordRelayed(view *meta.State, silent []ring.NodeID) {
 }
 
 // inContact reports whether a node has sent a message to this node itself within the last few seconds.
-func (s *peerStates) inContact(node ring.NodeID) bool {
+func (s *States) inContact(node ring.NodeID) bool {
 	contact := s.contactWith(node)
-	return contact != nil && s.NowMs()-contact.at.Load() < silentMs
+	return contact != nil && s.NowMs()-contact.at.Load() < SilentMs
 }
 
 // contactWith returns the last contact with a node, or nil.
-func (s *peerStates) contactWith(node ring.NodeID) *peerContact {
+func (s *States) contactWith(node ring.NodeID) *peerContact {
 	if at, ok := s.heard.Load(node); ok {
 		return at.(*peerContact)
 	}
 	return nil
 }
 
+// Boots returns the numbers that identify the last known process of each peer.
+func (s *States) Boots() (boots []uint64) {
+	for _, contact := range s.heard.Range {
+		boots = append(boots, contact.(*peerContact).boot)
+	}
+	return boots
+}
+
 // recordContact records a message of a connected peer.
-func (s *peerStates) recordContact(node ring.NodeID) {
+func (s *States) recordContact(node ring.NodeID) {
 	if at := s.contactWith(node); at != nil {
 		at.at.Store(s.NowMs())
 	}
 }
 
-// isAlive reports whether this run of a node has given a sign of life within the last few seconds.
-func (s *peerStates) isAlive(node ring.NodeID, boot uint64) bool {
+// Alive reports whether this run of a node has given a sign of life within the last few seconds.
+func (s *States) Alive(node ring.NodeID, boot uint64) bool {
 	at := s.contactWith(node)
-	return at != nil && at.boot == boot && s.NowMs()-at.last() < silentMs
+	return at != nil && at.boot == boot && s.NowMs()-at.last() < SilentMs
 }
 
 // Silent reports whether neither this node nor the relay has heard a node for a few seconds.
-func (s *peerStates) Silent(node ring.NodeID) bool { return s.NowMs()-s.LastHeard(node) >= silentMs }
+func (s *States) Silent(node ring.NodeID) bool { return s.NowMs()-s.LastHeard(node) >= SilentMs }
 
 // LastHeard returns the NowMs time of the last contact with a node; 0: never.
-func (s *peerStates) LastHeard(node ring.NodeID) int64 {
+func (s *States) LastHeard(node ring.NodeID) int64 {
 	if at := s.contactWith(node); at != nil {
 		return at.last()
 	}
 	return 0
 }
 
-// lastHeardUnix is the same in unix ms, for users.
-func (s *peerStates) lastHeardUnix(node ring.NodeID) int64 {
+// LastHeardUnix is LastHeard in unix ms, for users.
+func (s *States) LastHeardUnix(node ring.NodeID) int64 {
 	if at := s.LastHeard(node); at != 0 {
 		return time.Now().UnixMilli() - (s.NowMs() - at)
 	}
@@ -156,7 +167,7 @@ func (s *peerStates) lastHeardUnix(node ring.NodeID) int64 {
 }
 
 // resolve returns a node's peer address. view is the state of the meta group, or nil.
-func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) {
+func (s *States) resolve(view *meta.State, node ring.NodeID) (string, bool) {
 	if view != nil {
 		if m := view.Member(node); m != nil {
 			// If the node was restarted since the last update of the meta state, use the address that it
@@ -186,8 +197,21 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 	return "", false
 }
 
+// SetJoined records the peer address of a member, as the cluster has told it to this node when it joined.
+func (s *States) SetJoined(node ring.NodeID, addr string) { s.joined.Store(node, addr) }
+
+// SetHint records a possible address of a peer, which is used while the peer is silent. It reports whether
+// the address is new.
+func (s *States) SetHint(node ring.NodeID, addr string) bool {
+	was, _ := s.hints.Swap(node, addr)
+	return was != addr
+}
+
+// ClearHints forgets all addresses of SetHint.
+func (s *States) ClearHints() { s.hints.Clear() }
+
 // hint returns a possible address of a silent peer.
-func (s *peerStates) hint(node ring.NodeID) (addr string, ok bool) {
+func (s *States) hint(node ring.NodeID) (addr string, ok bool) {
 	if !s.Silent(node) {
 		return "", false
 	}
@@ -199,15 +223,15 @@ func (s *peerStates) hint(node ring.NodeID) (addr string, ok bool) {
 }
 
 // setAddr records the peer address that a node has sent.
-func (s *peerStates) setAddr(node ring.NodeID, addr string) {
+func (s *States) setAddr(node ring.NodeID, addr string) {
 	if at := s.contactWith(node); at != nil && (at.addr.Load() == nil || *at.addr.Load() != addr) {
 		at.addr.Store(&addr)
 	}
 }
 
-// setNewerFlags records the flags of a peer's frame of leaders, such as leadersDiskFull. It returns false
+// SetNewerFlags records the flags of a peer's frame of leaders, such as DiskFull. It returns false
 // if a frame with a higher number has arrived before.
-func (s *peerStates) setNewerFlags(node ring.NodeID, sequence uint64, flags uint16) bool {
+func (s *States) SetNewerFlags(node ring.NodeID, sequence uint64, flags uint16) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if contact := s.contactWith(node); contact != nil {
@@ -220,7 +244,7 @@ func (s *peerStates) setNewerFlags(node ring.NodeID, sequence uint64, flags uint
 	return true
 }
 
-func (s *peerStates) setFlagsLocked(node ring.NodeID, flags uint16) {
+func (s *States) setFlagsLocked(node ring.NodeID, flags uint16) {
 	if s.flags[node] == flags {
 		return
 	}
@@ -232,21 +256,36 @@ func (s *peerStates) setFlagsLocked(node ring.NodeID, flags uint16) {
 	s.anyFlag.Store(uint32(all))
 }
 
-// Flags returns the last flags of a peer.
-func (s *peerStates) Flags(node ring.NodeID) uint16 {
+// Flags returns the flags that a peer has last reported.
+func (s *States) Flags(node ring.NodeID) uint16 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.flags[node]
 }
 
-// hasFlag reports whether a peer has set a flag.
-func (s *peerStates) hasFlag(node ring.NodeID, flag uint16) bool { return s.Flags(node)&flag != 0 }
+// HasFlag reports whether a peer has set a flag.
+func (s *States) HasFlag(node ring.NodeID, flag uint16) bool { return s.Flags(node)&flag != 0 }
+
+// AnyAliveHasFlag is AnyHasFlag without the silent peers.
+func (s *States) AnyAliveHasFlag(flag uint16) bool {
+	if !s.AnyHasFlag(flag) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, flags := range s.flags {
+		if flags&flag != 0 && !s.Silent(node) {
+			return true
+		}
+	}
+	return false
+}
 
 // AnyHasFlag reports whether any peer has set a flag. It takes no lock, so that writes can call it.
-func (s *peerStates) AnyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
+func (s *States) AnyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
 
-// setDamaged records which replicas are damaged on a peer: their ids, by group.
-func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {
+// SetDamaged records which replicas are damaged on a peer: their ids, by group.
+func (s *States) SetDamaged(node ring.NodeID, replicas map[uint32]uint64) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,10 +299,15 @@ func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {
 	s.damaged[node] = reported
 }
 
-// isDamaged reports whether the replica's node has reported damage for long enough.
-func (s *peerStates) isDamaged(group uint32, r raftgroup.Replica) bool {
+// DamageReportDelay is how long a node must report a damaged replica before the group removes it. In this
+// time, an old leader without a majority steps down, which takes up to two election timeouts. Otherwise its
+// proposal to remove the replica could stay in its log, and take effect after the files were restored.
+const DamageReportDelay = 4 * raftgroup.ElectionTicks * raftgroup.TickMs * time.Millisecond
+
+// IsDamaged reports whether the replica's node has reported damage for long enough.
+func (s *States) IsDamaged(group uint32, r raftgroup.Replica) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.damaged[r.Node][group]
-	return r.ID != 0 && d.id == r.ID && time.Since(d.since) >= damageReportDelay
+	return r.ID != 0 && d.id == r.ID && time.Since(d.since) >= DamageReportDelay
 }

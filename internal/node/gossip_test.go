@@ -1,0 +1,51 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// newGossip returns the gossip of a node that has no meta state and does not listen.
+func newGossip() *Gossip {
+	yes := func() bool { return true }
+	network := NewNetwork(meta.Describe{}, New(nil, nil), NewStates(), yes, yes)
+	return NewGossip(GossipConfig{Network: network, Leaders: NewLeaders(ring.NodeID{1}, 2), Own: new(Own)})
+}
+
+func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
+	g, peer := newGossip(), ring.NodeID{7}
+	frame := func(flags byte, sequence uint64) []byte {
+		return append(le.AppendUint64([]byte{flags, 0}, sequence), 0)
+	}
+	g.states.Connected(peer, 1)
+	g.receive(peer, frame(DiskFull, 5))
+	g.states.Connected(peer, 1)
+	if g.receive(peer, frame(0, 4)) || !g.states.HasFlag(peer, DiskFull) {
+		t.Error("an older frame has cleared the flag")
+	}
+	if g.states.relayed(peer, 2) || !g.states.Alive(peer, 1) {
+		t.Error("the relay has replaced the process that this node hears")
+	}
+	g.states.Connected(peer, 2)
+	if !g.receive(peer, frame(Declining, 1)) || g.states.HasFlag(peer, DiskFull) {
+		t.Error("the first frame after a restart does not count")
+	}
+}
+
+func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T) {
+	s := NewStates()
+	far, near := ring.NodeID{1}, ring.NodeID{2}
+	view := &meta.State{Members: []meta.Member{{ID: far}, {ID: near}}}
+	s.relayed(far, 1)
+	s.Connected(near, 1)
+	s.recordRelayed(view, []ring.NodeID{far, near})
+	if !s.Silent(far) || s.Silent(near) {
+		t.Errorf("the relay hears neither; silent: far %v, near %v", s.Silent(far), s.Silent(near))
+	}
+	s.recordRelayed(view, nil)
+	if !s.Alive(far, 1) || s.inContact(far) {
+		t.Errorf("the relay hears the peer; alive %v, in contact %v", s.Alive(far, 1), s.inContact(far))
+	}
+}

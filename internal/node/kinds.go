@@ -1,0 +1,42 @@
+package node
+
+// Kinds of frames, which get no answer. The kind is the first byte of a frame.
+const (
+	FrameMessages = 1 // messages of Raft groups
+	FrameLeaders  = 2 // see gossip.go
+	FrameDamaged  = 3 // the damaged replicas of the sender
+	FrameExchange = 4 // messages of transactions across partitions
+	FrameReport   = 8 // see package relay
+	FrameUpdate   = 9
+)
+
+// Kinds of calls.
+const (
+	CallInfo      = 1 // from a node outside the cluster: which cluster is this?
+	CallJoin      = 2
+	CallAnnounce  = 3 // from a member: its present addresses
+	CallStatus    = 4 // the node's part of the cluster's status
+	CallTransfer  = 5 // to the leader of a partition: transfer the leadership
+	CallPinLeader = 6 // to the next leader: keep the leadership, although another replica is preferred
+	CallCatchUp   = 9 // see Network.AwaitPeers
+
+	CallReport          = 10 // a request of the console
+	CallChangeDatabases = 11 // to the coordinator: flush or swap databases
+	CallWrites          = 12 // the node's recent wire.TransactionCounts
+	CallSplitReady      = 13 // has the node copied the keys for a split?
+	CallUsage           = 16 // the sizes and request rates of the node's partitions
+	CallStandby         = 17 // the node's state as part of a standby cluster
+	CallForget          = 20 // remove deleted values from the node's files
+)
+
+// Flags that a node reports about itself, as 16 bits.
+const (
+	Declining     = 1 // it should lead no group
+	DiskFull      = 2
+	OverMemory    = 4 // it has reached its memory limit
+	Strained      = 8 // writes should wait until it has freed memory
+	StepShift     = 4 // the position of the four bits that say how far it is above its memory limit
+	MemoryStep    = 15 << StepShift
+	RepliesFull   = 1 << 8 // it has no memory for large stored replies
+	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
+)

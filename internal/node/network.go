@@ -1,0 +1,278 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	// CallTimeout is the usual time limit of a call to another node, and of a proposal to the meta group.
+	CallTimeout = 5 * time.Second
+	// CatchUpTimeout is how long AwaitPeers waits for the other nodes.
+	CatchUpTimeout = time.Second
+)
+
+// The handlers of messages from peers. transport.Handler describes their arguments.
+type (
+	// FrameHandler gets a frame without its kind.
+	FrameHandler func(from ring.NodeID, body []byte)
+	// CallHandler returns the answer to a call.
+	CallHandler func(ctx context.Context, body []byte) ([]byte, error)
+	// SnapshotHandler reads a snapshot.
+	SnapshotHandler func(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error
+)
+
+// ReplyJSON returns the handler of a call without a body. Its answer is the result of get, as JSON.
+func ReplyJSON[T any](get func() T) CallHandler {
+	return func(context.Context, []byte) ([]byte, error) { return json.Marshal(get()) }
+}
+
+// Network is a node's transport with the handlers of its messages. Register all handlers before Listen.
+// Afterwards, it is safe for concurrent use.
+type Network struct {
+	*transport.Transport // set by Listen
+
+	meta           *Replica
+	states         *States
+	gossip         *Gossip // set by NewGossip
+	ready, joining func() bool
+	logger         *slog.Logger
+
+	self      meta.Describe // PeerAddr is "" without a peer port
+	admission string
+
+	frames    [256]FrameHandler // index: kind
+	calls     [256]CallHandler  // index: kind
+	snapshots SnapshotHandler
+}
+
+// NewNetwork returns the network of the node self. Its PeerAddr may be empty; then Listen sets it.
+//
+// Calls reach their handlers only while ready returns true and the node has the meta state. Frames and
+// snapshots also do while joining returns true, because a node that joins gets the meta state through them.
+func NewNetwork(self meta.Describe, m *Replica, states *States, ready, joining func() bool) *Network {
+	return &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
+}
+
+// HandleFrame sets the handler of a kind of frames.
+func (n *Network) HandleFrame(kind uint8, h FrameHandler) { n.frames[kind] = h }
+
+// HandleCall sets the handler of a kind of calls.
+func (n *Network) HandleCall(kind uint8, h CallHandler) { n.calls[kind] = h }
+
+// HandleSnapshots sets the handler of snapshots.
+func (n *Network) HandleSnapshots(h SnapshotHandler) { n.snapshots = h }
+
+// Listen creates the transport. It adds to o this node's identity, the handlers, and all options that depend
+// on the meta state or on States. NewGossip must have been called.
+func (n *Network) Listen(o transport.Options) (err error) {
+	o.Node, o.Boot = n.self.ID, n.self.Boot
+	o.Handler = dispatcher{n}
+	o.AgreedVersion = func() uint8 { return AgreedVersion(n.meta.View()) }
+	o.Resolve = func(node ring.NodeID) (string, bool) { return n.states.resolve(n.meta.View(), node) }
+	o.Admit = n.admit
+	o.Connected = n.gossip.greet
+	o.ManyPeers = n.gossip.relay.large.Load
+	n.logger, n.admission = o.Logger, admission(&o)
+	n.Transport, err = transport.New(o)
+	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
+		return err
+	}
+	host, _, err := net.SplitHostPort(n.Addr())
+	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
+		n.Close()
+		return fmt.Errorf("peer address %s is every address of this machine: "+
+			"say with --advertise-peer-addr which one others reach it by", n.Addr())
+	}
+	n.self.PeerAddr = n.Addr()
+	return nil
+}
+
+func admission(o *transport.Options) string {
+	switch {
+	case o.Listen == "":
+		return ""
+	case o.TLS != nil:
+		return wire.AdmitCertificate
+	case o.Secret != nil:
+		return wire.AdmitSecret
+	}
+	return wire.AdmitAnyone
+}
+
+// Admission returns how other nodes prove that they belong to the cluster; "": the node has no port for them.
+func (n *Network) Admission() string { return n.admission }
+
+// admit refuses removed members.
+func (n *Network) admit(node ring.NodeID, _ uint64) error {
+	if view := n.meta.View(); view != nil && view.Tombstoned(node) {
+		return fmt.Errorf(
+			"the node %v was removed from the cluster: it can come back with a new data directory and --join", node)
+	}
+	return nil
+}
+
+// Self returns the id of this node.
+func (n *Network) Self() ring.NodeID { return n.self.ID }
+
+// PeerAddr returns the address at which other nodes reach this one, or "" without a peer port.
+func (n *Network) PeerAddr() string { return n.self.PeerAddr }
+
+// Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
+// before the node loads its data.
+func (n *Network) Advertise(addr, redisClusterAddr, adminAddr string) {
+	n.self.Addr = addr
+	n.self.RedisClusterAddr = redisClusterAddr
+	n.self.AdminAddr = adminAddr
+}
+
+// Describe returns this node's entry in the list of members. A member must have a peer address, so
+// a node without a peer port uses its address for clients.
+func (n *Network) Describe() meta.Describe {
+	d := n.self
+	d.PeerAddr = cmp.Or(d.PeerAddr, d.Addr)
+	return d
+}
+
+// DialMember connects to the member whose clients use an address, to forward requests to it.
+func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error) {
+	if view := n.meta.View(); view != nil {
+		for i := range view.Members {
+			if view.Members[i].Addr == addr {
+				return n.DialRequests(ctx, view.Members[i].ID)
+			}
+		}
+	}
+	return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
+}
+
+// CallAll calls all other reachable members in parallel, and returns their replies. A node that fails, or does
+// not answer within 2 s, is missing. The node must have the meta state.
+func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring.NodeID][]byte {
+	replies := map[ring.NodeID][]byte{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for _, m := range n.meta.View().Members {
+		if m.ID == n.self.ID || !n.states.Alive(m.ID, m.Boot) {
+			continue
+		}
+		all.Go(func() {
+			reply, err := n.CallNode(ctx, m.ID, kind, body)
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			replies[m.ID] = reply
+			mu.Unlock()
+		})
+	}
+	all.Wait()
+	return replies
+}
+
+// AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
+// client can then call a new function, or log in as a new user, at each of them. It gives up after
+// CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
+func (n *Network) AwaitPeers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, CatchUpTimeout)
+	defer cancel()
+	view := n.meta.View()
+	var others sync.WaitGroup
+	for _, m := range view.Members {
+		if m.ID != n.self.ID && m.Up() {
+			others.Go(func() {
+				_, err := n.CallNode(ctx, m.ID, CallCatchUp, strconv.AppendUint(nil, view.Index, 10))
+				if err != nil {
+					n.logger.Debug("a node lags behind the meta group", "node", m.ID, "err", err)
+				}
+			})
+		}
+	}
+	others.Wait()
+}
+
+// HandleCatchUp answers AwaitPeers of other nodes. When this node has applied the commands, and before it
+// answers, it calls publish. Otherwise the answer could overtake the function of Replica.OnChange,
+// which runs a moment after the view has changed.
+func (n *Network) HandleCatchUp(publish func()) {
+	n.HandleCall(CallCatchUp, func(ctx context.Context, body []byte) ([]byte, error) {
+		index, err := strconv.ParseUint(string(body), 10, 64)
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, CatchUpTimeout)
+		defer cancel()
+		for n.meta.View().Index < index {
+			if !timeutil.Sleep(ctx, time.Millisecond) {
+				return nil, ctx.Err()
+			}
+		}
+		publish()
+		return nil, nil
+	})
+}
+
+var errStarting = errors.New("this node is still starting")
+
+// dispatcher implements transport.Handler. It passes each message to the handler of its kind.
+type dispatcher struct{ n *Network }
+
+func (d dispatcher) running() bool { return d.n.ready() || d.n.joining() }
+
+func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
+	d.n.states.recordContact(from)
+	if len(frame) == 0 {
+		return
+	}
+	kind, body := frame[0], frame[1:]
+	if handle := d.n.frames[kind]; handle != nil && d.running() {
+		handle(from, body)
+	} else if kind == FrameLeaders {
+		// A peer that has moved and finds no leader may repeat its address only after many seconds. So keep
+		// the address, although this node is still loading its data.
+		if addr, ok := senderAddress(body); ok {
+			d.n.states.setAddr(from, addr)
+		}
+	}
+}
+
+func (d dispatcher) PeerUp(node ring.NodeID, boot uint64) {
+	d.n.states.Connected(node, boot)
+	d.n.gossip.greet(node)
+}
+
+func (d dispatcher) PeerDown(node ring.NodeID) { d.n.logger.Debug("peer disconnected", "node", node) }
+
+func (d dispatcher) Snapshot(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
+	if !d.running() {
+		return errStarting
+	}
+	return d.n.snapshots(ctx, from, header, size, body)
+}
+
+func (d dispatcher) Call(ctx context.Context, _ ring.NodeID, kind uint8, body []byte) ([]byte, error) {
+	if !d.n.ready() || d.n.meta.View() == nil {
+		return nil, errStarting
+	}
+	if handle := d.n.calls[kind]; handle != nil {
+		return handle(ctx, body)
+	}
+	return nil, fmt.Errorf("unknown call %d: is this node of an older version?", kind)
+}

@@ -1,0 +1,219 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// timestampBytes is the size of the log time before a command.
+const timestampBytes = 8
+
+// Replica is this node's replica of the meta group. It implements raftgroup.Machine. It is safe for
+// concurrent use.
+type Replica struct {
+	loop    *raftgroup.Loop
+	rand    io.Reader
+	now     func() int64
+	changed func(view *meta.State)
+
+	mu        sync.Mutex
+	group     *statemachine.Group // guarded by mu
+	state     *meta.State         // guarded by mu; nil: the node does not know its cluster yet
+	timestamp int64               // guarded by mu; log time of the last applied entry
+	// waiting holds the proposals of this node without a result yet. Guarded by mu.
+	waiting map[meta.RequestID]chan meta.Result
+
+	view    atomic.Pointer[meta.State] // a copy of state
+	current atomic.Bool
+
+	// Snapshotting is held while a snapshot is written, either by the snapshotter or for a slow follower.
+	Snapshotting  longlock.Mutex
+	SnapshotIndex atomic.Uint64
+}
+
+// New returns a replica without a state. rand makes the idempotency keys of proposals, and now their log
+// times, in unix ms.
+func New(rand io.Reader, now func() int64) *Replica {
+	r := &Replica{
+		rand: rand, now: now,
+		changed: func(*meta.State) {},
+		waiting: make(map[meta.RequestID]chan meta.Result),
+	}
+	r.Reset()
+	return r
+}
+
+// SetLoop sets the loop that will run the replica. Without one, it can only be restored and read.
+func (r *Replica) SetLoop(loop *raftgroup.Loop) { r.loop = loop }
+
+// View returns the state after the last applied command, or nil if the node does not know its cluster. The
+// caller must not change it.
+func (r *Replica) View() *meta.State { return r.view.Load() }
+
+// OnChange sets the function that is called after each change of the state or of the group's configuration,
+// without locks. Its view is nil until a node that joins has its first snapshot. Call OnChange before the
+// loop starts.
+func (r *Replica) OnChange(f func(view *meta.State)) { r.changed = f }
+
+// Start adds the replica to the loop's groups. tail has the entries of its log that are not applied yet; see
+// raftgroup.RaftConfig. On the loop, or before the loop starts.
+func (r *Replica) Start(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
+	st, conf := r.group.State(), r.group.Configuration()
+	return r.loop.Host().Add(raftgroup.RaftConfig{
+		Hard:        hard,
+		Conf:        conf,
+		Machine:     r,
+		Applied:     st.Index,
+		AppliedTerm: st.Term,
+		Entries:     tail,
+		Diverged:    diverged,
+		Stamp:       r.timestamp,
+		Forward:     true,
+		Campaign:    slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+	})
+}
+
+// SnapshotState returns the position and the contents of a snapshot. The contents are nil if there is no
+// state yet.
+func (r *Replica) SnapshotState() (statemachine.State, []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state == nil {
+		return statemachine.State{}, nil
+	}
+	group := r.group.AppendState(nil)
+	b := le.AppendUint32(nil, uint32(len(group)))
+	b = append(b, group...)
+	state := r.group.State()
+	state.Stamp = r.timestamp
+	return state, append(b, r.state.Encode()...)
+}
+
+// Restore replaces the state with a result of SnapshotState. A snapshot at index 0 changes nothing.
+func (r *Replica) Restore(at statemachine.State, b []byte) error {
+	if at.Index == 0 {
+		return nil
+	}
+	if len(b) < 4 || uint64(le.Uint32(b)) > uint64(len(b)-4) {
+		return errors.New("the state of the meta group is incomplete")
+	}
+	n := le.Uint32(b)
+	group, err := statemachine.RestoreGroup(nil, 0, at, b[4:4+n])
+	if err != nil {
+		return err
+	}
+	state, err := meta.Decode(b[4+n:])
+	if err != nil {
+		return err
+	}
+	r.SnapshotIndex.Store(at.Index)
+	r.replace(group, state, at.Stamp)
+	return nil
+}
+
+// Bootstrap sets the state of a new cluster with one member. This counts as the entry at index 1, so a
+// node that joins gets the state as a snapshot.
+func (r *Replica) Bootstrap(state *meta.State, conf *raftgroup.Configuration) {
+	now := r.now()
+	group := statemachine.NewGroup(nil, 0, statemachine.State{Term: 1, Index: 1, Stamp: now})
+	group.SetConfiguration(conf)
+	r.replace(group, state, now)
+}
+
+func (r *Replica) replace(group *statemachine.Group, state *meta.State, timestamp int64) {
+	r.mu.Lock()
+	r.group = group
+	r.state = state
+	r.timestamp = timestamp
+	r.view.Store(state.Clone())
+	r.mu.Unlock()
+	r.changed(r.View())
+}
+
+// Reset empties the replica.
+func (r *Replica) Reset() {
+	r.mu.Lock()
+	r.group, r.state = statemachine.NewGroup(nil, 0, statemachine.State{}), nil
+	r.view.Store(nil)
+	r.mu.Unlock()
+}
+
+// Replay applies a log entry during recovery.
+func (r *Replica) Replay(e raftgroup.Entry) (err error) {
+	var conf *raftgroup.Configuration
+	switch e.Type {
+	case raftgroup.RecordEntry:
+		err = r.Apply(e.Index, e.Term, e.Payload, nil)
+	case raftgroup.RecordConf:
+		conf, err = r.group.Configuration().Replay(&e)
+	}
+	if err != nil {
+		return fmt.Errorf("meta group, index %d of its log: written by a newer version? Start that version: %w",
+			e.Index, err)
+	}
+	if e.Type != raftgroup.RecordEntry {
+		r.Advance(e.Index, e.Term, conf)
+	}
+	return nil
+}
+
+// Apply executes a command and gives the result to the local proposer, if there is one.
+func (r *Replica) Apply(index, term uint64, entry []byte, _ command.Sink) error {
+	if len(entry) < timestampBytes {
+		return fmt.Errorf("an entry of %d bytes", len(entry))
+	}
+	r.mu.Lock()
+	if r.state == nil {
+		r.mu.Unlock()
+		return errors.New("an entry before the first state")
+	}
+	r.timestamp = max(r.timestamp, int64(le.Uint64(entry)))
+	result, err := r.state.Apply(index, r.timestamp, entry[timestampBytes:])
+	if err != nil {
+		r.mu.Unlock()
+		return err
+	}
+	r.group.Advance(index, term, nil)
+	r.view.Store(r.state.Clone())
+	r.answerProposer(entry[timestampBytes:], result)
+	r.mu.Unlock()
+	r.changed(r.View())
+	return nil
+}
+
+// answerProposer passes the result of a command on, if this node has proposed it. mu is held.
+func (r *Replica) answerProposer(encoded []byte, result meta.Result) {
+	if len(r.waiting) == 0 {
+		return // nearly always in a large cluster, and decoding takes half of the time of an entry
+	}
+	if id, _, err := meta.DecodeCommand(encoded); err == nil && r.waiting[id] != nil {
+		r.waiting[id] <- result
+		delete(r.waiting, id)
+	}
+}
+
+// Advance records an entry without a command.
+func (r *Replica) Advance(index, term uint64, conf *raftgroup.Configuration) {
+	r.mu.Lock()
+	r.group.Advance(index, term, conf)
+	r.mu.Unlock()
+	if conf != nil {
+		r.changed(r.View())
+	}
+}
+
+// Lease does nothing, because reads of this state need no lease.
+func (r *Replica) Lease(int64) {}
+
+// Refusal returns err. Proposers learn the outcome from the state.
+func (r *Replica) Refusal(err error) error { return err }

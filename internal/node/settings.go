@@ -1,0 +1,175 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+)
+
+// The settings of the whole cluster that an administrator can change. Definitions describes them.
+const (
+	SettingReplicas     = "replicas"
+	SettingMoveRate     = "move-rate"
+	SettingMaxMoves     = "max-moves"
+	SettingReplaceAfter = "replace-after"
+	SettingPerNode      = "partitions-per-node"
+	SettingAutoSplit    = "auto-split"
+	SettingSplitBytes   = "split-bytes"
+	SettingSplitRate    = "split-rate"
+	SettingLeaders      = "leaders"
+	SettingEvents       = "keyspace-events"
+	SettingArchive      = "archive"
+	SettingArchiveKeep  = "archive-keep"
+)
+
+// The settings that only the nodes themselves change.
+const (
+	// SettingLeadersTogether is not empty while "leaders auto" keeps the leaders on one node.
+	SettingLeadersTogether = "leaders-gathered"
+	// SettingAgreedVersion is the value of AgreedVersion. Only the leader of the meta group changes it, and it
+	// only increases.
+	SettingAgreedVersion = "peer-protocol"
+)
+
+// Values of the settings auto-split and leaders.
+const (
+	On  = "on"
+	Off = "off"
+
+	PlaceAuto     = "auto"
+	PlaceTogether = "together"
+	PlaceSpread   = "spread"
+)
+
+// Definition describes a setting of the whole cluster.
+type Definition struct {
+	Key, Default, About string
+	check               func(value string) error
+}
+
+// Definitions returns the settings that an administrator can change.
+func Definitions() []Definition {
+	return []Definition{
+		{SettingReplicas, "3", "replicas of each partition", checkInt(1, meta.MaxReplicas)},
+		{SettingMoveRate, "0", "bytes per second that each node may send to move replicas; 0: no limit",
+			checkInt(0, 1<<40)},
+		{SettingMaxMoves, "4", "partitions that are moved at the same time", checkInt(1, 1024)},
+		{SettingReplaceAfter, "10m", "how long a node may be down before other nodes get new replicas", checkDuration},
+		{SettingAutoSplit, Off,
+			"split partitions for balance, size and load; on in a cluster that began without --partitions",
+			checkOneOf(On, Off)},
+		{SettingSplitBytes, "1073741824", "auto-split divides a partition of this size; 0: never", checkInt(0, 1<<50)},
+		{SettingSplitRate, "100000",
+			"auto-split divides a partition with so many requests per second; 0: never", checkInt(0, 1<<30)},
+		{SettingPerNode, "0",
+			"split until each node has so many partitions, whatever the requests are", checkInt(0, 16)},
+		{SettingLeaders, PlaceAuto,
+			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
+			checkOneOf(PlaceAuto, PlaceTogether, PlaceSpread)},
+		{SettingEvents, "", "if not empty, it replaces the setting of this name on each node", config.CheckKeyspaceEvents},
+		{SettingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
+		{SettingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},
+	}
+}
+
+// Setting returns the value of a setting, or its default. ChangeSetting has checked the value, so a caller
+// may ignore errors when it parses a number or a duration.
+func Setting(view *meta.State, key string) string {
+	if key == SettingReplicas {
+		return strconv.Itoa(view.Replicas)
+	}
+	if value := view.Setting(key); value != "" {
+		return value
+	}
+	for _, d := range Definitions() {
+		if d.Key == key {
+			return d.Default
+		}
+	}
+	return ""
+}
+
+// ChangeSetting checks a new value, and returns the command that sets it.
+func ChangeSetting(key, value string) (meta.Op, error) {
+	for _, d := range Definitions() {
+		if d.Key != key {
+			continue
+		}
+		if err := d.check(value); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		if key == SettingReplicas {
+			replicas, err := strconv.Atoi(value)
+			return &meta.SetReplicas{Replicas: replicas}, err
+		}
+		return &meta.SetSetting{Key: key, Value: value}, nil
+	}
+	return nil, fmt.Errorf("there is no setting %q of the cluster", key)
+}
+
+// SplitRules returns the settings of automatic splits.
+func SplitRules(view *meta.State) (rules meta.SplitRules) {
+	rules.Auto = Setting(view, SettingAutoSplit) == On
+	rules.Bytes, _ = strconv.ParseInt(Setting(view, SettingSplitBytes), 10, 64)
+	rules.PerSecond, _ = strconv.ParseInt(Setting(view, SettingSplitRate), 10, 64)
+	rules.PerNode, _ = strconv.Atoi(Setting(view, SettingPerNode))
+	return rules
+}
+
+// LeadersTogether reports whether the coordinator's node should lead all partitions that it has.
+func LeadersTogether(view *meta.State) bool {
+	mode := Setting(view, SettingLeaders)
+	return mode == PlaceTogether || mode == PlaceAuto && view.Setting(SettingLeadersTogether) != ""
+}
+
+// AgreedVersion returns the highest version of the peer protocol that all members support. Features of newer
+// versions must not be sent to peers or proposed to a group. view may be nil.
+func AgreedVersion(view *meta.State) uint8 {
+	if view == nil {
+		return transport.OldestVersion
+	}
+	v, _ := strconv.ParseUint(view.Setting(SettingAgreedVersion), 10, 8) // error: not set yet
+	return max(uint8(v), transport.OldestVersion)
+}
+
+func checkInt(least, most int) func(string) error {
+	return func(value string) error {
+		v, err := strconv.Atoi(value)
+		if err != nil || v < least || v > most {
+			return fmt.Errorf("%q is not a number from %d to %d", value, least, most)
+		}
+		return nil
+	}
+}
+
+func checkDuration(value string) error {
+	d, err := time.ParseDuration(value)
+	if err != nil || d < time.Second || d > 365*24*time.Hour {
+		return fmt.Errorf("%q is not a time from 1s to a year, such as 10m", value)
+	}
+	return nil
+}
+
+func checkOneOf(values ...string) func(string) error {
+	return func(value string) error {
+		if !slices.Contains(values, value) {
+			return fmt.Errorf("%q is not one of %v", value, values)
+		}
+		return nil
+	}
+}
+
+func checkArchivePlace(place string) error {
+	if place == "" || strings.HasPrefix(place, "s3://") || filepath.IsAbs(place) {
+		return nil
+	}
+	return errors.New("want s3://BUCKET/PREFIX, the absolute path of a directory that all nodes share, or nothing")
+}
