@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -42,7 +44,7 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
 	var node ring.NodeID
 	if r.Node != "" {
@@ -98,7 +100,7 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	view := a.meta.View()
 	reply := wire.AdminSettingsReply{Epoch: view.Epoch}
 	if r.Key != "" {
-		op, err := ChangeSetting(r.Key, r.Value)
+		op, err := metagroup.ChangeSetting(r.Key, r.Value)
 		if err != nil {
 			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
@@ -108,14 +110,14 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		if _, err := a.meta.Commit(ctx, op); err != nil {
 			return nil, err
 		}
-		before := Setting(view, r.Key)
+		before := metagroup.Setting(view, r.Key)
 		view = a.meta.View()
-		reply.Epoch, reply.Changed = view.Epoch, Setting(view, r.Key) != before
+		reply.Epoch, reply.Changed = view.Epoch, metagroup.Setting(view, r.Key) != before
 	}
-	for _, s := range Definitions() {
+	for _, s := range metagroup.Definitions() {
 		reply.Settings = append(reply.Settings, wire.AdminSetting{
 			Key:      s.Key,
-			Value:    Setting(view, s.Key),
+			Value:    metagroup.Setting(view, s.Key),
 			Default:  s.Default,
 			Describe: s.About,
 		})
@@ -155,7 +157,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	if node == a.self {
 		err = a.handlePinLeader(body)
 	} else {
-		_, err = a.network.CallNode(ctx, node, CallPinLeader, body)
+		_, err = a.network.CallNode(ctx, node, peers.CallPinLeader, body)
 	}
 	if err != nil {
 		return nil, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
@@ -168,13 +170,13 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 			return nil, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 	case errors.As(err, &to):
-		if _, err := a.network.CallNode(ctx, to.Leader, CallTransfer, body); err != nil {
+		if _, err := a.network.CallNode(ctx, to.Leader, peers.CallTransfer, body); err != nil {
 			return nil, wire.NewError(wire.Unavailable, err.Error())
 		}
 	default:
 		return nil, err
 	}
-	deadline := time.After(CallTimeout)
+	deadline := time.After(peers.CallTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
 // raiseVersion returns the command that stores a higher version, if all members support one; otherwise nil.
@@ -19,10 +20,10 @@ func (c *cluster) raiseVersion(view *meta.State) meta.Op {
 			all = min(all, c.network.Version(m.ID))
 		}
 	}
-	if all <= AgreedVersion(view) {
+	if all <= metagroup.AgreedVersion(view) {
 		return nil
 	}
-	return &meta.SetSetting{Key: SettingAgreedVersion, Value: strconv.Itoa(int(all))}
+	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(all))}
 }
 
 // recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It

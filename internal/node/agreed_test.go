@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -23,7 +24,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		c.put("key", "value")
 		for i := range c.nodes {
 			for _, n := range c.nodes {
-				if v := AgreedVersion(n.meta.View()); v != transport.OldestVersion {
+				if v := metagroup.AgreedVersion(n.meta.View()); v != transport.OldestVersion {
 					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 				}
 			}
@@ -32,8 +33,8 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			c.start(i)
 			// Any node may lead the meta group, so the test does not wait for the controller.
 			view := c.nodes[i].meta.View()
-			if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || AgreedVersion(view) != transport.OldestVersion) {
-				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, AgreedVersion(view), op)
+			if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || metagroup.AgreedVersion(view) != transport.OldestVersion) {
+				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, metagroup.AgreedVersion(view), op)
 			}
 			c.settled(3)
 			if got := c.get("key"); got != "value" {
@@ -41,7 +42,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			}
 		}
 		for i, n := range c.nodes {
-			suite.Eventually(t, "the newest version is agreed on", func() bool { return AgreedVersion(n.meta.View()) == nextVersion })
+			suite.Eventually(t, "the newest version is agreed on", func() bool { return metagroup.AgreedVersion(n.meta.View()) == nextVersion })
 			if got := c.get("key"); got != "value" {
 				t.Fatalf("read %q when node %d knew", got, i)
 			}
@@ -56,7 +57,7 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 		c.add(wal.Always)
 		c.add(wal.Always)
 		view := c.nodes[0].meta.View()
-		if v := AgreedVersion(view); v != nextVersion {
+		if v := metagroup.AgreedVersion(view); v != nextVersion {
 			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
 		}
 	})

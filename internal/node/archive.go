@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -30,7 +31,7 @@ type Archiver interface {
 
 // claimArchive prepares the place of a request that sets the archive. It does nothing for other requests.
 func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
-	if r.Key != SettingArchive || r.Value == "" {
+	if r.Key != metagroup.SettingArchive || r.Value == "" {
 		return nil
 	}
 	if a.o.Archiver == nil {
@@ -44,7 +45,7 @@ func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
 
 // archiveStatus returns the worst of the nodes' reports; nil: the cluster has no archive.
 func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.NodeID]nodeReport) *wire.ArchiveStatus {
-	all := &wire.ArchiveStatus{Place: view.Setting(SettingArchive)}
+	all := &wire.ArchiveStatus{Place: view.Setting(metagroup.SettingArchive)}
 	if all.Place == "" {
 		return nil
 	}
@@ -76,11 +77,11 @@ func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.Nod
 // ArchiveSettings returns the cluster's settings archive and archive-keep.
 func (n *Node) ArchiveSettings() (place string, keep time.Duration) {
 	view := n.meta.View()
-	if view == nil || view.Setting(SettingArchive) == "" {
+	if view == nil || view.Setting(metagroup.SettingArchive) == "" {
 		return "", 0
 	}
-	keep, _ = time.ParseDuration(Setting(view, SettingArchiveKeep)) // checked when it was set
-	return view.Setting(SettingArchive), keep
+	keep, _ = time.ParseDuration(metagroup.Setting(view, metagroup.SettingArchiveKeep)) // checked when it was set
+	return view.Setting(metagroup.SettingArchive), keep
 }
 
 // Led returns the partitions that this node leads.

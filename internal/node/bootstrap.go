@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // How a node with a new data directory finds its cluster. With --join, it either joins an existing cluster
@@ -31,7 +32,7 @@ const (
 	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
 )
 
-// clusterInfo is the answer to CallInfo.
+// clusterInfo is the answer to peers.CallInfo.
 type clusterInfo struct {
 	Cluster    ring.NodeID `json:"cluster"` // zero: none yet, because the node is new
 	Partitions int         `json:"partitions"`
@@ -126,7 +127,7 @@ func (o *ClusterOptions) peerAddr() string {
 
 // Call answers the seed search of another new node.
 func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([]byte, error) {
-	if kind != CallInfo {
+	if kind != peers.CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
 	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds})
@@ -217,7 +218,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 }
 
 func (s *seedSearch) querySeed(ctx context.Context, addr string) (*clusterInfo, error) {
-	reply, err := call(ctx, s.transport, addr, CallInfo, nil)
+	reply, err := call(ctx, s.transport, addr, peers.CallInfo, nil)
 	if err != nil {
 		return nil, withAddress(addr, err)
 	}

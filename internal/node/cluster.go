@@ -18,6 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -67,7 +69,7 @@ type cluster struct {
 	logger     *slog.Logger
 	partitions []*Partition
 	slots      *atomic.Pointer[ring.Table]
-	meta       *Replica
+	meta       *metagroup.Replica
 	worker     *worker
 	loop       *raftgroup.Loop
 	topology   *topology
@@ -78,18 +80,18 @@ type cluster struct {
 
 	o         ClusterOptions
 	autoSplit bool // the setting of a cluster that this node begins
-	network   *Network
-	gossip    *Gossip
+	network   *peers.Network
+	gossip    *peers.Gossip
 	self      ring.NodeID
-	peers     *States
-	leaders   *Leaders
-	own       *Own
+	peers     *peers.States
+	leaders   *peers.Leaders
+	own       *peers.Own
 	lost      lostReplicas
 	now       func() int64
 	rand      io.Reader
 
 	overdueScripts atomic.Int32 // see CountOverdueScripts
-	startedMs      int64        // when the node was opened, on the clock of States
+	startedMs      int64        // when the node was opened, on the clock of peers.States
 	loadedMs       int64        // when the groups began to run; set before the node is ready
 
 	noSpace atomic.Uint64 // number of writes refused because disks are full
@@ -125,7 +127,7 @@ type clusterParts struct {
 }
 
 // frameMessages is the first byte of a frame with Raft messages.
-var frameMessages = []byte{FrameMessages}
+var frameMessages = []byte{peers.FrameMessages}
 
 // openCluster starts to listen for peers.
 func (n *Node) openCluster() error {
@@ -194,11 +196,11 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.worker = newWorker(n, boot>>8)
 	c.loop = c.worker.loop
 	c.meta.SetLoop(c.loop)
-	c.network = NewNetwork(meta.Describe{
+	c.network = peers.NewNetwork(meta.Describe{
 		ID: c.self, Boot: boot, PeerAddr: c.o.AdvertisePeer, Zone: c.o.Zone, Capacity: max(c.o.Capacity, 1),
 		Version: c.o.Version,
 	}, n.meta, n.peers, n.Ready, n.Joining)
-	c.gossip = NewGossip(GossipConfig{
+	c.gossip = peers.NewGossip(peers.GossipConfig{
 		Network: c.network, Loop: c.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: c.o.LargeFrom,
 		Standalone: c.standaloneGroups, LeadersChanged: n.topology.changed, PeerOverMemory: n.limit.Evictor.Wake,
 	})

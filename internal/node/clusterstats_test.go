@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -76,7 +77,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			c.nodes[i].Close()
 		}
 		c.nodes[1], c.nodes[2] = nil, nil
-		time.Sleep(2 * SilentMs * time.Millisecond) // on the simulated clock
+		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
 		time.Sleep(time.Until(time.UnixMilli(left.cluster.updateContact()).Add(time.Minute)))
 		if why := left.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf("out of touch for a minute: %q", why)

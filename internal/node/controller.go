@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own.
@@ -16,7 +18,7 @@ func (n *Node) KeyspaceEvents() string {
 		return ""
 	}
 	if view := n.meta.View(); view != nil {
-		return view.Setting(SettingEvents)
+		return view.Setting(metagroup.SettingEvents)
 	}
 	return ""
 }
@@ -69,10 +71,10 @@ func (c *controller) run(stop <-chan struct{}) {
 			since = time.Now()
 		}
 		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
-		v.MaxMoves, _ = strconv.Atoi(Setting(view, SettingMaxMoves))
-		v.Splits, v.Usage = SplitRules(view), c.sharding.take(view)
-		v.LeadersTogether = LeadersTogether(view)
-		if grace, err := time.ParseDuration(Setting(view, SettingReplaceAfter)); err == nil {
+		v.MaxMoves, _ = strconv.Atoi(metagroup.Setting(view, metagroup.SettingMaxMoves))
+		v.Splits, v.Usage = metagroup.SplitRules(view), c.sharding.take(view)
+		v.LeadersTogether = metagroup.LeadersTogether(view)
+		if grace, err := time.ParseDuration(metagroup.Setting(view, metagroup.SettingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
 		}
 		plan := meta.Plan(view, &v)
@@ -118,7 +120,7 @@ func (c *controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod boo
 
 func (c *controller) executePlan(d meta.Decision) {
 	for _, op := range d.Commands {
-		ctx, cancel := context.WithTimeout(c.ctx, CallTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, peers.CallTimeout)
 		result, err := c.meta.Propose(ctx, op)
 		cancel()
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -91,10 +92,10 @@ func (t *Transactions) leader(partition int) ring.NodeID {
 
 func (t *Transactions) send(to ring.NodeID, head, body []byte) {
 	if len(body) >= largeEntry {
-		t.n.cluster.network.SendLarge(to, append([]byte{FrameExchange}, head...), body)
+		t.n.cluster.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
-	t.n.cluster.network.SendParts(to, []byte{FrameExchange}, head, body)
+	t.n.cluster.network.SendParts(to, []byte{peers.FrameExchange}, head, body)
 }
 
 // handle implements exchange.Handler.

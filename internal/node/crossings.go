@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -60,7 +62,7 @@ func (c *Crossings) totals() wire.TransactionCounts {
 func (c *Crossings) local() *wire.TransactionStatus {
 	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crossing.Minute), CrossPartition: c.meter.Top()}
 	if view := c.t.n.meta.View(); view != nil {
-		s.LeadersTogether = LeadersTogether(view)
+		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
 	for _, p := range c.t.n.cluster.present() {
 		if b := p.Pending(); b.Locks != nil && p.reading.Leads() {
@@ -89,7 +91,7 @@ func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
 
 // mergeTransactions combines the reports of all nodes.
 func mergeTransactions(view *meta.State, reports map[ring.NodeID]nodeReport) *wire.TransactionStatus {
-	s := &wire.TransactionStatus{LeadersTogether: LeadersTogether(view)}
+	s := &wire.TransactionStatus{LeadersTogether: metagroup.LeadersTogether(view)}
 	for _, r := range reports {
 		if r.Transactions == nil {
 			continue
@@ -119,8 +121,8 @@ func (c *Crossings) run(stop <-chan struct{}) {
 			policy = crossing.Policy{}
 			continue
 		}
-		was, gather := view.Setting(SettingLeadersTogether) != "", false
-		if Setting(view, SettingLeaders) == PlaceAuto {
+		was, gather := view.Setting(metagroup.SettingLeadersTogether) != "", false
+		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
 			counts := c.ofCluster(view)
 			gather = policy.Observe(was, counts.Across, counts.Within)
 		} else {
@@ -136,7 +138,7 @@ func (c *Crossings) run(stop <-chan struct{}) {
 func (c *Crossings) ofCluster(view *meta.State) wire.TransactionCounts {
 	n := c.t.n
 	sum := c.lastPeriod()
-	for _, reply := range n.cluster.network.CallAll(n.cluster.ctx, CallWrites, nil) {
+	for _, reply := range n.cluster.network.CallAll(n.cluster.ctx, peers.CallWrites, nil) {
 		var counts wire.TransactionCounts
 		if json.Unmarshal(reply, &counts) == nil {
 			sum.Add(counts)
@@ -148,11 +150,11 @@ func (c *Crossings) ofCluster(view *meta.State) wire.TransactionCounts {
 // storeDecision tries once. After a failure, the next period has the same result.
 func (c *Crossings) storeDecision(gather bool) {
 	cluster := c.t.n.cluster
-	op := &meta.SetSetting{Key: SettingLeadersTogether}
+	op := &meta.SetSetting{Key: metagroup.SettingLeadersTogether}
 	if gather {
 		op.Value = "yes"
 	}
-	ctx, cancel := context.WithTimeout(cluster.ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(cluster.ctx, peers.CallTimeout)
 	defer cancel()
 	if _, err := cluster.meta.Propose(ctx, op); err == nil {
 		cluster.logger.Info("the setting leaders auto has a new result", "together", gather)

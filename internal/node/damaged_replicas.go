@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -122,7 +123,7 @@ func (c *cluster) broadcastDamaged() {
 	if len(groups) == 0 || view == nil || mutant.On(mutant.UntoldDamage) {
 		return
 	}
-	frame := []byte{FrameDamaged}
+	frame := []byte{peers.FrameDamaged}
 	for _, group := range groups {
 		if damaged := c.lost.damagedIn(group); damaged != nil {
 			frame = le.AppendUint32(frame, group)

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -100,7 +101,7 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 	}
 	body, err := json.Marshal(upTo)
 	if n.Clustered() {
-		n.cluster.network.CallAll(ctx, CallForget, body)
+		n.cluster.network.CallAll(ctx, peers.CallForget, body)
 	}
 	return false, errors.Join(err, n.handleForget(body))
 }
@@ -115,7 +116,7 @@ func (n *Node) withCopies(upTo int64) (found []*Partition) {
 	return found
 }
 
-// handleForget answers CallForget, whose body is a log time.
+// handleForget answers peers.CallForget, whose body is a log time.
 func (n *Node) handleForget(body []byte) error {
 	var upTo int64
 	if err := json.Unmarshal(body, &upTo); err != nil || !n.Ready() {

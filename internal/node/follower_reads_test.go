@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -22,8 +24,8 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		c := &cluster{loop: loop}
 		c.partitions = []*Partition{p}
-		c.leaders = NewLeaders(ring.NodeID{}, 2)
-		c.meta = new(Replica)
+		c.leaders = peers.NewLeaders(ring.NodeID{}, 2)
+		c.meta = new(metagroup.Replica)
 		n := &Node{clusterParts: clusterParts{loop: loop, requests: &raftRequests{cluster: c}}}
 		n.memory = new(store.Memory)
 		p.mode.Store(modeRaft)

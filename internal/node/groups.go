@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
 
@@ -149,7 +150,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 	state := meta.Bootstrap(g.dir.Cluster, self, g.dir.Partitions, g.o.Replicas)
 	state.UsersDoc, state.UsersRevision = g.o.FirstUsers, 1
 	if g.autoSplit {
-		state.Settings = []meta.Setting{{Key: SettingAutoSplit, Value: On}}
+		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
 	}
 	g.meta.Bootstrap(state, raftgroup.Alone(g.self))
 	if err := g.files.writeMeta(ctx); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -387,11 +388,11 @@ func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T
 		told := time.Now()
 		n.cluster.receiveDamaged(peer, frame)
 		n.cluster.receiveDamaged(peer, frame) // it says so every second
-		if early := n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < DamageReportDelay {
+		if early := n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < peers.DamageReportDelay {
 			t.Error("it was acted on at once")
 		}
 		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) })
-		if since := time.Since(told); since < DamageReportDelay {
+		if since := time.Since(told); since < peers.DamageReportDelay {
 			t.Errorf("it was acted on after %v", since)
 		}
 		if n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 8, Node: peer}) || n.cluster.peers.IsDamaged(2, raftgroup.Replica{ID: 7, Node: peer}) {

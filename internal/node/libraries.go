@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -32,7 +33,7 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 	if n.cluster == nil {
 		return n.libraries.load(), nil
 	}
-	if !n.meta.Current() && !n.meta.Sync(ctx, CallTimeout) {
+	if !n.meta.Current() && !n.meta.Sync(ctx, peers.CallTimeout) {
 		return nil, ErrNoLeader
 	}
 	return n.meta.View().Libraries, nil
@@ -55,7 +56,7 @@ func (n *Node) SetLibraries(
 	if n.cluster == nil {
 		return libraryError(n.libraries.set(by, op))
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
 	// Applications load the same library at each start or connection. That needs no entry.
 	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && n.cluster.hasLatestLibraries(ctx, seen) {
@@ -87,7 +88,7 @@ func sameLibrary(a, b Library) bool { return a.Name == b.Name && bytes.Equal(a.C
 // hasLatestLibraries reports whether a linearizable read of the meta group finds these libraries. It
 // returns false if the read fails.
 func (c *cluster) hasLatestLibraries(ctx context.Context, l *Libraries) bool {
-	synced := c.meta.Sync(ctx, CatchUpTimeout)
+	synced := c.meta.Sync(ctx, peers.CatchUpTimeout)
 	latest := c.meta.View().Libraries
 	return synced && latest != nil && latest.Revision == l.Revision
 }

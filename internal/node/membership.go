@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // verdict is the result of a meta group command for another node.
@@ -35,7 +36,7 @@ func verdictOf(r meta.Result) verdict {
 	}
 }
 
-// joinReply is the answer to CallJoin.
+// joinReply is the answer to peers.CallJoin.
 type joinReply struct {
 	verdict
 	// Replica is the id of the new node's meta group replica.
@@ -53,11 +54,11 @@ type peerInfo struct {
 }
 
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
-	calling, cancel := context.WithTimeout(ctx, CallTimeout)
+	calling, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
 	reply, err := t.Call(calling, addr, kind, body)
 	if err != nil && calling.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("no answer within %v: %w", CallTimeout, err)
+		return nil, fmt.Errorf("no answer within %v: %w", peers.CallTimeout, err)
 	}
 	return reply, err
 }
@@ -130,7 +131,7 @@ func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
 func (s *membership) awaitState(ctx context.Context) bool {
-	waiting, cancel := context.WithTimeout(ctx, CallTimeout)
+	waiting, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
 	for s.meta.View() == nil {
 		if !timeutil.Sleep(waiting, joinPause/10) {
@@ -151,7 +152,7 @@ func (s *membership) requestJoin(ctx context.Context, body []byte) (*joinReply, 
 		if addr == s.network.PeerAddr() {
 			continue // skip this node's own address
 		}
-		b, err := call(ctx, s.network.Transport, addr, CallJoin, body)
+		b, err := call(ctx, s.network.Transport, addr, peers.CallJoin, body)
 		if err != nil {
 			s.logger.Warn("cannot join yet", "seed", addr, "err", err)
 			// A seed that is new itself has no cluster yet. findCluster has already detected seeds
@@ -322,7 +323,7 @@ const removedRetryRounds = 300
 
 // conflictGraceMs is how long after its start a node expects conflicts with its own earlier process, which
 // the cluster still counts as up.
-const conflictGraceMs = 5 * SilentMs
+const conflictGraceMs = 5 * peers.SilentMs
 
 // announce sends the present addresses of this node to the cluster. It calls a different member
 // each time, because after a change of address this node may not know the leader. It returns true
@@ -362,7 +363,7 @@ func (s *membership) announceTo(ctx context.Context, m *meta.Member, d meta.Desc
 	if err != nil {
 		return v, err
 	}
-	reply, err := s.network.CallNode(ctx, m.ID, CallAnnounce, body)
+	reply, err := s.network.CallNode(ctx, m.ID, peers.CallAnnounce, body)
 	if err != nil {
 		return v, err
 	}

@@ -5,11 +5,12 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
-	status := &statusCollector{cluster: &cluster{self: ring.NodeID{9}, peers: NewStates()}}
+	status := &statusCollector{cluster: &cluster{self: ring.NodeID{9}, peers: peers.NewStates()}}
 	const joined, since, down = 1_000, 50_000, 90_000
 	for _, c := range []struct {
 		name    string
@@ -21,7 +22,7 @@ func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
 		{"draining", meta.Member{State: meta.Draining, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true}},
 		{"leaving", meta.Member{State: meta.Leaving, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true, Leaving: true}},
 		{"down, and silent before", meta.Member{State: meta.Draining, StateMs: since, DownSinceMs: down}, false,
-			wire.NodeStatus{State: wire.NodeDown, Since: down - SilentMs, Draining: true}},
+			wire.NodeStatus{State: wire.NodeDown, Since: down - peers.SilentMs, Draining: true}},
 		{"not found to be down yet", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
 	} {
 		c.member.ID, c.member.JoinedMs = ring.NodeID{1}, joined

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -129,7 +130,7 @@ func (w *worker) isEmpty(group uint32) bool {
 
 // peerDeclinesLeadership reports whether a peer should lead no group.
 func (c *cluster) peerDeclinesLeadership(node ring.NodeID) bool {
-	return c.peers.HasFlag(node, Declining)
+	return c.peers.HasFlag(node, peers.Declining)
 }
 
 // advanceMove executes the next step for a group that this node leads. It returns the group's configuration if
@@ -169,7 +170,7 @@ func (w *worker) transfer(group uint32, to uint64) {
 // reach it again.
 func (w *worker) checkImpeded() {
 	impeded := w.loop.Host().Impeded()
-	if !w.n.cluster.gossip.SetFlag(Impeded, impeded) {
+	if !w.n.cluster.gossip.SetFlag(peers.Impeded, impeded) {
 		return
 	}
 	if impeded {
@@ -194,7 +195,7 @@ func (n *Node) HandOver(ctx context.Context) {
 }
 
 func (c *cluster) handOver(ctx context.Context) {
-	c.loop.Do(func() { c.gossip.SetFlag(Stopping, true) })
+	c.loop.Do(func() { c.gossip.SetFlag(peers.Stopping, true) })
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for {
@@ -234,7 +235,7 @@ func (c *cluster) toHandOver() (count int) {
 // lost, the next call of maintain repeats it.
 func (c *cluster) report(groups []meta.GroupReport) {
 	c.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, CallTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, peers.CallTimeout)
 		defer cancel()
 		if _, err := c.meta.Propose(ctx, &meta.Report{Groups: groups}); err != nil {
 			c.loop.Do(func() {

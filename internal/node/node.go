@@ -22,7 +22,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -127,10 +129,10 @@ type Node struct {
 	// observation reports changes of keys to the server.
 	observation store.Observation
 
-	meta      *Replica
-	peers     *States
-	leaders   *Leaders
-	own       Own
+	meta      *metagroup.Replica
+	peers     *peers.States
+	leaders   *peers.Leaders
+	own       peers.Own
 	libraries localLibraries
 	imported  [][]byte    // see ImportedLibraries
 	clustered atomic.Bool // the node has, or once had, peers
@@ -202,9 +204,9 @@ func (n *Node) makeParts() {
 	n.limit = memory.New(n.memory, n, n)
 	n.limit.Clients.Tick(n.opts.Partitions, n.opts.Partitions)
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
-	n.peers, n.leaders = NewStates(), NewLeaders(self, room+1)
+	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
 	n.makePartitions(room)
-	n.meta = New(n.opts.Rand, n.Now)
+	n.meta = metagroup.New(n.opts.Rand, n.Now)
 	n.topology.number.Store(1)
 	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
 	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory

@@ -1,5 +1,7 @@
 package node
 
+import "github.com/prakashpandey/vegadb/internal/node/peers"
+
 // With the setting busy-reply-threshold, clients notice a slow script by the error BUSY. The clients of a
 // proxy cannot know which node runs the script, so the nodes tell each other in their frames of leaders.
 
@@ -12,7 +14,7 @@ func (n *Node) CountOverdueScripts(delta int32) {
 }
 
 // PeerHasOverdueScript reports whether another node has reported such a script, and is not silent.
-func (n *Node) PeerHasOverdueScript() bool { return n.peers.AnyAliveHasFlag(ScriptOverdue) }
+func (n *Node) PeerHasOverdueScript() bool { return n.peers.AnyAliveHasFlag(peers.ScriptOverdue) }
 
 // broadcastOwnState informs the peers when the state of this node's memory or scripts changes. The
 // worker calls it in each turn.
@@ -20,9 +22,9 @@ func (c *cluster) broadcastOwnState() {
 	c.loop.Host().SetTotalKeepBytes(c.limit.LogBytes(c.worker.n.opts.keepTotal()))
 	flags := c.limit.Flags()
 	if c.overdueScripts.Load() > 0 {
-		flags |= ScriptOverdue
+		flags |= peers.ScriptOverdue
 	}
-	const mask = OverMemory | Strained | MemoryStep | RepliesFull | ScriptOverdue
+	const mask = peers.OverMemory | peers.Strained | peers.MemoryStep | peers.RepliesFull | peers.ScriptOverdue
 	if c.gossip.SetFlags(mask, flags) {
 		c.limit.Evictor.Wake()
 	}

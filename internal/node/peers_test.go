@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -378,7 +379,7 @@ func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Never)
 		suite.Eventually(t, "the setting is stored", func() bool {
-			r, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: SettingMoveRate, Value: "7"})
+			r, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: metagroup.SettingMoveRate, Value: "7"})
 			return err == nil && r.Code == meta.OK
 		})
 		c.stop(0)
@@ -387,7 +388,7 @@ func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T)
 			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.network.Describe()})
 			return err == nil
 		})
-		if got := c.nodes[0].meta.View().Setting(SettingMoveRate); got != "7" {
+		if got := c.nodes[0].meta.View().Setting(metagroup.SettingMoveRate); got != "7" {
 			t.Errorf("the setting is %q", got)
 		}
 	})

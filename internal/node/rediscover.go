@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // Finding peers after all addresses have changed. The addresses of the nodes are in the meta state, and a
@@ -39,7 +41,7 @@ func (s *membership) identifyPeer(addr string) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
-	reply, err := call(ctx, s.network.Transport, addr, CallInfo, nil)
+	reply, err := call(ctx, s.network.Transport, addr, peers.CallInfo, nil)
 	var info clusterInfo
 	if err != nil || json.Unmarshal(reply, &info) != nil || info.Node.IsZero() || info.Node == s.self {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -32,7 +33,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 // proposeWith is propose for an entry that contains the entry with its writes; nil: it has none.
 func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte, copied bool, sink Waiter) error {
 	switch {
-	case p.mode.Load() == modeConverting && r.own.HasFlag(DiskFull):
+	case p.mode.Load() == modeConverting && r.own.HasFlag(peers.DiskFull):
 		r.noSpace.Add(1)
 		return wal.ErrNoSpace
 	case p.mode.Load() == modeConverting, sink != nil && !sink.Later():
@@ -118,15 +119,15 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
-	if !r.own.HasFlag(DiskFull) && !r.peers.AnyHasFlag(DiskFull) {
+	if !r.own.HasFlag(peers.DiskFull) && !r.peers.AnyHasFlag(peers.DiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{
 		Self:       r.self,
-		Full:       r.own.HasFlag(DiskFull),
+		Full:       r.own.HasFlag(peers.DiskFull),
 		FullMs:     r.loop.NowMs() - r.own.DiskFullSince(),
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
-		PeerFull:   func(node ring.NodeID) bool { return r.peers.HasFlag(node, DiskFull) },
+		PeerFull:   func(node ring.NodeID) bool { return r.peers.HasFlag(node, peers.DiskFull) },
 	}
 	err := disks.Refusal(p.reading.Configuration())
 	if err == wal.ErrNoSpace {

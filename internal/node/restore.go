@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,7 +19,7 @@ type restorer struct {
 	*disk
 	logger     *slog.Logger
 	partitions []*Partition
-	meta       *Replica
+	meta       *metagroup.Replica
 	progress   *loadProgress
 	files      *snapshotFiles
 }

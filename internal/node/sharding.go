@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
 // The node's part of automatic splits. Package meta has the policy, and sharding_usage.go the measurements.
@@ -91,7 +92,7 @@ func (s *Sharding) run(stop <-chan struct{}) {
 			continue
 		}
 		leader, _ := s.leaders.Get(0)
-		if leader == s.self && meta.MaySplit(view, SplitRules(view)) {
+		if leader == s.self && meta.MaySplit(view, metagroup.SplitRules(view)) {
 			s.usage.Store(s.collect(view))
 			s.notifyController()
 		}

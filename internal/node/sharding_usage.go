@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -17,7 +19,7 @@ import (
 // sampledKeys is about the number of keys that show how a partition's data are spread over its slots.
 const sampledKeys = 64
 
-// usageReport is what one node has measured. It is the answer to CallUsage.
+// usageReport is what one node has measured. It is the answer to peers.CallUsage.
 type usageReport struct {
 	Room       int64            `json:"room"` // see meta.Usage
 	Partitions []partitionUsage `json:"partitions"`
@@ -94,7 +96,7 @@ func measure(t *store.Table, first, last uint16) (bytes int64, slots []uint16) {
 // collect asks all nodes for their measurements.
 func (s *Sharding) collect(view *meta.State) *clusterUsage {
 	reports := map[ring.NodeID]*usageReport{s.self: s.local()}
-	for id, reply := range s.network.CallAll(s.ctx, CallUsage, nil) {
+	for id, reply := range s.network.CallAll(s.ctx, peers.CallUsage, nil) {
 		if r := new(usageReport); json.Unmarshal(reply, r) == nil {
 			reports[id] = r
 		}
@@ -155,8 +157,8 @@ func splitStatus(view *meta.State, reports map[ring.NodeID]nodeReport) wire.Spli
 	for id, r := range reports {
 		usage[id] = r.Usage
 	}
-	rules := SplitRules(view)
-	s := wire.SplitStatus{Auto: Setting(view, SettingAutoSplit) == On}
+	rules := metagroup.SplitRules(view)
+	s := wire.SplitStatus{Auto: metagroup.Setting(view, metagroup.SettingAutoSplit) == metagroup.On}
 	for p, v := range meta.JudgeSplits(view, rules, mergeUsage(view, usage)) {
 		switch {
 		case v.Obstacle == meta.RequestsCross:

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -35,7 +36,7 @@ type snapshotFiles struct {
 	opts       *Options
 	partitions []*Partition
 	states     []snapshotState // index: partition
-	meta       *Replica
+	meta       *metagroup.Replica
 	pacer      *snapshot.Pacer
 	sizes      snapshotSizes
 	sideloaded *sideload.Files

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -98,7 +99,7 @@ func (t *snapshotSender) paced(s *sendProgress) func(bytes int) {
 	return func(bytes int) {
 		s.bytes.Add(int64(bytes))
 		t.sentBytes.Add(uint64(bytes))
-		rate, _ := strconv.ParseInt(Setting(t.meta.View(), SettingMoveRate), 10, 64)
+		rate, _ := strconv.ParseInt(metagroup.Setting(t.meta.View(), metagroup.SettingMoveRate), 10, 64)
 		if rate <= 0 {
 			return
 		}

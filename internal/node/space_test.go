@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -232,11 +233,11 @@ func readWithoutRoom(t *testing.T) bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
-				if n.cluster.peers.HasFlag(id, DiskFull) {
+				if n.cluster.peers.HasFlag(id, peers.DiskFull) {
 					known++
 				}
 			}
-			return known != len(c.nodes)-1 || !n.cluster.own.HasFlag(DiskFull)
+			return known != len(c.nodes)-1 || !n.cluster.own.HasFlag(peers.DiskFull)
 		}) && c.allLed()
 	})
 	for _, n := range c.nodes {
@@ -297,7 +298,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		i := slices.Index(c.nodes, full)
 		c.fillDisk(i)
 		want := map[string]string{}
-		for round := 0; !full.cluster.own.HasFlag(DiskFull); round++ {
+		for round := 0; !full.cluster.own.HasFlag(peers.DiskFull); round++ {
 			key := fmt.Sprint("fill-", round)
 			want[key] = strings.Repeat("x", 1000)
 			c.put(key, want[key])

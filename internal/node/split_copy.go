@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -262,9 +263,9 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		if r.Node == s.self || s.peers.Silent(r.Node) {
 			return false
 		}
-		call, cancel := context.WithTimeout(ctx, CallTimeout)
+		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 		defer cancel()
-		ready, err := s.network.CallNode(call, r.Node, CallSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
+		ready, err := s.network.CallNode(call, r.Node, peers.CallSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
 		return err == nil && !slices.Equal(ready, []byte{1})
 	}
 	reading := &c.parent.reading
@@ -282,7 +283,7 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	}
 }
 
-// handleReady answers CallSplitReady: 1 if the split need not wait for this node, otherwise 0.
+// handleReady answers peers.CallSplitReady: 1 if the split need not wait for this node, otherwise 0.
 func (s *splitter) handleReady(view *meta.State, body []byte) ([]byte, error) {
 	into, size := binary.Uvarint(body)
 	if size <= 0 || into >= uint64(len(s.partitions)) {

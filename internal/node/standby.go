@@ -10,13 +10,15 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // IsStandby reports whether the cluster refuses the writes of clients.
 func (n *Node) IsStandby() bool { return n.standby.On() }
 
-// standbyCall is the body of CallStandby. The reply is a wire.StandbyStatus, or null.
+// standbyCall is the body of peers.CallStandby. The reply is a wire.StandbyStatus, or null.
 type standbyCall struct {
 	Await    string `json:"await,omitempty"` // a value of the setting
 	Complete int64  `json:"complete,omitempty"`
@@ -34,7 +36,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 			return nil, err
 		}
 	}
-	if r.Value == On {
+	if r.Value == metagroup.On {
 		timeout += MaxLockWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -54,7 +56,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	}
 	all.Wait()
 	reply := wire.AdminStandbyReply{Standby: n.standby.Status(n.Now())}
-	reply.Promoted = view.Setting(meta.SettingStandby) == Off
+	reply.Promoted = view.Setting(meta.SettingStandby) == metagroup.Off
 	for i := range members {
 		if errs[i] != nil {
 			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, errs[i]))
@@ -66,7 +68,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 }
 
 func (n *Node) setStandby(ctx context.Context, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
 	_, err := n.meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
 	return err
@@ -77,7 +79,7 @@ func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to 
 	case m.ID == n.cluster.self:
 		body, err = n.handleStandby(ctx, body)
 	case m.Up():
-		body, err = n.cluster.network.CallNode(ctx, m.ID, CallStandby, body)
+		body, err = n.cluster.network.CallNode(ctx, m.ID, peers.CallStandby, body)
 	default:
 		err = errors.New("it is down")
 	}
@@ -87,7 +89,7 @@ func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to 
 	return json.Unmarshal(body, to)
 }
 
-// handleStandby answers CallStandby. With Await "on", it returns when this node has applied the last write of a
+// handleStandby answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
 // client that it has accepted as a leader.
 func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	var call standbyCall
@@ -96,12 +98,12 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+MaxLockWait)
 	defer cancel()
-	for call.Await != "" && n.standby.On() != (call.Await == On) {
+	for call.Await != "" && n.standby.On() != (call.Await == metagroup.On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return nil, errors.New("the setting has not arrived in time")
 		}
 	}
-	if call.Await == On {
+	if call.Await == metagroup.On {
 		for _, p := range n.present() {
 			if err := n.finishWrites(ctx, p); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", p.Number, err)

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -52,7 +54,7 @@ type sendReport struct {
 func (c *statusCollector) local() nodeReport {
 	r := nodeReport{Sends: c.sender.reports(), Transactions: c.crossings.local()}
 	if view := c.meta.View(); view != nil {
-		if rules := SplitRules(view); rules.Auto || rules.PerNode > 0 {
+		if rules := metagroup.SplitRules(view); rules.Auto || rules.PerNode > 0 {
 			r.Usage = c.sharding.local()
 		}
 	}
@@ -158,7 +160,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		Epoch:        view.Epoch,
 		Paused:       view.Paused,
 		Replicas:     view.Replicas,
-		PeerProtocol: int(AgreedVersion(view)),
+		PeerProtocol: int(metagroup.AgreedVersion(view)),
 		Partitions:   make([]wire.PartitionStatus, view.Slots().Len()),
 		Moves:        []wire.MoveStatus{},
 		Nodes:        []wire.NodeStatus{},
@@ -236,7 +238,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	s.Archive = archiveStatus(view, s, reports)
 	s.Standby = c.standby.Status(c.now())
 	s.MovesWaiting = meta.Waiting(view)
-	s.TargetsChange = !meta.KeepsTargets(view, LeadersTogether(view))
+	s.TargetsChange = !meta.KeepsTargets(view, metagroup.LeadersTogether(view))
 	s.Splits = splitStatus(view, reports)
 	return s
 }
@@ -328,7 +330,7 @@ func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, ans
 	}
 	s.State = memberState(m, s.Replicas, answers)
 	if s.State == wire.NodeDown {
-		s.Since = max(m.DownSinceMs-SilentMs, 1)
+		s.Since = max(m.DownSinceMs-peers.SilentMs, 1)
 		if m.Up() { // it was silent for some time before the cluster marked it as down
 			s.Since = c.peers.LastHeardUnix(m.ID)
 		}
@@ -353,7 +355,7 @@ func memberState(m *meta.Member, replicas int, answers bool) string {
 // fetchReports requests the reports of all reachable nodes in parallel.
 func (c *statusCollector) fetchReports(ctx context.Context, view *meta.State) map[ring.NodeID]nodeReport {
 	reports := map[ring.NodeID]nodeReport{c.self: c.local()}
-	for id, reply := range c.network.CallAll(ctx, CallStatus, nil) {
+	for id, reply := range c.network.CallAll(ctx, peers.CallStatus, nil) {
 		var r nodeReport
 		if json.Unmarshal(reply, &r) == nil {
 			reports[id] = r
@@ -372,5 +374,5 @@ func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]b
 	if view == nil {
 		return nil
 	}
-	return n.cluster.network.CallAll(ctx, CallReport, request)
+	return n.cluster.network.CallAll(ctx, peers.CallReport, request)
 }

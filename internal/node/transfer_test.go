@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -89,7 +90,7 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
 		for _, n := range c.nodes {
-			n.loop.Do(func() { n.cluster.gossip.SetFlag(Stopping, true) })
+			n.loop.Do(func() { n.cluster.gossip.SetFlag(peers.Stopping, true) })
 		}
 		// For a moment, all groups may be between two leaders. That would show nothing.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {

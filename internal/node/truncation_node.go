@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -135,7 +136,7 @@ func (k *truncatorAdapter) AppendEmpty(group uint32) (bytes int64, err error) {
 // there is no majority.
 func (k *truncatorAdapter) appendToMeta() error {
 	n := (*Node)(k)
-	ctx, cancel := context.WithTimeout(n.snapshots.ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(n.snapshots.ctx, peers.CallTimeout)
 	defer cancel()
 	// This repeats the node's entry in the meta state, so it changes nothing.
 	if _, err := n.meta.Propose(ctx, &meta.UpdateMember{Node: n.cluster.network.Describe()}); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -23,7 +24,7 @@ var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
 
 // SyncUsers is a linearizable read of the meta group.
 func (s UserStore) SyncUsers(ctx context.Context) error {
-	if !s.cluster.meta.Sync(ctx, CallTimeout) {
+	if !s.cluster.meta.Sync(ctx, peers.CallTimeout) {
 		return errUsersUnconfirmed
 	}
 	s.cluster.publishUsers()
@@ -32,7 +33,7 @@ func (s UserStore) SyncUsers(ctx context.Context) error {
 
 // SwapUsers also waits until the other reachable nodes use the new users.
 func (s UserStore) SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
 	result, err := s.cluster.meta.Propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -30,7 +31,7 @@ func (n *Node) raiseVersionOffset(ctx context.Context, offset uint64) error {
 		return errVersionOffset
 	}
 	if n.cluster != nil {
-		ctx, cancel := context.WithTimeout(ctx, 2*CallTimeout)
+		ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 		defer cancel()
 		if _, err := n.meta.Commit(ctx, &meta.RaiseVersionOffset{Offset: offset}); err != nil {
 			return err

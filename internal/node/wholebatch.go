@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -92,14 +93,14 @@ func (n *Node) beginBarrier(ctx context.Context) (token uint64, partitions int, 
 	return barrierToken(id), partitions, err
 }
 
-// databaseChange is a flush or a swap. It is the body of CallChangeDatabases.
+// databaseChange is a flush or a swap. It is the body of peers.CallChangeDatabases.
 type databaseChange struct {
 	Swap    bool
 	A, B    int // a flush has only A, which may be database.All
 	Session command.Session
 }
 
-// changeResult is the reply to CallChangeDatabases.
+// changeResult is the reply to peers.CallChangeDatabases.
 type changeResult struct {
 	Status wire.Status
 	Text   string
@@ -156,7 +157,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	var result changeResult
 	reply, err := json.Marshal(c)
 	if err == nil {
-		reply, err = n.cluster.network.CallNode(ctx, leader, CallChangeDatabases, reply)
+		reply, err = n.cluster.network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
 		return WireError(ErrUnknownOutcome)
@@ -167,7 +168,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	return wire.NewError(result.Status, result.Text)
 }
 
-// handleChange answers CallChangeDatabases.
+// handleChange answers peers.CallChangeDatabases.
 func (n *Node) handleChange(ctx context.Context, body []byte) ([]byte, error) {
 	var c databaseChange
 	if err := json.Unmarshal(body, &c); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -114,7 +115,7 @@ func (w *worker) Full(full bool, roomBytes int64) {
 	} else {
 		n.logger.Info("there is space on the disk again: writes are taken")
 	}
-	c.gossip.SetFlag(DiskFull, full)
+	c.gossip.SetFlag(peers.DiskFull, full)
 	w.maintainSoon.Store(true)
 }
 
@@ -126,6 +127,6 @@ func (w *worker) Stalled(stalled bool) {
 	} else {
 		n.logger.Info("the disk answers again")
 	}
-	n.cluster.gossip.SetFlag(DiskStalled, stalled)
+	n.cluster.gossip.SetFlag(peers.DiskStalled, stalled)
 	w.maintainSoon.Store(true)
 }

@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_500,
 	"internal/command":   42_740,
 	"internal/engine":    91_750,
-	"internal/node":      116_810,
+	"internal/node":      118_450,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,
 	"internal/retry":     2_450,
@@ -41,7 +41,7 @@ var ceilings = map[string]int{
 	"packaging":          10,
 	"scripts":            940,
 	"sim":                74_870,
-	"test":               14_870,
+	"test":               14_880,
 	"testkit":            31_600,
 	"vegadbtest":         500,
 }

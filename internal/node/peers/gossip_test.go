@@ -1,16 +1,17 @@
-package node
+package peers
 
 import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
 // newGossip returns the gossip of a node that has no meta state and does not listen.
 func newGossip() *Gossip {
 	yes := func() bool { return true }
-	network := NewNetwork(meta.Describe{}, New(nil, nil), NewStates(), yes, yes)
+	network := NewNetwork(meta.Describe{}, metagroup.New(nil, nil), NewStates(), yes, yes)
 	return NewGossip(GossipConfig{Network: network, Leaders: NewLeaders(ring.NodeID{1}, 2), Own: new(Own)})
 }
 

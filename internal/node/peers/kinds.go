@@ -1,4 +1,4 @@
-package node
+package peers
 
 // Kinds of frames, which get no answer. The kind is the first byte of a frame.
 const (

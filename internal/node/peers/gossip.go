@@ -1,14 +1,17 @@
-package node
+package peers
 
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
+
+var le = binary.LittleEndian
 
 // A frame of leaders, after its kind:
 //

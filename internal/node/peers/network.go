@@ -1,4 +1,4 @@
-package node
+package peers
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -47,7 +48,7 @@ func ReplyJSON[T any](get func() T) CallHandler {
 type Network struct {
 	*transport.Transport // set by Listen
 
-	meta           *Replica
+	meta           *metagroup.Replica
 	states         *States
 	gossip         *Gossip // set by NewGossip
 	ready, joining func() bool
@@ -65,7 +66,7 @@ type Network struct {
 //
 // Calls reach their handlers only while ready returns true and the node has the meta state. Frames and
 // snapshots also do while joining returns true, because a node that joins gets the meta state through them.
-func NewNetwork(self meta.Describe, m *Replica, states *States, ready, joining func() bool) *Network {
+func NewNetwork(self meta.Describe, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
 	return &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
 }
 
@@ -83,7 +84,7 @@ func (n *Network) HandleSnapshots(h SnapshotHandler) { n.snapshots = h }
 func (n *Network) Listen(o transport.Options) (err error) {
 	o.Node, o.Boot = n.self.ID, n.self.Boot
 	o.Handler = dispatcher{n}
-	o.AgreedVersion = func() uint8 { return AgreedVersion(n.meta.View()) }
+	o.AgreedVersion = func() uint8 { return metagroup.AgreedVersion(n.meta.View()) }
 	o.Resolve = func(node ring.NodeID) (string, bool) { return n.states.resolve(n.meta.View(), node) }
 	o.Admit = n.admit
 	o.Connected = n.gossip.greet
@@ -209,7 +210,7 @@ func (n *Network) AwaitPeers(ctx context.Context) {
 }
 
 // HandleCatchUp answers AwaitPeers of other nodes. When this node has applied the commands, and before it
-// answers, it calls publish. Otherwise the answer could overtake the function of Replica.OnChange,
+// answers, it calls publish. Otherwise the answer could overtake the function of metagroup.Replica.OnChange,
 // which runs a moment after the view has changed.
 func (n *Network) HandleCatchUp(publish func()) {
 	n.HandleCall(CallCatchUp, func(ctx context.Context, body []byte) ([]byte, error) {

@@ -1,6 +1,7 @@
-package node
+package metagroup
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
+
+var le = binary.LittleEndian
 
 // timestampBytes is the size of the log time before a command.
 const timestampBytes = 8
