@@ -21,11 +21,11 @@ var ErrNoHistory = wire.NewError(wire.Unsupported,
 // openHistory starts to record, before the log is replayed.
 func (n *Node) openHistory() (err error) {
 	if n.opts.History == 0 {
-		return recorder.Discard(n.fs, n.dir.HistoryDir())
+		return recorder.Discard(n.fs, n.dir.ChangeLogDir())
 	}
 	r, err := recorder.Open(recorder.Options{
 		FS:          n.fs,
-		Dir:         n.dir.HistoryDir(),
+		Dir:         n.dir.ChangeLogDir(),
 		Keep:        n.opts.History,
 		DiskPercent: n.opts.HistoryDiskPercent,
 		FileBytes:   n.opts.HistoryFileBytes,

@@ -175,11 +175,11 @@ func (s *snapshotter) wantsBase() bool {
 		s.unchangedAt = now
 	}
 	// Old records can be deleted only up to a base.
-	step := stepBytes(r.Room()+log.DiskBytes, f.sizes.newest.Load())
+	step := stepBytes(r.Capacity()+log.DiskBytes, f.sizes.newest.Load())
 	if now.Sub(s.unchangedAt) >= f.opts.History/2 || grown > step {
 		return true
 	}
-	if !lacks || r.Room() == 0 || now.Sub(s.filledGapAt) < max(baseEvery, 10*s.roundTook) {
+	if !lacks || r.Capacity() == 0 || now.Sub(s.filledGapAt) < max(baseEvery, 10*s.roundTook) {
 		return false
 	}
 	s.filledGapAt = now

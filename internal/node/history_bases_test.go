@@ -21,7 +21,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 		mustPut(t, n, "key", "lost")
 		r := n.recorder.Load()
 		r.Inventory() // writes the record
-		r.MakeRoom(1 << 30)
+		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.Stats()
 		if st.Node.Unusable["undo"] != 1 || historyStatus(1, r.Spans(), nil).Problem == "" {

@@ -81,7 +81,7 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 		pl := c.nodes[node].meta.View().Group(0)
 		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
-	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.Floors()[0] > 0 })
+	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.LowWatermarks()[0] > 0 })
 	disk = c.disks[node].CrashClone(nil)
 	for i, n := range c.nodes {
 		c.nodes[i] = nil

@@ -153,7 +153,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		ReserveBytes:   raftgroup.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
 		SpareBytes:     n.snapshots.reservedBytes,
 		OnNoSpace:      n.snapshots.requestRound,
-		FreeDiskSpace:  n.recorder.Load().MakeRoom,
+		FreeDiskSpace:  n.recorder.Load().FreeSpace,
 		Policy:         n.opts.Durability,
 		Replicated:     n.Clustered,
 		Clock:          n.opts.Clock,

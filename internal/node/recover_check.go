@@ -159,7 +159,7 @@ func (s *membership) recordPeersJoined() bool {
 	// Everything that was applied has been appended to the log.
 	err := s.log.Sync(s.ctx)
 	if err == nil {
-		err = s.dir.SetFloors(map[uint32]uint64{0: view.Index})
+		err = s.dir.SetLowWatermarks(map[uint32]uint64{0: view.Index})
 	}
 	if err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("cannot store that the cluster has other members; will try again", "err", err)

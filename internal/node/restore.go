@@ -90,7 +90,7 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 
 // recovering returns the parameters for the recovery of each group.
 func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
-	floors := r.dir.Floors()
+	floors := r.dir.LowWatermarks()
 	groups := make([]*recoveringGroup, len(loaded))
 	for i := range loaded {
 		group := loaded[i].Group

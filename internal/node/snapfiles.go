@@ -137,7 +137,7 @@ func (f *snapshotFiles) prune(group uint32) error {
 func (f *snapshotFiles) retire(group uint32, keep int) error {
 	remove := f.fs.Remove
 	if r := f.recorder.Load(); r != nil && group > 0 {
-		defer r.FindBases()
+		defer r.ScanSnapshots()
 		remove = r.Retire
 	}
 	return snapshot.Prune(f.fs, f.dir.SnapshotDir(), group, keep, remove)
@@ -248,7 +248,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 		return err
 	}
 	// The next replica of the group may start at a lower index.
-	if err := f.dir.DropFloor(group); err != nil {
+	if err := f.dir.DropLowWatermark(group); err != nil {
 		return err
 	}
 	f.log.Forget(group)

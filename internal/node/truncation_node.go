@@ -60,7 +60,7 @@ func (k *truncatorAdapter) Snapshots() ([]snapshot.Info, error) {
 }
 
 func (k *truncatorAdapter) SetFloors(floors map[uint32]uint64) error {
-	if err := k.dir.SetFloors(floors); err != nil {
+	if err := k.dir.SetLowWatermarks(floors); err != nil {
 		return err
 	}
 	return k.files.sideloaded.Release(floors)

@@ -24,15 +24,15 @@ func Check(fs vfs.FS, dir string) (Report, error) {
 
 // inspection is one check in progress. It accesses the directory through readOnly.
 type inspection struct {
-	fs       vfs.FS
-	dir      string
-	report   Report
-	manifest Manifest
-	floors   floors
-	inUse    bool          // the log has been used: FLOORS or a snapshot exists
-	groups   []*groupCheck // by group number: the meta group, then the partitions
-	plan     []step
-	stuck    bool // there is a problem that Repair cannot solve
+	fs         vfs.FS
+	dir        string
+	report     Report
+	manifest   Manifest
+	watermarks watermarks
+	inUse      bool          // the log has been used: FLOORS or a snapshot exists
+	groups     []*groupCheck // by group number: the meta group, then the partitions
+	plan       []step
+	stuck      bool // there is a problem that Repair cannot solve
 }
 
 // step is one change that Repair makes.
@@ -73,7 +73,7 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 		return nil, err
 	}
 	if known {
-		for _, look := range []func() error{in.readFloors, in.snapshots, in.log, in.joins, in.strangers} {
+		for _, look := range []func() error{in.readWatermarks, in.snapshots, in.log, in.joins, in.unknownFiles} {
 			if err := look(); err != nil {
 				return nil, fmt.Errorf("data directory %s: %w", dir, err)
 			}
@@ -141,9 +141,9 @@ func (in *inspection) identity() (known bool, err error) {
 	return true, nil
 }
 
-func (in *inspection) readFloors() error {
-	path := in.file(floorsFile)
-	floors, inUse, err := readFloors(in.fs, path)
+func (in *inspection) readWatermarks() error {
+	path := in.file(watermarksFile)
+	watermarks, inUse, err := readWatermarks(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
 		in.addNewerFormat(path, err)
@@ -155,7 +155,7 @@ func (in *inspection) readFloors() error {
 	case err != nil:
 		return err
 	}
-	in.floors, in.inUse = floors, inUse
+	in.watermarks, in.inUse = watermarks, inUse
 	return nil
 }
 
@@ -222,15 +222,15 @@ func (in *inspection) noteSnapshot(file, info snapshot.Info, err error) {
 	in.report.Snapshots = append(in.report.Snapshots, s)
 }
 
-// strangers reports unknown files, and files that earlier repairs have moved aside.
-func (in *inspection) strangers() error {
+// unknownFiles reports unknown files, and files that earlier repairs have moved aside.
+func (in *inspection) unknownFiles() error {
 	names, err := in.fs.List(in.dir)
 	if err != nil {
 		return err
 	}
 	ours := []string{
-		manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir, historyDir,
-		damagedDir, manifestFile + ".tmp", floorsFile + ".tmp",
+		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
+		damagedDir, manifestFile + ".tmp", watermarksFile + ".tmp",
 		usersFile, usersFile + ".tmp", operatorFile, operatorFile + ".tmp",
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {

@@ -106,7 +106,7 @@ func (in *inspection) noLog(dir string) {
 	f := Finding{
 		Severity: SevDamaged,
 		File:     dir,
-		What:     "the log is missing: " + floorsFile + " or a snapshot proves that there was one",
+		What:     "the log is missing: " + watermarksFile + " or a snapshot proves that there was one",
 	}
 	switch {
 	case !in.inUse:
@@ -165,7 +165,7 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 // this. If FLOORS is damaged, a partition with peers proves it too. The meta group proves nothing, because
 // also a node without peers may have it.
 func (in *inspection) clustered() bool {
-	return in.floors.clustered || !in.manifest.Joined.IsZero() ||
+	return in.watermarks.clustered || !in.manifest.Joined.IsZero() ||
 		slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
 			return g.id() != metaGroup && !g.lone()
 		})
@@ -177,17 +177,17 @@ func (in *inspection) markClustered(fs vfs.FS) error {
 	if !in.clustered() {
 		return nil
 	}
-	f := floors{clustered: true}
-	return vfs.ReplaceFile(fs, in.file(floorsFile), f.encode())
+	f := watermarks{clustered: true}
+	return vfs.ReplaceFile(fs, in.file(watermarksFile), f.encode())
 }
 
 // mustReach returns the highest index that the group is known to have reached.
 func (in *inspection) mustReach(g *groupCheck) uint64 {
-	return max(g.loaded.MustReach, in.floors.byGroup[g.id()], g.loaded.Meta.Index)
+	return max(g.loaded.MustReach, in.watermarks.byGroup[g.id()], g.loaded.Meta.Index)
 }
 
 func (in *inspection) startRecovery() {
-	alone := !in.floors.clustered && in.manifest.Joined.IsZero() &&
+	alone := !in.watermarks.clustered && in.manifest.Joined.IsZero() &&
 		!slices.ContainsFunc(in.groups, func(g *groupCheck) bool { return g.id() != metaGroup && g.loaded.Meta.Raft })
 	for _, g := range in.groups {
 		m := &g.loaded.Meta

@@ -86,7 +86,7 @@ func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 }
 
 // snapshotRound is the order of things on which everything here rests: the log
-// durable, the snapshot published, the floor durable, the log truncated.
+// durable, the snapshot published, the low watermark durable, the log truncated.
 func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
 	m := snapshot.Meta{Group: group, Term: 1, Index: last[group], Partitions: 3, Cluster: w.dir.Cluster}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(m.Index)}, snapshot.WriteOptions{
@@ -99,9 +99,9 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	check(w.t, snapshot.Prune(w.fs, w.dir.SnapshotDir(), group, 2, w.fs.Remove))
 	infos, err := snapshot.List(w.fs, w.dir.SnapshotDir())
 	check(w.t, err)
-	floors := map[uint32]uint64{group: snapshot.JoinIndex(infos, group, 2)}
-	check(w.t, w.dir.SetFloors(floors))
-	w.log.SetLowWatermark(group, floors[group])
+	watermarks := map[uint32]uint64{group: snapshot.JoinIndex(infos, group, 2)}
+	check(w.t, w.dir.SetLowWatermarks(watermarks))
+	w.log.SetLowWatermark(group, watermarks[group])
 	_, err = w.log.Truncate()
 	check(w.t, err)
 }
@@ -134,8 +134,8 @@ func (c *powerCut) verify(t *testing.T, i int) {
 	if err != nil || r.Verdict != OK {
 		t.Errorf("cut %d, before %s: check gives %v\n%s", i, c.at, err, lines(&r))
 	}
-	whole := c.left.CrashClone(nil)
-	c.reaches(t, i, "", whole)
+	complete := c.left.CrashClone(nil)
+	c.reaches(t, i, "", complete)
 	bad := c.left.CrashClone(nil)
 	if spoilNewest(t, bad) {
 		c.reaches(t, i, " with the newest snapshots bad", bad)

@@ -18,7 +18,7 @@ var ErrManyDamaged = errors.New("too many damaged files: the disk is not reliabl
 // DamagedDir returns the directory for damaged files. The server moves them there and never deletes them.
 func (d *Dir) DamagedDir() string { return d.file(damagedDir) }
 
-// MakeDamagedDir creates damaged/ if needed, and checks that it has room for `more` files. Otherwise the
+// MakeDamagedDir creates damaged/ if needed, and checks that it can take `more` files. Otherwise the
 // error matches ErrManyDamaged.
 func (d *Dir) MakeDamagedDir(more int) error {
 	if err := mkdirDurably(d.fs, d.DamagedDir()); err != nil {

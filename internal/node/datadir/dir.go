@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	manifestFile = "VEGA"
-	lockFile     = "LOCK"
-	floorsFile   = "FLOORS"
-	logDir       = "log"
-	snapshotsDir = "snapshots"
-	sideloadDir  = "sideloaded"
-	historyDir   = "history"
-	damagedDir   = "damaged"
+	manifestFile   = "VEGA"
+	lockFile       = "LOCK"
+	watermarksFile = "FLOORS"
+	logDir         = "log"
+	snapshotsDir   = "snapshots"
+	sideloadDir    = "sideloaded"
+	changeLogDir   = "history"
+	damagedDir     = "damaged"
 )
 
 var (
@@ -69,9 +69,9 @@ type Dir struct {
 	path string
 	lock io.Closer
 
-	mu     sync.Mutex
-	floors floors // guarded by mu; same content as on disk
-	marked bool   // guarded by mu; FLOORS exists on disk
+	mu         sync.Mutex
+	watermarks watermarks // guarded by mu; same content as on disk
+	marked     bool       // guarded by mu; FLOORS exists on disk
 }
 
 // Open creates or opens the data directory at path, and locks it until Close. If it returns an error, it
@@ -136,7 +136,7 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 				"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: "+
 				"it gets a new identity and copies its data from the other nodes; "+
 				"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
-			d.path, ErrLogLost, floorsFile, logDir, logDir)
+			d.path, ErrLogLost, watermarksFile, logDir, logDir)
 	}
 	return true, nil
 }
@@ -158,7 +158,7 @@ func logLost(fs vfs.FS, path string) (bool, error) {
 
 // logUsed reports whether the log has been used.
 func logUsed(fs vfs.FS, path string) (bool, error) {
-	if _, err := fs.Stat(filepath.Join(path, floorsFile)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := fs.Stat(filepath.Join(path, watermarksFile)); !errors.Is(err, os.ErrNotExist) {
 		return err == nil, err
 	}
 	published, err := snapshot.List(fs, filepath.Join(path, snapshotsDir))
@@ -201,7 +201,7 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 			if len(inside) > 0 {
 				return false, lost(filepath.Join(name, inside[0]))
 			}
-		case floorsFile, damagedDir:
+		case watermarksFile, damagedDir:
 			return false, lost(name)
 		default:
 			return false, fmt.Errorf(
@@ -264,7 +264,7 @@ func (d *Dir) reopen() (err error) {
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
-	d.floors, d.marked, err = readFloors(d.fs, d.file(floorsFile))
+	d.watermarks, d.marked, err = readWatermarks(d.fs, d.file(watermarksFile))
 	if err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (d *Dir) create(want Want) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(manifestFile), d.encode()); err != nil {
 		return err
 	}
-	d.floors.byGroup = map[uint32]uint64{}
+	d.watermarks.byGroup = map[uint32]uint64{}
 	d.Created = true
 	return nil
 }
@@ -322,37 +322,37 @@ func (d *Dir) SnapshotDir() string { return d.file(snapshotsDir) }
 // SideloadDir returns the directory for package sideload. It may not exist.
 func (d *Dir) SideloadDir() string { return d.file(sideloadDir) }
 
-// HistoryDir returns the directory for package recorder. It may not exist.
-func (d *Dir) HistoryDir() string { return d.file(historyDir) }
+// ChangeLogDir returns the directory for package recorder. It may not exist.
+func (d *Dir) ChangeLogDir() string { return d.file(changeLogDir) }
 
-// Floors returns, for each group, the index up to which the log may be truncated.
-func (d *Dir) Floors() map[uint32]uint64 {
+// LowWatermarks returns, for each group, the index up to which the log may be truncated.
+func (d *Dir) LowWatermarks() map[uint32]uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return maps.Clone(d.floors.byGroup)
+	return maps.Clone(d.watermarks.byGroup)
 }
 
-// SetFloors raises the floors of the given groups and returns when they are durable. Call it before
-// truncating the log. A floor never decreases; if no floor rises, SetFloors writes nothing.
-func (d *Dir) SetFloors(byGroup map[uint32]uint64) error {
+// SetLowWatermarks raises the low watermarks of the given groups and returns when they are durable. Call it before
+// truncating the log. A low watermark never decreases; if no low watermark rises, SetLowWatermarks writes nothing.
+func (d *Dir) SetLowWatermarks(byGroup map[uint32]uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next := d.next()
 	for g, i := range byGroup {
 		next.byGroup[g] = max(next.byGroup[g], i)
 	}
-	if maps.Equal(next.byGroup, d.floors.byGroup) {
+	if maps.Equal(next.byGroup, d.watermarks.byGroup) {
 		return nil
 	}
 	return d.write(next)
 }
 
-// DropFloor durably removes the floor of a group. Call it after this node's replica of the group has been
-// removed: a later replica of the group starts again, and need not reach the index of the old one.
-func (d *Dir) DropFloor(group uint32) error {
+// DropLowWatermark durably removes the low watermark of a group. Call it after this node's replica of the group
+// has been removed: a later replica of the group starts again, and need not reach the index of the old one.
+func (d *Dir) DropLowWatermark(group uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, has := d.floors.byGroup[group]; !has {
+	if _, has := d.watermarks.byGroup[group]; !has {
 		return nil
 	}
 	next := d.next()
@@ -377,7 +377,7 @@ func (d *Dir) MarkInUse() error {
 func (d *Dir) MarkClustered() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.floors.clustered {
+	if d.watermarks.clustered {
 		return nil
 	}
 	next := d.next()
@@ -390,20 +390,20 @@ func (d *Dir) MarkClustered() error {
 func (d *Dir) Clustered() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.floors.clustered || !d.Joined.IsZero()
+	return d.watermarks.clustered || !d.Joined.IsZero()
 }
 
-// next returns a copy of the floors, to be changed. Requires mu.
-func (d *Dir) next() floors {
-	return floors{byGroup: maps.Clone(d.floors.byGroup), clustered: d.floors.clustered}
+// next returns a copy of the low watermarks, to be changed. Requires mu.
+func (d *Dir) next() watermarks {
+	return watermarks{byGroup: maps.Clone(d.watermarks.byGroup), clustered: d.watermarks.clustered}
 }
 
 // write makes next durable as the content of FLOORS. Requires mu.
-func (d *Dir) write(next floors) error {
-	if err := vfs.ReplaceFile(d.fs, d.file(floorsFile), next.encode()); err != nil {
+func (d *Dir) write(next watermarks) error {
+	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
 		return d.named(err)
 	}
-	d.floors, d.marked = next, true
+	d.watermarks, d.marked = next, true
 	return nil
 }
 

@@ -62,12 +62,12 @@ func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
 	d, err = Open(vfs.OS(), dir, want(0, 1))
 	check(t, err)
 	beginLog(t, vfs.OS(), d)
-	check(t, d.SetFloors(map[uint32]uint64{1: 5}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5}))
 	check(t, d.Close())
 	d, err = Open(vfs.OS(), dir, want(0, 1))
 	check(t, err)
-	if d.Floors()[1] != 5 {
-		t.Errorf("floors are %v", d.Floors())
+	if d.LowWatermarks()[1] != 5 {
+		t.Errorf("low watermarks are %v", d.LowWatermarks())
 	}
 	check(t, d.Close())
 }
@@ -143,13 +143,13 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 }
 
 func TestDirectory_NewerFormatIsRefusedAsSuch(t *testing.T) {
-	for _, file := range []string{manifestFile, floorsFile} {
+	for _, file := range []string{manifestFile, watermarksFile} {
 		fs := newMem(t)
 		d := open(t, fs, want(0, 1))
 		beginLog(t, fs, d)
-		check(t, d.SetFloors(map[uint32]uint64{1: 1}))
+		check(t, d.SetLowWatermarks(map[uint32]uint64{1: 1}))
 		check(t, d.Close())
-		name := map[string]string{manifestFile: manifestName, floorsFile: floorsName}[file]
+		name := map[string]string{manifestFile: manifestName, watermarksFile: watermarksName}[file]
 		writeAll(t, fs, testDir+"/"+file, []byte(sealText(name+" 4\nsomething new\n")))
 		before := tree(t, fs, "/srv")
 		_, err := Open(fs, testDir, want(0, 1))
@@ -169,9 +169,9 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
-	check(t, d.SetFloors(map[uint32]uint64{1: 10, 2: 20}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 20}))
 	check(t, d.Close())
-	for _, file := range []string{manifestFile, floorsFile} {
+	for _, file := range []string{manifestFile, watermarksFile} {
 		path := testDir + "/" + file
 		good := readAll(t, fs, path)
 		refused := func(what string, b []byte) {
@@ -239,68 +239,68 @@ func TestManifest_OfADevelopmentBuildIsRefused(t *testing.T) {
 	}
 }
 
-func TestFloors_OnlyRise(t *testing.T) {
+func TestLowWatermarks_OnlyRise(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
-	check(t, d.SetFloors(map[uint32]uint64{1: 10, 7: 3}))
-	check(t, d.SetFloors(map[uint32]uint64{1: 5, 2: 8}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5, 2: 8}))
 	want1 := map[uint32]uint64{1: 10, 2: 8, 7: 3}
-	if got := d.Floors(); !maps.Equal(got, want1) {
-		t.Errorf("floors are %v", got)
+	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
+		t.Errorf("low watermarks are %v", got)
 	}
 	// What does not rise is not written.
-	quiet := &Dir{fs: readOnly{fs}, path: testDir, floors: floors{byGroup: d.Floors()}}
-	check(t, quiet.SetFloors(map[uint32]uint64{1: 10, 2: 1}))
+	quiet := &Dir{fs: readOnly{fs}, path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
+	check(t, quiet.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
 	check(t, d.Close())
 	d = open(t, fs, want(0, 1))
 	defer d.Close()
-	if got := d.Floors(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart floors are %v", got)
+	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
+		t.Errorf("after a restart low watermarks are %v", got)
 	}
 }
 
-func TestFloors_SayEachThingOnce(t *testing.T) {
+func TestLowWatermarks_SayEachThingOnce(t *testing.T) {
 	for name, text := range map[string]string{
-		"a group twice":          "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
-		"clustered twice":        "vegadb-floors 1\nclustered yes\nclustered yes\n",
-		"clustered in some way":  "vegadb-floors 1\nclustered perhaps\n",
-		"a group that is none":   "vegadb-floors 1\ngroup one 5\n",
-		"a floor that is none":   "vegadb-floors 1\ngroup 1 -5\n",
-		"something else":         "vegadb-floors 1\ncolour blue\n",
-		"a group without floors": "vegadb-floors 1\ngroup 1\n",
+		"a group twice":            "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
+		"clustered twice":          "vegadb-floors 1\nclustered yes\nclustered yes\n",
+		"clustered in some way":    "vegadb-floors 1\nclustered perhaps\n",
+		"a group that is none":     "vegadb-floors 1\ngroup one 5\n",
+		"an index that is none":    "vegadb-floors 1\ngroup 1 -5\n",
+		"something else":           "vegadb-floors 1\ncolour blue\n",
+		"a group without an index": "vegadb-floors 1\ngroup 1\n",
 	} {
-		if _, err := decodeFloors("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
+		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func TestFloor_GoesWithItsReplica(t *testing.T) {
+func TestLowWatermark_GoesWithItsReplica(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
-	check(t, d.SetFloors(map[uint32]uint64{1: 10, 7: 3}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
 	check(t, d.MarkClustered())
 	for _, group := range []uint32{7, 7, 5} {
-		check(t, d.DropFloor(group))
+		check(t, d.DropLowWatermark(group))
 	}
 	want1 := map[uint32]uint64{1: 10}
-	if got := d.Floors(); !maps.Equal(got, want1) || !d.Clustered() {
-		t.Errorf("floors are %v", got)
+	if got := d.LowWatermarks(); !maps.Equal(got, want1) || !d.Clustered() {
+		t.Errorf("low watermarks are %v", got)
 	}
-	check(t, d.SetFloors(map[uint32]uint64{7: 1}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{7: 1}))
 	check(t, d.Close())
 	d = open(t, fs.CrashClone(nil), want(0, 1))
 	defer d.Close()
 	want1[7] = 1
-	if got := d.Floors(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart floors are %v", got)
+	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
+		t.Errorf("after a restart low watermarks are %v", got)
 	}
 }
 
 // TestDirectory_CrashLeavesADirectoryThatOpens cuts the power before every change that
-// creating a directory and raising floors twice makes.
+// creating a directory and raising low watermarks twice makes.
 func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	disk := newMem(t)
 	var created *Dir
@@ -316,8 +316,8 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		if created != nil && d.Manifest != created.Manifest {
 			t.Errorf("%s: the directory has become %+v", at, d.Manifest)
 		}
-		if f := d.Floors(); !maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high) || f[1] < durable[1] {
-			t.Errorf("%s: floors are %v, durable were %v", at, f, durable)
+		if f := d.LowWatermarks(); !maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high) || f[1] < durable[1] {
+			t.Errorf("%s: low watermarks are %v, durable were %v", at, f, durable)
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 			if _, err := left.List(sub); err != nil {
@@ -342,10 +342,10 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	created = d
 	cut("created")
 	beginLog(t, fs, d)
-	for _, floors := range []map[uint32]uint64{low, high} {
-		check(t, d.SetFloors(floors))
-		durable = floors
-		cut("floors set")
+	for _, watermarks := range []map[uint32]uint64{low, high} {
+		check(t, d.SetLowWatermarks(watermarks))
+		durable = watermarks
+		cut("low watermarks set")
 	}
 }
 
@@ -426,18 +426,18 @@ func FuzzManifest(f *testing.F) {
 
 func FuzzFloors(f *testing.F) {
 	for _, clustered := range []bool{false, true} {
-		some := floors{map[uint32]uint64{0: 3, 1: 5, 9: 1 << 60}, clustered}
+		some := watermarks{map[uint32]uint64{0: 3, 1: 5, 9: 1 << 60}, clustered}
 		f.Add(some.encode())
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, text := range []string{s, sealText(s), sealText("vegadb-floors 1\n" + s), sealText("vegadb-floors 1\nclustered yes\n" + s)} {
-			floors, err := decodeFloors("FLOORS", text)
+			watermarks, err := decodeWatermarks("FLOORS", text)
 			if err != nil {
 				continue
 			}
-			again, err := decodeFloors("FLOORS", floors.encode())
-			if err != nil || !maps.Equal(again.byGroup, floors.byGroup) || again.clustered != floors.clustered {
-				t.Errorf("%v comes back as %v, %v", floors, again, err)
+			again, err := decodeWatermarks("FLOORS", watermarks.encode())
+			if err != nil || !maps.Equal(again.byGroup, watermarks.byGroup) || again.clustered != watermarks.clustered {
+				t.Errorf("%v comes back as %v, %v", watermarks, again, err)
 			}
 		}
 	})

@@ -3,13 +3,14 @@
 //
 //	VEGA          the manifest: the ids of the node and the cluster
 //	LOCK          held while a server runs
-//	FLOORS        for each group, the index up to which the log may be truncated, or that
-//	              the group is known to have reached; if the file exists,
-//	              the log has been used
+//	FLOORS        the low watermark of each group: the index up to which the log may be
+//	              truncated, or that the group is known to have reached. If the file
+//	              exists, the log has been used
 //	USERS         which users file the node had at its last start or reload (package auth)
 //	OPERATOR      the password of the user node-operator, new at each start
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)
+//	history/      the files of the change log (package recorder)
 //	sideloaded/   large collections that entries of the log refer to (package sideload)
 //	IMPORT        exists while the directory is filled with the data of a Redis
 //	damaged/      files moved aside by repair, or by a server after peers replaced a damaged replica
@@ -22,9 +23,9 @@
 //  2. A node id is 128 random bits, generated with the directory. It never changes. A directory that has
 //     lost its manifest does not get a new id automatically. A directory belongs to one cluster for ever.
 //  3. A directory of another program, or with a newer format, is not changed.
-//  4. The log of a group is truncated only after its new floor is durable in FLOORS. So if snapshot and log
-//     do not reach the floor at the next start, writes are missing. A floor never decreases. It is removed
-//     together with the node's replica of the group.
+//  4. The log of a group is truncated only after its new low watermark is durable in FLOORS. So if snapshot and
+//     log do not reach the low watermark at the next start, writes are missing. A low watermark never
+//     decreases. It is removed together with the node's replica of the group.
 //  5. If the log was used and no longer exists, Open returns [ErrLogLost], because the node's acknowledged
 //     writes and its votes are lost. A crash cannot cause this state: FLOORS is created after the first
 //     segment of the log, and before the first write is acknowledged ([Dir.MarkInUse]). If FLOORS is missing
@@ -65,6 +66,6 @@
 //	d, err := datadir.Open(fs, "vega-data", datadir.Want{Partitions: 64, …}) // creates or opens, and locks
 //	err = d.MarkInUse()        // after opening the log
 //	err = d.MarkClustered()    // before another node relies on this one
-//	err = d.SetFloors(floors)  // before truncating the log
+//	err = d.SetLowWatermarks(marks)   // before truncating the log
 //	err = d.Close()
 package datadir

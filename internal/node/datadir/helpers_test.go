@@ -191,10 +191,10 @@ func (w *world) tryAppend(group uint32, index uint64) error {
 }
 
 // truncate gives up the log of groups as a node does; at least one segment goes.
-func (w *world) truncate(floors map[uint32]uint64) {
+func (w *world) truncate(watermarks map[uint32]uint64) {
 	w.t.Helper()
-	check(w.t, w.dir.SetFloors(floors))
-	for g, i := range floors {
+	check(w.t, w.dir.SetLowWatermarks(watermarks))
+	for g, i := range watermarks {
 		w.log.SetLowWatermark(g, i)
 	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); runtime.Gosched() {
@@ -249,12 +249,12 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	floors := d.Floors()
+	watermarks := d.LowWatermarks()
 	groups := make([]*raftgroup.Recovery, len(loaded))
 	for i, l := range loaded {
 		groups[i] = raftgroup.NewRecovery(l.Group, raftgroup.Base{
 			Index: l.Meta.Index, Term: l.Meta.Term, Raft: l.Meta.Raft, Alone: l.Group == metaGroup && !d.Clustered(),
-			Source: l.Path, MustReach: max(l.MustReach, floors[l.Group]),
+			Source: l.Path, MustReach: max(l.MustReach, watermarks[l.Group]),
 		})
 	}
 	log, err := wal.Open(wal.Options{FS: fs, Dir: d.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10}, func(r wal.Record) error {

@@ -60,7 +60,7 @@ func (d *Dir) clearImport() error {
 			return err
 		}
 	}
-	return removeIfThere(d.fs, d.file(floorsFile))
+	return removeIfThere(d.fs, d.file(watermarksFile))
 }
 
 // BeginImport durably notes that the directory is being filled. Until EndImport, it can only be

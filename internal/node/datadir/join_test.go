@@ -67,19 +67,19 @@ func TestJoin_ThatANodeIsClusteredStays(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	beginLog(t, fs, d)
-	check(t, d.SetFloors(map[uint32]uint64{1: 10}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10}))
 	check(t, d.MarkClustered())
 	check(t, d.MarkClustered())
-	check(t, d.SetFloors(map[uint32]uint64{0: 5, 1: 12}))
+	check(t, d.SetLowWatermarks(map[uint32]uint64{0: 5, 1: 12}))
 	check(t, d.MarkClustered())
-	if !d.Clustered() || d.Floors()[0] != 5 {
-		t.Errorf("clustered %v, floors %v", d.Clustered(), d.Floors())
+	if !d.Clustered() || d.LowWatermarks()[0] != 5 {
+		t.Errorf("clustered %v, low watermarks %v", d.Clustered(), d.LowWatermarks())
 	}
 	check(t, d.Close())
 	d = open(t, fs, want(16, 1))
 	defer d.Close()
-	if !d.Clustered() || d.Floors()[0] != 5 || d.Floors()[1] != 12 {
-		t.Errorf("after a restart: clustered %v, floors %v", d.Clustered(), d.Floors())
+	if !d.Clustered() || d.LowWatermarks()[0] != 5 || d.LowWatermarks()[1] != 12 {
+		t.Errorf("after a restart: clustered %v, low watermarks %v", d.Clustered(), d.LowWatermarks())
 	}
 }
 
@@ -90,7 +90,7 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 	}{
 		"in use":        {(*Dir).MarkInUse, true},
 		"clustered":     {(*Dir).MarkClustered, true},
-		"some given up": {func(d *Dir) error { return d.SetFloors(map[uint32]uint64{3: 9}) }, true},
+		"some given up": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
 		// Nor can it be known of an older server's that had not come to a snapshot.
 		"not yet in use": {func(*Dir) error { return nil }, false},
 	} {

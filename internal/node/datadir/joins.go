@@ -19,12 +19,12 @@ func (in *inspection) joins() error {
 		}
 		in.report.Groups = append(in.report.Groups, in.state(g)...)
 		ends := g.recovery.Finish()
-		whole := g.unreadable == nil && ends == nil
-		if err := in.badSnapshots(g, whole); err != nil {
+		complete := g.unreadable == nil && ends == nil
+		if err := in.badSnapshots(g, complete); err != nil {
 			return err
 		}
 		switch {
-		case whole:
+		case complete:
 		case g.unreadable != nil:
 			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: g.unreadable.Error(),
 				Advice: "use the version of VegaDB that wrote it, or a later one"})
@@ -34,11 +34,11 @@ func (in *inspection) joins() error {
 			in.gap(g)
 		default:
 			in.behind(g)
-			lowered = lowered || in.floors.byGroup[g.id()] > g.recovery.Applied()
+			lowered = lowered || in.watermarks.byGroup[g.id()] > g.recovery.Applied()
 		}
 	}
 	if lowered {
-		in.plan = append(in.plan, in.lowerFloors)
+		in.plan = append(in.plan, in.lowerWatermarks)
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (in *inspection) joins() error {
 func (in *inspection) state(g *groupCheck) []GroupState {
 	r := g.recovery
 	s := GroupState{
-		Group: g.id(), Kind: Solo, Snapshot: g.loaded.Meta.Index, Reached: r.Applied(), MustReach: in.mustReach(g),
+		Group: g.id(), Kind: Standalone, Snapshot: g.loaded.Meta.Index, Reached: r.Applied(), MustReach: in.mustReach(g),
 		Term: max(g.term, g.loaded.Meta.Term), Commit: r.Applied(), Applied: r.Applied(), Last: r.Last(),
 	}
 	if hard, raft := r.Raft(); raft {
@@ -83,7 +83,7 @@ func (in *inspection) lost(g *groupCheck, err error) {
 
 // badSnapshots decides what to do with the damaged snapshots of a group. If the group is complete without
 // them, nothing is lost.
-func (in *inspection) badSnapshots(g *groupCheck, whole bool) error {
+func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 	for _, p := range g.loaded.Problems {
 		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.id(), What: p.Err.Error()}
 		var at *snapshot.FileError
@@ -98,7 +98,7 @@ func (in *inspection) badSnapshots(g *groupCheck, whole bool) error {
 			in.add(f)
 			continue
 		}
-		if whole {
+		if complete {
 			f.Severity = SevRepairable
 			if p.Path > g.loaded.Path {
 				f.What += "; the previous snapshot and the log replace it"
@@ -107,7 +107,7 @@ func (in *inspection) badSnapshots(g *groupCheck, whole bool) error {
 		f.Repair = []string{"move it to " + damagedDir + "/"}
 		in.add(f, in.moveAside(p.Path))
 	}
-	if whole {
+	if complete {
 		return nil
 	}
 	// The files prove that there was more data. The repair gives it up.
@@ -174,19 +174,19 @@ func (in *inspection) behind(g *groupCheck) {
 		Repair: []string{fmt.Sprintf("declare the state at index %d to be the newest", reached)},
 		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, must),
 		Advice: "restore the missing snapshots or log segments from a copy, if there is one, and nothing is lost",
-	}, func(vfs.FS) error { return nil }) // moving the bad files and lowering the floors is enough
+	}, func(vfs.FS) error { return nil }) // moving the bad files and lowering the low watermarks is enough
 }
 
-// lowerFloors writes FLOORS so that no group must reach an index that it cannot reach.
-func (in *inspection) lowerFloors(fs vfs.FS) error {
-	next := floors{byGroup: make(map[uint32]uint64, len(in.floors.byGroup)), clustered: in.floors.clustered}
-	for id, floor := range in.floors.byGroup {
+// lowerWatermarks writes FLOORS so that no group must reach an index that it cannot reach.
+func (in *inspection) lowerWatermarks(fs vfs.FS) error {
+	next := watermarks{byGroup: make(map[uint32]uint64, len(in.watermarks.byGroup)), clustered: in.watermarks.clustered}
+	for id, mark := range in.watermarks.byGroup {
 		if g := in.group(id); g != nil && g.recovery.Gap() == nil {
-			floor = min(floor, g.recovery.Applied())
+			mark = min(mark, g.recovery.Applied())
 		}
-		next.byGroup[id] = floor
+		next.byGroup[id] = mark
 	}
-	return vfs.ReplaceFile(fs, in.file(floorsFile), next.encode())
+	return vfs.ReplaceFile(fs, in.file(watermarksFile), next.encode())
 }
 
 // moveAside returns the step that moves a file to damaged/.

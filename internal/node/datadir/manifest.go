@@ -32,7 +32,7 @@ type Manifest struct {
 	// zero if the node was created as a single node, even if other nodes have joined it later.
 	Joined time.Time
 	// Former is the cluster whose last copy this directory was made from; zero: none. Its nodes are
-	// strangers here.
+	// not members of this cluster.
 	Former ID
 }
 

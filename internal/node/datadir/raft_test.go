@@ -95,7 +95,7 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 func raftStates() []GroupState {
 	return []GroupState{
 		{Group: 0, Kind: Raft, Replica: 1, Term: 1, Commit: 5, Applied: 5, Last: 6, Snapshot: 1, Reached: 5, MustReach: 1},
-		{Group: 1, Kind: Solo, Term: 1, Commit: 25, Applied: 25, Last: 25, Snapshot: 20, Reached: 25, MustReach: 20},
+		{Group: 1, Kind: Standalone, Term: 1, Commit: 25, Applied: 25, Last: 25, Snapshot: 20, Reached: 25, MustReach: 20},
 		{Group: 2, Kind: Raft, Replica: 1, Term: 3, Commit: 16, Applied: 16, Last: 18, Reached: 16},
 		{Group: 3, Kind: None},
 		{Group: 4, Kind: Raft, Replica: 9, Term: 8, Commit: 50, Applied: 50, Last: 53, Snapshot: 50, Reached: 50, MustReach: 50},
@@ -117,7 +117,7 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 		t.Errorf("%+v\n%s", states, lines(&r))
 	}
 	for _, s := range []string{
-		"group 0: raft, replica 1, term 1, commit 5, applied 5, last 6", "group 1: solo, index 25",
+		"group 0: raft, replica 1, term 1, commit 5, applied 5, last 6", "group 1: standalone, index 25",
 		"group 2: raft, replica 1, term 3, commit 16, applied 16, last 18", "group 3: replica removed", "verdict: ok",
 	} {
 		if !strings.Contains(lines(&r), s) {
@@ -136,7 +136,7 @@ func TestCheck_ReportOfALoneNodeListsNoGroups(t *testing.T) {
 	build(t, fs)
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if len(r.Groups) != 2 || r.Groups[0].Kind != Solo || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "solo") {
+	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "standalone") {
 		t.Errorf("%+v\n%s", r.Groups, lines(&r))
 	}
 }
@@ -186,7 +186,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		"so is the end of the log, behind it": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
-				check(t, w.dir.SetFloors(map[uint32]uint64{4: 60}))
+				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{4: 60}))
 				w.close()
 				flip(t, fs, snap(4, 50))
 			},
@@ -195,7 +195,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		"a lone group has given up more than there is": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
-				check(t, w.dir.SetFloors(map[uint32]uint64{1: 30}))
+				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{1: 30}))
 				w.close()
 			},
 			verdict: Damaged, says: []string{"group 1: snapshots and log reach index 25; it is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
@@ -330,7 +330,7 @@ func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 		w.append(1, 21, 25)
 		w.record(append(entries(0, 1, 5, 6), hard(0, 1, 1, 1, 6))...)
 		w.append(1, 26, 40)
-		check(t, w.dir.SetFloors(map[uint32]uint64{0: 1, 1: 20}))
+		check(t, w.dir.SetLowWatermarks(map[uint32]uint64{0: 1, 1: 20}))
 		w.close()
 	}
 	for name, c := range map[string]struct {
@@ -366,8 +366,8 @@ func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 	}
 }
 
-// TestRepair_OfFloorsKeepsThatTheNodeHasCompany: what says so is in that file.
-func TestRepair_OfFloorsKeepsThatTheNodeHasCompany(t *testing.T) {
+// TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers: what says so is in that file.
+func TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	flip(t, fs, testDir+"/FLOORS")

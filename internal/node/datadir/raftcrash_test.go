@@ -137,7 +137,7 @@ func (l *raftLife) shorten(snap bool) {
 	check(t, snapshot.Prune(l.w.fs, dir, fillerGroup, 1, l.w.fs.Remove))
 	infos, err := snapshot.List(l.w.fs, dir)
 	check(t, err)
-	floors := map[uint32]uint64{l.group: snapshot.JoinIndex(infos, l.group, 1), fillerGroup: snapshot.JoinIndex(infos, fillerGroup, 1)}
+	watermarks := map[uint32]uint64{l.group: snapshot.JoinIndex(infos, l.group, 1), fillerGroup: snapshot.JoinIndex(infos, fillerGroup, 1)}
 	pos := l.w.log.AppendedPos()
 	if l.raft {
 		l.w.queue(l.state())
@@ -146,8 +146,8 @@ func (l *raftLife) shorten(snap bool) {
 	l.sync()
 	l.fill(l.rng.Intn(30)) // others write meanwhile
 	check(t, l.w.log.Sync(context.Background()))
-	check(t, l.w.dir.SetFloors(floors))
-	for g, i := range floors {
+	check(t, l.w.dir.SetLowWatermarks(watermarks))
+	for g, i := range watermarks {
 		l.w.log.SetLowWatermark(g, i)
 	}
 	_, err = l.w.log.TruncateBefore(pos)

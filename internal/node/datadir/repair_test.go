@@ -90,7 +90,7 @@ func cases(t testing.TB) map[string]struct {
 	reached map[uint32]uint64 // after it
 	says    []string
 } {
-	whole := map[uint32]uint64{1: 45, 2: 33}
+	complete := map[uint32]uint64{1: 45, 2: 33}
 	return map[string]struct {
 		damage  func(vfs.FS)
 		verdict Verdict
@@ -99,20 +99,20 @@ func cases(t testing.TB) map[string]struct {
 		says    []string
 	}{
 		"nothing": {
-			damage: func(vfs.FS) {}, verdict: OK, reached: whole, says: []string{"verdict: ok"},
+			damage: func(vfs.FS) {}, verdict: OK, reached: complete, says: []string{"verdict: ok"},
 		},
 		"the newest snapshot is bad": {
 			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 40)) },
-			verdict: Repairable, reached: whole,
+			verdict: Repairable, reached: complete,
 			says: []string{"repairable: " + snap(1, 40) + ", offset 128", "the previous snapshot and the log replace it", "repair would: move it to damaged/"},
 		},
 		"an older snapshot is bad": {
 			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 20)) },
-			verdict: Repairable, reached: whole, says: []string{"repairable: " + snap(1, 20) + ", offset 128"},
+			verdict: Repairable, reached: complete, says: []string{"repairable: " + snap(1, 20) + ", offset 128"},
 		},
 		"FLOORS is bad": {
 			damage:  func(fs vfs.FS) { flip(t, fs, testDir+"/FLOORS") },
-			verdict: Repairable, reached: whole, says: []string{"repairable: " + testDir + "/FLOORS"},
+			verdict: Repairable, reached: complete, says: []string{"repairable: " + testDir + "/FLOORS"},
 		},
 		"all snapshots of a group are bad, its log was truncated": {
 			damage: func(fs vfs.FS) {
@@ -240,7 +240,7 @@ func cases(t testing.TB) map[string]struct {
 				writeAll(t, fs, snap(1, 10)+".bad", []byte("x"))
 				writeAll(t, fs, testDir+"/notes.txt", []byte("x"))
 			},
-			verdict: OK, reached: whole,
+			verdict: OK, reached: complete,
 			says: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a file of VegaDB"},
 		},
 	}

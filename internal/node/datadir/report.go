@@ -63,8 +63,8 @@ type LogState struct {
 type GroupKind string
 
 const (
-	// Solo: the group of a single node, with one replica that has never voted.
-	Solo GroupKind = "solo"
+	// Standalone: the group of a single node, with one replica that has never voted.
+	Standalone GroupKind = "solo"
 	// Raft: one replica of a group that has, or had, several replicas.
 	Raft GroupKind = "raft"
 	// None: no replica; it was removed.
@@ -87,8 +87,8 @@ type GroupState struct {
 
 func (g *GroupState) line() string {
 	switch g.Kind {
-	case Solo:
-		return fmt.Sprintf("group %d: solo, index %d", g.Group, g.Last)
+	case Standalone:
+		return fmt.Sprintf("group %d: standalone, index %d", g.Group, g.Last)
 	case None:
 		return fmt.Sprintf("group %d: replica removed", g.Group)
 	}
@@ -132,7 +132,7 @@ func (r *Report) Lines() []string {
 	add("  snapshots: %d files, %d bad, %d entries, %d bytes", len(r.Snapshots), bad, entries, bytes)
 	add("  log: %d segments, %d records, %d bytes", r.Log.Segments, r.Log.Records, r.Log.Bytes)
 	// For the groups of a single node, the log has all the information.
-	if slices.ContainsFunc(r.Groups, func(g GroupState) bool { return g.Kind != Solo }) {
+	if slices.ContainsFunc(r.Groups, func(g GroupState) bool { return g.Kind != Standalone }) {
 		for i := range r.Groups {
 			add("  %s", r.Groups[i].line())
 		}

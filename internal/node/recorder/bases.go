@@ -12,11 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// The bases are the node's ordinary snapshots. When the node no longer needs one, it moves to the history's
-// directory, and counts for the history's share of the disk. So bases cost no writes.
+// The base snapshots are the node's ordinary snapshots. When the node no longer needs one, it moves to the
+// change log's directory, and counts for the change log's share of the disk. So bases cost no writes.
 
-// base is a snapshot file.
-type base struct {
+// baseSnapshot is a snapshot file.
+type baseSnapshot struct {
 	changelog.BaseSnapshot
 	name       string
 	bytes      int64
@@ -24,32 +24,32 @@ type base struct {
 	oldestCopy int64 // see Options.Describe
 }
 
-// allBases returns the bases in ascending order of indexes. The caller must not change them.
-func (r *Recorder) allBases() []base {
+// baseSnapshots returns the base snapshots in ascending order of indexes. The caller must not change them.
+func (r *Recorder) baseSnapshots() []baseSnapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.bases
 }
 
-// FindBases notices new and removed snapshots. r may be nil.
-func (r *Recorder) FindBases() {
+// ScanSnapshots notices new and removed snapshots. r may be nil.
+func (r *Recorder) ScanSnapshots() {
 	if r == nil {
 		return
 	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	r.findBases()
+	r.scanSnapshots()
 }
 
-// findBases reads only the files that are new. r.trimming is held.
-func (r *Recorder) findBases() {
-	known := map[string]base{}
-	for _, b := range r.allBases() {
+// scanSnapshots reads only the files that are new. r.trimming is held.
+func (r *Recorder) scanSnapshots() {
+	known := map[string]baseSnapshot{}
+	for _, b := range r.baseSnapshots() {
 		known[b.name] = b
 	}
-	var found []base
+	var found []baseSnapshot
 	for _, dir := range []string{r.o.SnapshotDir, r.o.Dir} {
-		names, _ := r.o.FS.List(dir) // the history's directory may not exist yet
+		names, _ := r.o.FS.List(dir) // the change log's directory may not exist yet
 		for _, name := range names {
 			if group, _, ok := snapshot.ParseName(name); !ok || group == 0 {
 				continue
@@ -60,16 +60,16 @@ func (r *Recorder) findBases() {
 			}
 			b.retired = dir == r.o.Dir
 			if ok {
-				r.Track(b.Partition) // so that the base expires
+				r.Track(b.Partition) // so that the base snapshot expires
 				found = append(found, b)
 			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b base) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortStableFunc(found, func(a, b baseSnapshot) int { return cmp.Compare(a.Index, b.Index) })
 	r.setBases(found)
 }
 
-func (r *Recorder) setBases(all []base) {
+func (r *Recorder) setBases(all []baseSnapshot) {
 	var bytes int64
 	for _, b := range all {
 		if b.retired {
@@ -83,14 +83,14 @@ func (r *Recorder) setBases(all []base) {
 }
 
 // describe reads the beginning of a snapshot. It deletes a retired one that is damaged or of another cluster.
-func (r *Recorder) describe(dir, name string) (b base, ok bool) {
+func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 	path := filepath.Join(dir, name)
 	info, err := snapshot.ReadInfo(r.o.FS, path)
 	if err == nil {
 		b.BaseSnapshot, b.oldestCopy, err = r.o.Describe(info.Meta)
 	}
 	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.o.Dir {
-		r.o.Logger.Warn("a useless base is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
+		r.o.Logger.Warn("a useless base snapshot is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
 	}
 	b.Created = info.Created
 	b.name = name
@@ -98,36 +98,37 @@ func (r *Recorder) describe(dir, name string) (b base, ok bool) {
 	return b, err == nil
 }
 
-// Retire takes a snapshot that the node would delete. If the history has no room, the oldest files are gone
+// Retire takes a snapshot that the node would delete. If the change log exceeds its limit, the oldest files are gone
 // when Retire returns.
 func (r *Recorder) Retire(path string) error {
 	if r.makeDir() != nil || r.o.FS.Rename(path, filepath.Join(r.o.Dir, filepath.Base(path))) != nil {
 		return r.o.FS.Remove(path)
 	}
-	r.FindBases()
+	r.ScanSnapshots()
 	r.trim()
 	return r.o.FS.SyncDir(r.o.Dir)
 }
 
-// removeBase deletes a retired base. r.trimming is held.
-func (r *Recorder) removeBase(old base) error {
-	r.setBases(slices.DeleteFunc(slices.Clone(r.allBases()), func(b base) bool {
+// removeBase deletes a retired base snapshot. r.trimming is held.
+func (r *Recorder) removeBase(old baseSnapshot) error {
+	r.setBases(slices.DeleteFunc(slices.Clone(r.baseSnapshots()), func(b baseSnapshot) bool {
 		return b.retired && b.name == old.name
 	}))
 	err := r.o.FS.Remove(filepath.Join(r.o.Dir, old.name))
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	r.o.Logger.Warn("an old base of the history is not deleted", "err", err)
+	r.o.Logger.Warn("an old base snapshot was not deleted", "err", err)
 	return err
 }
 
-// ReadBase reads a part of the base at an index, and returns its size. The error is os.ErrNotExist without one.
+// ReadBase reads a part of the base snapshot at an index, and returns its size. The error is os.ErrNotExist
+// without one.
 func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
 	// The node may keep an older snapshot for long, in case the newest one is damaged.
-	expired := r.back(r.o.Keep) - marginMs
-	replaces := func(b base) bool { return b.Partition == partition && b.Index > index && b.Time < expired }
-	if slices.ContainsFunc(r.allBases(), replaces) {
+	expired := r.cutoff(r.o.Keep) - marginMs
+	replaces := func(b baseSnapshot) bool { return b.Partition == partition && b.Index > index && b.Time < expired }
+	if slices.ContainsFunc(r.baseSnapshots(), replaces) {
 		return 0, 0, os.ErrNotExist
 	}
 	name := snapshot.FileName(uint32(partition+1), index)
@@ -148,17 +149,18 @@ func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64)
 	return n, size, err
 }
 
-// Inventory returns the bases, spans and requests.
+// Inventory returns the base snapshots, spans and requests.
 func (r *Recorder) Inventory() changelog.Inventory {
 	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
 	all.Oldest, all.Holds = r.oldestTarget(), r.Holds()
-	for _, b := range r.allBases() {
+	for _, b := range r.baseSnapshots() {
 		all.Bases = append(all.Bases, b.BaseSnapshot)
 	}
 	return all
 }
 
-// Spans returns those of the last second. It never waits for the disk. r may be nil.
+// Spans returns the ranges of indexes that can be restored, as they were at most a second ago. It never waits
+// for the disk. r may be nil.
 func (r *Recorder) Spans() []changelog.Span {
 	if r == nil {
 		return nil
@@ -179,13 +181,13 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 		}
 		for _, in := range ranges {
 			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBaseSnapshot}
-			if in.After == t.bornAt.Load() {
+			if in.After == t.splitIndex.Load() {
 				s.Since = 0
 			}
 			all = append(all, s)
 		}
 	}
-	for _, b := range r.allBases() {
+	for _, b := range r.baseSnapshots() {
 		at := slices.IndexFunc(all, func(s changelog.Span) bool {
 			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
 		})

@@ -32,7 +32,7 @@ func (g *rig) snapshot() {
 	if err != nil {
 		g.Fatal(err)
 	}
-	g.FindBases()
+	g.ScanSnapshots()
 }
 
 func (g *rig) expectBases(want ...uint64) {
@@ -84,7 +84,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.trimTo(0)
 	g.expectBases(80)
 	if names, _ := g.fs.List(g.o.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
-		t.Errorf("without room: %+v, %v", g.Stats(), names)
+		t.Errorf("without space: %+v, %v", g.Stats(), names)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	g.steps(30, time.Second)
 
 	before := g.Stats().DiskBytes
-	g.MakeRoom(100 << 10)
+	g.FreeSpace(100 << 10)
 	if freed := before - g.Stats().DiskBytes; freed < 100<<10 || freed > 200<<10 {
 		t.Errorf("the log gets %d bytes", freed)
 	}
@@ -129,7 +129,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), change)
 	g.fs.SetLimit(1 << 20)
 	g.steps(2, 20*time.Second)
-	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the bases
+	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the base snapshots
 	g.Hold(hold, true)
 	now := g.now
 

@@ -1,4 +1,4 @@
-// Package recorder keeps the history of a node's replicas: for each applied entry a changelog.Record, in files of
+// Package recorder keeps the change log of a node's replicas: for each applied entry a changelog.Record, in files of
 // its own. The replicas of a partition record independently, and get the same records.
 //
 //	r, err := recorder.Open(options)
@@ -15,18 +15,19 @@
 // Open deletes the open files, because the replay of the log records their entries again. So a start reads no
 // file, and never finds one that a crash has cut short.
 //
-// The node's snapshots are the bases of a restore. Old ones move here, instead of being deleted (bases.go).
+// The node's snapshots are the base snapshots of a restore. Old ones move here, instead of being deleted (bases.go).
 //
 // # Invariants
 //
-//   - A file has all records of its range. What could not be recorded lies between two files, and Read
-//     reports that gap if it has a change. Causes: a full or slow disk, a snapshot from the leader, and the retention.
+//   - A file has all records of its range. What could not be recorded lies between two files, and Read reports
+//     that gap if it has a change. Causes: a full or slow disk, a snapshot from the leader, and the retention.
 //   - A file is sealed only when the log is durable up to its end. So a power cut cannot give its indexes to
 //     other writes. An open file may be ahead of the log: a reader must wait until the log is safe.
-//   - Track.Seal precedes each snapshot. So the log can make every record that is not sealed.
-//   - The history never fails or delays a write. It leaves a part of the disk free, and gives up its oldest
+//   - Track.Seal precedes each snapshot. So a replay of the log can create every record again that is not sealed.
+//   - The change log never fails or delays a write. It leaves a part of the disk free, and gives up its oldest
 //     files before the log would lack space. trim.go has the order.
-//   - A file ends at each snapshot (Track.Cut). So the files before a base can be deleted without harm to it.
+//   - A file ends at each snapshot (Track.Cut). So the files before a base snapshot can be deleted without harm
+//     to it.
 //
 // # Order of locks
 //

@@ -23,8 +23,8 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		cleanFrom[t.partition] = index
 		err = errors.Join(err, failed)
 	}
-	for _, b := range r.allBases() {
-		// An old base is harmless only if nothing has changed from there up to that time.
+	for _, b := range r.baseSnapshots() {
+		// An old base snapshot is harmless only if nothing has changed from there up to that time.
 		harmless := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
 		if b.retired && (!harmless || b.oldestCopy <= upTo) {
 			err = errors.Join(err, r.removeBase(b))

@@ -39,12 +39,12 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	same := func(other changelog.RetentionHold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
 	if !begin {
 		all = slices.DeleteFunc(all, same)
-	} else if !slices.ContainsFunc(all, same) && h.Time >= r.back(r.o.Keep)-marginMs {
+	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.o.Keep)-marginMs {
 		h.Until = r.o.Now() + holdFor.Milliseconds()
 		all = append(all[max(len(all)+1-maxHolds, 0):], h)
 	}
 	if err := r.setHolds(all); err != nil {
-		r.o.Logger.Warn("after a restart, this node will not keep the history for the running undo", "err", err)
+		r.o.Logger.Warn("after a restart, this node will not keep the change log for the running undo", "err", err)
 	}
 }
 
@@ -60,8 +60,8 @@ func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
 	return vfs.ReplaceFile(r.o.FS, filepath.Join(r.o.Dir, holdsFile), string(text))
 }
 
-// back returns the time so long ago, or that of an older hold, in unix ms.
-func (r *Recorder) back(age time.Duration) int64 {
+// cutoff returns the time so long ago, or that of an older hold, in unix ms.
+func (r *Recorder) cutoff(age time.Duration) int64 {
 	oldest := r.o.Now() - age.Milliseconds()
 	for _, h := range r.Holds() {
 		oldest = min(oldest, h.Time)
@@ -71,7 +71,7 @@ func (r *Recorder) back(age time.Duration) int64 {
 
 // oldestTarget returns changelog.Inventory.Oldest.
 func (r *Recorder) oldestTarget() int64 {
-	if oldest := r.back(r.o.Keep); oldest > r.o.Created {
+	if oldest := r.cutoff(r.o.Keep); oldest > r.o.Created {
 		return oldest
 	}
 	return 0

@@ -54,7 +54,7 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 }
 
 // Read returns the next records after an index: about 256 KiB, or one larger record. They may not be safe in
-// the log yet. If the history ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
+// the log yet. If the change log ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
 // higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
 func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
@@ -67,7 +67,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 	if at := slices.IndexFunc(t.files, func(f *file) bool { return after < f.last }); at >= 0 {
 		f := t.files[at]
 		if err := t.readFile(f, &page); err != nil && page.Last == after {
-			t.r.lose(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
+			t.r.countGap(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
 		}
 	}
 	if page.Last == after {
@@ -105,7 +105,7 @@ func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
 	return err
 }
 
-// Range is a part of a history without a gap: the indexes above After, up to Last.
+// Range is a part of a change log without a gap: the indexes above After, up to Last.
 type Range struct{ After, Last uint64 }
 
 // Ranges returns what Read can return, oldest first.

@@ -22,13 +22,13 @@ import (
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// Keep is the time for which the history is kept: see trim.go.
+	// Keep is the time for which the change log is kept: see trim.go.
 	Keep time.Duration
 	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
 	// Those for the last minute may have more.
 	DiskPercent int
 	Reserved    func() int64 // bytes that the node will need
-	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base, and the log time of
+	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base snapshot, and the log time of
 	// the oldest reply or watched change in it.
 	SnapshotDir string
 	Describe    func(snapshot.Meta) (b changelog.BaseSnapshot, oldestCopy int64, err error)
@@ -47,17 +47,17 @@ const (
 	writeEvery = time.Second
 	writeBytes = 1 << 20 // so many bytes in the buffers are written at once
 	sealEvery  = 5 * time.Second
-	trimEvery  = 5 * time.Second // while the disk has room
+	trimEvery  = 5 * time.Second // while the disk has enough space
 	warnEvery  = time.Minute
 )
 
-// Recorder has the history of all partitions of a node. Its methods are safe for concurrent use.
+// Recorder has the change log of all partitions of a node. Its methods are safe for concurrent use.
 type Recorder struct {
 	o Options
 
 	mu     sync.Mutex
 	tracks []*Track         // guarded by mu; in ascending order of partitions. Only copies are changed
-	bases  []base           // guarded by mu; likewise
+	bases  []baseSnapshot   // guarded by mu; likewise
 	spans  []changelog.Span // guarded by mu; likewise
 
 	holds []changelog.RetentionHold // guarded by mu; likewise. Changes also need trimming
@@ -67,7 +67,7 @@ type Recorder struct {
 	running   atomic.Bool  // recovery is over
 	buffered  atomic.Int64 // bytes
 	onDisk    atomic.Int64 // bytes
-	baseBytes atomic.Int64 // of the retired bases
+	baseBytes atomic.Int64 // of the retired base snapshots
 	space     atomic.Int64 // that both could have, if they filled the disk
 	writable  atomic.Int64 // limits onDisk until the next trim
 	grown     atomic.Bool  // since the last trim
@@ -85,7 +85,7 @@ func Open(o Options) (*Recorder, error) {
 	r := &Recorder{o: o, due: make(chan struct{}, 1)}
 	names, err := list(o.FS, o.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("open the history: %w", err)
+		return nil, fmt.Errorf("open the change log: %w", err)
 	}
 	for _, name := range names {
 		if !name.Sealed() {
@@ -97,18 +97,18 @@ func Open(o Options) (*Recorder, error) {
 		r.Track(name.Partition).restore(name, info.Size)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the history: %w", err)
+		return nil, fmt.Errorf("open the change log: %w", err)
 	}
 	r.load(requestsFile, &r.requests.all)
 	r.load(holdsFile, &r.holds)
-	r.FindBases()
+	r.ScanSnapshots()
 	r.trim()
 	return r, nil
 }
 
 func (r *Recorder) path(name changelog.FileName) string { return filepath.Join(r.o.Dir, name.String()) }
 
-// Track returns the history of a partition.
+// Track returns the change log of a partition.
 func (r *Recorder) Track(partition int) *Track {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +125,7 @@ func (r *Recorder) all() []*Track {
 	return r.tracks
 }
 
-// EndRecovery says that entries will no longer wait for the disk. Call Run next.
+// EndRecovery switches to normal operation, in which Apply never waits for the disk. Call Run next.
 func (r *Recorder) EndRecovery() { r.running.Store(true) }
 
 // Run writes, seals and deletes files until ctx ends.
@@ -164,7 +164,7 @@ func (r *Recorder) Run(ctx context.Context) {
 // checkFiles keeps the status from promising an undo whose files are gone, as after a cleanup of the disk.
 // The node treats that as any other gap, and writes new snapshots.
 func (r *Recorder) checkFiles() {
-	r.FindBases()
+	r.ScanSnapshots()
 	for _, t := range r.all() {
 		t.dropLost()
 	}
@@ -187,12 +187,12 @@ func (r *Recorder) Close() {
 	}
 }
 
-// lose counts a gap, and logs its cause unless that was done recently.
-func (r *Recorder) lose(partition int, cause error) {
+// countGap counts a gap, and logs its cause unless that was done recently.
+func (r *Recorder) countGap(partition int, cause error) {
 	r.lost.Add(1)
 	now, last := r.o.Now(), r.warnedAt.Load()
 	if now-last >= warnEvery.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
-		r.o.Logger.Warn("the history on this node has a gap; the data is not affected",
+		r.o.Logger.Warn("the change log on this node has a gap; the data is not affected",
 			"partition", partition, "cause", cause)
 	}
 }

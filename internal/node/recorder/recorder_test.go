@@ -68,7 +68,7 @@ func (g *rig) put(n int, value []byte) {
 	}
 }
 
-// read returns the index up to which the history has a record for each index after one, and the error there.
+// read returns the index up to which the change log has a record for each index after one, and the error there.
 func (g *rig) read(after uint64) (last uint64, err error) {
 	for {
 		page, _, err := g.track.Read(after)
@@ -86,11 +86,11 @@ func (g *rig) read(after uint64) (last uint64, err error) {
 	}
 }
 
-// expect checks the ranges of the history, and that a read crosses no gap between them.
+// expect checks the ranges of the change log, and that a read crosses no gap between them.
 func (g *rig) expect(want ...Range) {
 	g.Helper()
 	if got := g.track.Ranges(); !slices.Equal(got, want) {
-		g.Fatalf("the history has %v, want %v", got, want)
+		g.Fatalf("the change log has %v, want %v", got, want)
 	}
 	for i, r := range want {
 		last, err := g.read(r.After)
@@ -141,7 +141,7 @@ func TestOpen_AfterAPowerCutTheReplayCompletesTheHistory(t *testing.T) {
 }
 
 func TestGap_IsKnownWhateverItsCause(t *testing.T) {
-	for cause, lose := range map[string]func(g *rig){
+	for cause, countGap := range map[string]func(g *rig){
 		"a snapshot": func(g *rig) {
 			g.track = nil
 			g.put(3, key)
@@ -164,7 +164,7 @@ func TestGap_IsKnownWhateverItsCause(t *testing.T) {
 			g := newRig(t, vfs.NewMem(), nil)
 			g.put(3, key)
 			g.track.Flush()
-			lose(g)
+			countGap(g)
 			g.put(2, key)
 			g.expect(Range{0, 3}, Range{6, 8})
 			g.track.Seal(t.Context())
@@ -190,7 +190,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 }
 
 func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
-	for cause, lose := range map[string]func(g *rig, path string) error{
+	for cause, countGap := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
 			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.o.Dir))
 		},
@@ -203,12 +203,12 @@ func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
 			g := newRig(t, vfs.NewMem(), nil)
 			g.put(3, key)
 			g.track.Flush()
-			if err := lose(g, g.path(g.track.files[0].name)); err != nil {
+			if err := countGap(g, g.path(g.track.files[0].name)); err != nil {
 				t.Fatal(err)
 			}
 			g.checkFiles()
 			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != changelog.NoBaseSnapshot || g.Stats().Gaps != 1 {
-				t.Errorf("the history claims %+v, with %d gaps", spans, g.Stats().Gaps)
+				t.Errorf("the change log claims %+v, with %d gaps", spans, g.Stats().Gaps)
 			}
 			g.put(2, key)
 			g.expect(Range{3, 5})
@@ -225,7 +225,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	}
 	g.trim()
 	g.expect(Range{1, 5})
-	g.fs.SetLimit(1500 << 10) // a tenth has room for three files
+	g.fs.SetLimit(1500 << 10) // a tenth is enough for three files
 	g.trim()
 	g.expect(Range{2, 5})
 	g.o.Keep = time.Hour
@@ -255,12 +255,12 @@ func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {
 
 func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
-	news := g.track.Changed(0)
+	changed := g.track.Changed(0)
 	for range 2 { // both buffers get their size
 		g.put(2000, key)
 		g.track.Flush()
 	}
-	<-news
+	<-changed
 	if n := testing.AllocsPerRun(1, func() { g.put(900, key) }); n != 0 {
 		t.Errorf("%v allocations in 900 writes", n)
 	}

@@ -11,37 +11,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// A restore needs a base and all records from there to its target. So a file is needed until the time
-// of the next base of its partition, and files are deleted in the order of these times:
+// A restore needs a base snapshot and all records from there to its target. So a file is needed until the time
+// of the next base snapshot of its partition, and files are deleted in the order of these times:
 //
 //	needed until                                      deleted
 //	more than Options.Keep ago                        always
 //	more than a minute ago                            above the share of Options.DiskPercent
-//	later, or until the partition's newest snapshot   only above Room
+//	later, or until the partition's newest snapshot   only above Capacity
 //
 // A hold moves both limits back to its time. The files for exactly that time go last.
 
 const (
-	// recent is how far back undo reaches on any disk with enough room.
+	// recent is how far back undo reaches on any disk with enough free space.
 	recent = time.Minute
-	// marginMs allows for clocks that differ, and for a base with a part of a later transaction.
+	// marginMs allows for clocks that differ, and for a base snapshot with a part of a later transaction.
 	marginMs = 10_000
-	// freePart is the part of the space that the history leaves free.
+	// freePart is the part of the space that the change log leaves free.
 	freePart = 8
-	// always is the time until which the records after the newest base are needed.
+	// always is the time until which the records after the newest base snapshot are needed.
 	always = math.MaxInt64
 )
 
-// used returns the bytes of the files and the retired bases.
+// used returns the bytes of the files and the retired base snapshots.
 func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 
 // share returns the bytes that Options.DiskPercent allows.
 func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.o.DiskPercent) }
 
-// Room returns the most bytes that the history may have.
-func (r *Recorder) Room() int64 { return r.space.Load() / freePart * (freePart - 1) }
+// Capacity returns the most bytes that the change log may have.
+func (r *Recorder) Capacity() int64 { return r.space.Load() / freePart * (freePart - 1) }
 
-// measure looks at the disk, and returns the new Room. r.trimming is held: a file that is being deleted
+// measure looks at the disk, and returns the new Capacity. r.trimming is held: a file that is being deleted
 // would count neither as used nor as free.
 func (r *Recorder) measure() int64 {
 	free, err := r.o.FS.Free(filepath.Dir(r.o.Dir))
@@ -56,11 +56,11 @@ func (r *Recorder) measure() int64 {
 	space = max(space, 0)
 	r.space.Store(space)
 	r.writable.Store(space - space/freePart/4 - r.baseBytes.Load())
-	return r.Room()
+	return r.Capacity()
 }
 
-// MakeRoom deletes files with so many bytes, because the log needs the space. r may be nil.
-func (r *Recorder) MakeRoom(bytes int64) {
+// FreeSpace deletes files with so many bytes, because the log needs the space. r may be nil.
+func (r *Recorder) FreeSpace(bytes int64) {
 	if r == nil {
 		return
 	}
@@ -69,14 +69,15 @@ func (r *Recorder) MakeRoom(bytes int64) {
 	r.trimTo(min(r.measure(), r.used()-bytes))
 }
 
-// Expect makes room for a snapshot of so many bytes, which the node writes next. r may be nil.
+// Expect deletes old files if the disk has no space for a snapshot of that size, which the node writes next. r
+// may be nil.
 func (r *Recorder) Expect(bytes int64) {
 	if r != nil && r.running.Load() {
 		r.trimFor(max(bytes-r.o.Reserved(), 0))
 	}
 }
 
-// trimFor trims unless so many more bytes fit into Room.
+// trimFor trims unless so many more bytes fit into Capacity.
 func (r *Recorder) trimFor(bytes int64) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
@@ -85,18 +86,18 @@ func (r *Recorder) trimFor(bytes int64) {
 	}
 }
 
-// trim deletes the files that are too old, or have no room.
+// trim deletes the files that are too old, or exceed the limit.
 func (r *Recorder) trim() {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	r.trimTo(r.measure())
 }
 
-// trimTo is trim with a limit in bytes instead of Room. r.trimming is held.
+// trimTo is trim with a limit in bytes instead of Capacity. r.trimming is held.
 func (r *Recorder) trimTo(most int64) {
 	defer r.measure()
-	expired, lastMinute := r.back(r.o.Keep)-marginMs, r.back(recent)-marginMs
-	for _, old := range r.byNeed() {
+	expired, lastMinute := r.cutoff(r.o.Keep)-marginMs, r.cutoff(recent)-marginMs
+	for _, old := range r.inDeletionOrder() {
 		limit := most
 		switch {
 		case old.until < expired && r.running.Load():
@@ -116,11 +117,11 @@ func (r *Recorder) trimTo(most int64) {
 	}
 }
 
-// neededFile is a file of a track, or else a retired base.
+// neededFile is a file of a track, or else a retired base snapshot.
 type neededFile struct {
 	track *Track
 	file  *file
-	base  base
+	base  baseSnapshot
 	// It is needed for the targets between these log times.
 	from, until int64
 	inLog       bool // no snapshot but the newest follows it, so the log has its writes, too
@@ -133,10 +134,10 @@ const (
 	heldForCertain
 )
 
-// byNeed returns all files in the order in which they are deleted.
-func (r *Recorder) byNeed() (all []neededFile) {
-	bases := map[int][]base{}
-	for _, b := range r.allBases() {
+// inDeletionOrder returns all files in the order in which they are deleted.
+func (r *Recorder) inDeletionOrder() (all []neededFile) {
+	bases := map[int][]baseSnapshot{}
+	for _, b := range r.baseSnapshots() {
 		bases[b.Partition] = append(bases[b.Partition], b)
 	}
 	for _, t := range r.all() {
@@ -158,8 +159,8 @@ func (r *Recorder) byNeed() (all []neededFile) {
 	return all
 }
 
-// needs returns the retired bases of a track and then its files, each oldest first.
-func (t *Track) needs(bases []base) (all []neededFile) {
+// needs returns the retired base snapshots of a track and then its files, each oldest first.
+func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	end := int64(always)
 	if removed := t.r.o.Removed; removed != nil && removed(t.partition) {
 		t.mu.Lock()
@@ -204,6 +205,6 @@ func (t *Track) removeOld(f *file) {
 		return
 	}
 	if err := t.remove(f); err != nil {
-		t.r.o.Logger.Warn("an old file of the history is not deleted", "err", err)
+		t.r.o.Logger.Warn("an old file of the change log was not deleted", "err", err)
 	}
 }

@@ -18,7 +18,7 @@
 //  2. No partition gets peers while a file is missing ([Files.Unwritten]), because its replica
 //     could then be replaced or removed. A node with peers sideloads nothing. Peers get the entries
 //     of a single node only as a snapshot, so they never see these ops.
-//  3. A file is removed only when the floor of its partition has passed the entry, when the replica
+//  3. A file is removed only when the low watermark of its partition has passed the entry, when the replica
 //     is gone, or when the log has no such entry.
 //  4. No number is used again while the log or the directory contains it.
 //  5. A write waits while maxUnwritten values have no file (backpressure).

@@ -178,12 +178,12 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	return err
 }
 
-// Release removes the files of the entries up to each group's floor, which must be durable.
-func (f *Files) Release(floors map[uint32]uint64) (err error) {
+// Release removes the files of the entries up to each group's low watermark, which must be durable.
+func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
 	var obsolete []Value
 	f.mu.Lock()
 	f.stored = slices.DeleteFunc(f.stored, func(v Value) bool {
-		if v.Index > floors[v.Group] {
+		if v.Index > lowWatermarks[v.Group] {
 			return false
 		}
 		obsolete = append(obsolete, v)

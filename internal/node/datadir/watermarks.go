@@ -12,17 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-const floorsName = "vegadb-floors"
+const watermarksName = "vegadb-floors"
 
-// floors is the content of FLOORS.
-type floors struct {
+// watermarks is the content of FLOORS.
+type watermarks struct {
 	byGroup   map[uint32]uint64 // index up to which the log may be truncated
 	clustered bool              // the node is or was a member of a cluster with other nodes
 }
 
-func (f *floors) encode() string {
+func (f *watermarks) encode() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %d\n", floorsName, textVersion)
+	fmt.Fprintf(&b, "%s %d\n", watermarksName, textVersion)
 	if f.clustered {
 		b.WriteString("clustered yes\n")
 	}
@@ -32,11 +32,11 @@ func (f *floors) encode() string {
 	return sealText(b.String())
 }
 
-func decodeFloors(path, text string) (floors, error) {
-	f := floors{byGroup: make(map[uint32]uint64)}
-	lines, err := openText(path, text, floorsName)
+func decodeWatermarks(path, text string) (watermarks, error) {
+	f := watermarks{byGroup: make(map[uint32]uint64)}
+	lines, err := openText(path, text, watermarksName)
 	if err != nil {
-		return floors{}, err
+		return watermarks{}, err
 	}
 	for _, l := range lines {
 		if !f.clustered && l.key == "clustered" && l.value == "yes" {
@@ -48,7 +48,7 @@ func decodeFloors(path, text string) (floors, error) {
 		i, err2 := strconv.ParseUint(index, 10, 64)
 		_, double := f.byGroup[uint32(g)]
 		if err := errors.Join(err1, err2); l.key != "group" || err != nil || double {
-			return floors{}, fmt.Errorf("%s: %w at offset %d: not a group's floor: %q",
+			return watermarks{}, fmt.Errorf("%s: %w at offset %d: not a group's low watermark: %q",
 				path, ErrDamaged, l.off, l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
@@ -56,16 +56,16 @@ func decodeFloors(path, text string) (floors, error) {
 	return f, nil
 }
 
-// readFloors reads FLOORS. If the file does not exist, there are no floors. Its existence alone proves that
-// the log has been used.
-func readFloors(fs vfs.FS, path string) (f floors, there bool, err error) {
+// readWatermarks reads FLOORS. If the file does not exist, there are no low watermarks. Its existence alone
+// proves that the log has been used.
+func readWatermarks(fs vfs.FS, path string) (f watermarks, there bool, err error) {
 	text, err := readText(fs, path)
 	if errors.Is(err, os.ErrNotExist) {
-		return floors{byGroup: map[uint32]uint64{}}, false, nil
+		return watermarks{byGroup: map[uint32]uint64{}}, false, nil
 	}
 	if err != nil {
-		return floors{}, true, err
+		return watermarks{}, true, err
 	}
-	f, err = decodeFloors(path, text)
+	f, err = decodeWatermarks(path, text)
 	return f, true, err
 }
