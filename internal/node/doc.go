@@ -33,7 +33,7 @@
 //	            in the log
 //	raft        a replica of a Raft group; the worker runs it
 //	absent      this node has no replica, or only a damaged one (damaged_replicas.go)
-//	forming     this node is making its replica from another partition, which was split (fork.go)
+//	forming     this node is making its replica from another partition, which was split (split.go)
 //
 // Every node starts with solo partitions. When the first other node joins, the partitions become
 // Raft groups one by one, and never change back. From then on, Clustered returns true, writes get
@@ -152,7 +152,6 @@
 //	snapshotState.writing → snapshotState.publishing → snapshotFiles.truncating
 //	memory.Evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
-//	movedKeys.mu → store stripe locks
 //	Partition.mu → the log's locks
 //	Partition.mu, Partition.proposing → worker.mu
 //	Partition.mu, Partition.proposing → leaders.mu
@@ -220,7 +219,7 @@
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
 //	participant, coordinator          transactions across partitions
-//	fork, split*                      splits of partitions
+//	split*                            splits of partitions
 //	snapsend, snapreceive             snapshots between nodes
 //	snapfiles, snapshotter,           snapshots and truncation of the log
 //	truncation*, reserved_space

@@ -203,19 +203,19 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 			learn(split.Into, meta.SplitFrom{Partition: p.Number, At: split.At})
 		}
 		for _, f := range p.forks {
-			if f.restored {
+			if f.Restored {
 				continue
 			}
 			made = append(made, f.Into)
 			if q := r.partitions[f.Into]; q.group.State().Index == 0 {
 				q.group = f.Group
-				err = errors.Join(err, f.fill(q.Table, ready))
+				err = errors.Join(err, f.Fill(q.Table, ready))
 			}
-			f.Image.Close()
+			f.View.Close()
 		}
 		p.forks = nil
-		p.splitting.Store(0)
-		err = errors.Join(err, p.moved.drop(p.Table, p.group.Moved(), ready))
+		p.Splits.Reset()
+		err = errors.Join(err, p.Splits.DropMoved(p.Table, p.group.Moved(), ready))
 	}
 	if i := slices.Index(splitOff, nil); i >= 0 {
 		err = errors.Join(err,

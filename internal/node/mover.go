@@ -313,7 +313,7 @@ func (w *worker) startRaft(p *Partition) error {
 func (w *worker) removeReplica(st *raftgroup.Status, pl *meta.Placement) {
 	n := w.n
 	p := n.partitions[st.Group-1]
-	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || p.splitting.Load() > 0 || p.unsaved.Load() > 0 {
+	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || p.Splits.Splitting() || p.Splits.LogNeeded() {
 		return
 	}
 	err := w.loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))

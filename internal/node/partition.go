@@ -21,6 +21,7 @@ import (
 type Partition struct {
 	Number int
 	Table  *store.Table
+	Splits Parent
 
 	tables *tableMaker
 	opened sync.Once // see open
@@ -66,19 +67,14 @@ type Partition struct {
 	joined   []changelog.Member             // guarded by mu; the parts of the next entry's write: see join
 	members  []changelog.Member             // guarded by mu; the memory for joined
 
-	// splitting is the number of splits whose keys the table still has. unsaved is the number of new
-	// partitions that need this partition's log, because they have no snapshot. See fork.go.
-	splitting, unsaved atomic.Int32
-	moved              movedKeys
-	mirror             *mirror // guarded by mu; nil: no keys are being copied for a split
-	forkedAt           uint64  // guarded by mu; the index of the split that has made the replica in this process
-	receivedUpTo       uint64  // the highest index of a snapshot from a leader; used by the worker
+	forkedAt     uint64 // guarded by mu; the index of the split that has made the replica in this process
+	receivedUpTo uint64 // the highest index of a snapshot from a leader; used by the worker
 	// lastLeaderAt is when the replica last had a leader or offered a snapshot; used by the worker.
 	// offers counts the offered snapshots in flight. See split_offer.go.
 	lastLeaderAt    time.Time
 	offers          atomic.Int32
 	restoredFrom    *Partition // the parent, if recovery has made the replica from its log; used by Load
-	forks           []*fork    // splits that recovery has replayed; used by Load
+	forks           []*Fork    // splits that recovery has replayed; used by Load
 	splitProposedAt time.Time  // used by the worker
 	reads           readCounters
 }

@@ -17,9 +17,9 @@ func (n *Node) EvictionSources() (sources []memory.Source, stalled bool) {
 			continue
 		}
 		locks := p.Locks()
-		s := memory.Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.splitting.Load() > 0}
+		s := memory.Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.Splits.Splitting()}
 		s.Protects = func(key []byte) bool {
-			moved := s.Leads && p.splitting.Load() > 0 && n.Partition(key) != p // the new partition has it, too
+			moved := s.Leads && p.Splits.Splitting() && n.Partition(key) != p // the new partition has it, too
 			return moved || locks != nil && locks.HasKey(key)
 		}
 		p.mu.Lock()

@@ -28,8 +28,8 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.position()
-	logNeeded := known != NoSnapshot && p.unsaved.Load() > 0 && !mutant.On(mutant.EarlyParentSnapshot)
-	if p.replacing || p.splitting.Load() > 0 || logNeeded || m.Index == known {
+	logNeeded := known != NoSnapshot && p.Splits.LogNeeded() && !mutant.On(mutant.EarlyParentSnapshot)
+	if p.replacing || p.Splits.Splitting() || logNeeded || m.Index == known {
 		return m, nil
 	}
 	if known != NoSnapshot {
@@ -52,7 +52,7 @@ func (p *Partition) position() snapshot.Meta {
 // partition that was split off depends on that log. index is that of the snapshot, or NoSnapshot if it is not
 // known yet. Call it on the Raft loop.
 func (p *Partition) AcceptSnapshot(index uint64) bool {
-	if p.unsaved.Load() > 0 {
+	if p.Splits.LogNeeded() {
 		return false
 	}
 	if index != NoSnapshot {

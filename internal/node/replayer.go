@@ -178,24 +178,24 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		return g.Add(rec)
 	}
 	q.Table.Clear() // it may have a part of a damaged snapshot
-	if err := f.fill(q.Table, func() error { return nil }); err != nil {
+	if err := f.Fill(q.Table, func() error { return nil }); err != nil {
 		return err
 	}
-	f.Image.Close()
-	f.restored = true
-	f.copies.set(q.Table.Stats().Data)
+	f.View.Close()
+	f.Restored = true
+	f.SetDuplicateBytes(q.Table.Stats().Data)
 	q.setFork(f)
 	q.restoredFrom = r.partitions[origin.Parent-1]
 	return g.Add(rec)
 }
 
 // forkOf returns the replayed split that has made q; nil: none.
-func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *fork {
+func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}
 	for _, f := range r.partitions[origin.Parent-1].forks {
-		if f.Into == q.Number && f.First.Index == origin.Index && !f.restored {
+		if f.Into == q.Number && f.First.Index == origin.Index && !f.Restored {
 			return f
 		}
 	}

@@ -125,12 +125,12 @@ func (p *Partition) replaceTable(keys int) *store.Table {
 // reset empties the partition, which is open. No other goroutine may use it.
 func (p *Partition) reset() {
 	for _, f := range p.forks {
-		f.Image.Close()
-		f.copies.set(0)
+		f.View.Close()
+		f.SetDuplicateBytes(0)
 	}
 	p.forks = nil
 	p.forkedAt, p.restoredFrom = 0, nil
-	p.splitting.Store(0)
+	p.Splits.Reset()
 	p.Table.Clear()
 	p.Table.SetTime(0)
 	p.group = statemachine.NewGroup(p.commands, p.group.ID(), statemachine.State{})

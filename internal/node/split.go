@@ -10,7 +10,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
 
-// splitter executes the splits of partitions: see fork.go.
+// Splits make new partitions from the upper slots of others.
+//
+// The new partition, the child, is born on the nodes of the old one, the parent, by one entry of the parent's
+// log (statemachine.Group.Fork). No key passes through the log or the network.
+//
+//  1. When the meta group has reserved the split, each replica copies the moving keys to the child's table,
+//     and keeps the copies up to date (split_copy.go). The parent serves them meanwhile.
+//  2. When all replicas are ready, the parent's leader proposes the entry.
+//  3. A replica that applies it copies the keys that have changed last, refuses the moved slots from now
+//     on, and starts the child's replica. That has the id of the parent's replica, and its first index is
+//     that of the split. The leader's node starts the election, and requests wait for its end.
+//  4. In the background, the node writes the child's first snapshot. Until then a restart gets the child's
+//     first data from the parent's snapshot and log (raftgroup.RecordFork, replayer.addFork).
+//  5. When the child has applied a later entry, a majority has it. The parent deletes the moved keys.
+//
+// A replica may meet the entry without a copy: after a restart, or if it lags.
+// Then it copies from an image (fork.fill), and writes the first snapshot before the child's replica starts.
+//
+// Invariants:
+//
+//   - Whatever a replica of the child has voted for or acknowledged, a restart finds the data before it: in
+//     a snapshot of the child, or in the parent's snapshot and log. So while the child has no snapshot
+//     (Partition.unsaved), the parent neither writes nor accepts one, and is not removed.
+//   - The parent writes and sends no snapshot between the split and step 5 (Partition.splitting). So a
+//     replica of the parent that skips the split, because it gets a snapshot, can get the child's entries
+//     from a majority.
+//   - After the split, only FLUSHDB and SWAPDB change a moved key of the parent, and this node knows the
+//     child by then. So a read that has found the parent before the split may return the key, but not
+//     after the child has it: see Engine.endRead.
+
+// splitter executes the splits of partitions.
 type splitter struct {
 	*cluster
 	files    *snapshotFiles
@@ -21,43 +51,6 @@ type splitter struct {
 	copies   map[int]*earlyCopy // by the new partition; used by the worker
 	newest   *earlyCopy         // used by the worker
 	reserved atomic.Int64       // bytes for the copies of all splits: see split_room.go
-}
-
-// apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
-// or no other goroutine uses p.
-func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
-	if f, err = p.applyAndFork(index, term, entry, sink); f != nil {
-		p.beginSplit()
-		f.copies.memory = p.tables.limit.Usage
-	}
-	if p.mirror != nil {
-		p.updateMirror(f)
-	}
-	if _, ok := command.TransactionOf(entry); ok {
-		if id := p.group.Barrier(); !id.IsZero() && p.reading.Leads() && !p.replacing {
-			p.atBarrier(id, p.backupView())
-		}
-		p.batch.update(p.group)
-	}
-	return f, err
-}
-
-// updateMirror is called after each entry while keys are copied for a split. f is the result of apply.
-func (p *Partition) updateMirror(f *fork) {
-	m := p.mirror
-	switch {
-	case f == nil:
-		for m.Pending() > maxPending && !m.Broken() {
-			m.CopyChanged()
-		}
-		return
-	case f.Split == m.Split && m.Scanned() && !m.Broken():
-		m.Complete(f.copies.set)
-		f.filled = true
-	default: // also after an earlier split, which changes the keys to copy
-		m.Abort()
-	}
-	p.mirror = nil
 }
 
 // resume repeats the splits that recovery has found in the log, after the replicas of all

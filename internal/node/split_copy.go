@@ -17,10 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The first step of a split (fork.go): each replica copies the moving keys while the parent still serves
+// The first step of a split (split.go): each replica copies the moving keys while the parent still serves
 // them. This is local work that changes no replicated state. If it fails or is too late, the replica
 // copies after the split, and only its own start is delayed.
 
@@ -44,16 +43,7 @@ type earlyCopy struct {
 	vote      *raftgroup.Message // the newest request for a vote of the child's replica; nil: none
 }
 
-// mirror is the running copy of a parent's table.
-type mirror struct {
-	command.Split
-	*store.Mirror
-}
-
 const (
-	// maxPending limits the changed keys that wait for their copy, and so the time of the switch. Beyond
-	// it, the goroutine that applies entries copies them.
-	maxPending = 4096
 	// maxAttempts is how often a copy begins. FLUSHDB and SWAPDB make it begin again.
 	maxAttempts = 4
 	// copyEvery is the shortest pause between two rounds over the changed keys, and pollAtLeast the longest
@@ -185,7 +175,7 @@ func (s *splitter) copy(ctx context.Context, c *earlyCopy) error {
 }
 
 // beginMirror waits while a snapshot replaces the parent's table, and then begins to copy it.
-func (c *earlyCopy) beginMirror(ctx context.Context) (*mirror, error) {
+func (c *earlyCopy) beginMirror(ctx context.Context) (*Mirror, error) {
 	c.child.Table.FreeGarbage() // of an earlier attempt; the sweeper does not know the partition yet
 	for {
 		if m, err := c.tryMirror(); m != nil || err != nil {
@@ -197,7 +187,7 @@ func (c *earlyCopy) beginMirror(ctx context.Context) (*mirror, error) {
 	}
 }
 
-func (c *earlyCopy) tryMirror() (*mirror, error) {
+func (c *earlyCopy) tryMirror() (*Mirror, error) {
 	p := c.parent
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -206,32 +196,26 @@ func (c *earlyCopy) tryMirror() (*mirror, error) {
 		return nil, nil
 	case p.group.HasSplit(c.Into), len(p.group.Configuration().Voters) == 0:
 		return nil, errSplit
-	case p.mirror != nil: // the replica lags behind an earlier split
-		return nil, nil
 	}
-	p.mirror = &mirror{c.Split, p.Table.Mirror(c.child.Table, movingKeys(c.At, p.group))}
-	return p.mirror, nil
+	return p.Splits.BeginMirror(c.Split, p.group, p.Table, c.child.Table), nil
 }
 
 // abortMirror deletes the copies, unless the split has taken them.
-func (c *earlyCopy) abortMirror(m *mirror) {
+func (c *earlyCopy) abortMirror(m *Mirror) {
 	p := c.parent
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mirror == m {
-		m.Abort()
-		p.mirror = nil
-	}
+	p.Splits.AbortMirror(m)
 }
 
 // step calls work between two entries of the parent, and rests.
-func (c *earlyCopy) step(ctx context.Context, m *mirror, duty *snapshot.DutyCycle, work func()) error {
+func (c *earlyCopy) step(ctx context.Context, m *Mirror, duty *snapshot.DutyCycle, work func()) error {
 	p := c.parent
 	p.mu.Lock()
 	err := ctx.Err()
 	switch {
 	case err != nil:
-	case p.mirror != m, m.Broken(), p.replacing:
+	case !p.Splits.Mirrors(m), p.replacing:
 		err = errBroken
 	default:
 		work()
@@ -244,7 +228,7 @@ func (c *earlyCopy) step(ctx context.Context, m *mirror, duty *snapshot.DutyCycl
 }
 
 // copyChanged copies as many keys as are pending now. So it ends, however fast clients write.
-func (c *earlyCopy) copyChanged(ctx context.Context, m *mirror, duty *snapshot.DutyCycle) error {
+func (c *earlyCopy) copyChanged(ctx context.Context, m *Mirror, duty *snapshot.DutyCycle) error {
 	for left := m.Pending(); ; {
 		copied := 0
 		if err := c.step(ctx, m, duty, func() { copied = m.CopyChanged() }); err != nil {

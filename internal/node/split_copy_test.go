@@ -104,7 +104,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		}
 		for i, n := range c.nodes {
 			suite.Eventually(t, fmt.Sprintf("node %d has each key once, and all snapshots", i), func() bool {
-				return n.Keys() == int64(len(want)) && n.partitions[0].unsaved.Load() == 0
+				return n.Keys() == int64(len(want)) && !n.partitions[0].Splits.LogNeeded()
 			})
 		}
 	})
@@ -232,7 +232,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		c.putMany(want, "last-", 30, "last")
 		expect("after FLUSHALL", want)
 
-		if c.leader(0).partitions[0].splitting.Load() == 0 {
+		if !c.leader(0).partitions[0].Splits.Splitting() {
 			t.Fatal("the moved keys were deleted too early for this test")
 		}
 		close(mayDrop)

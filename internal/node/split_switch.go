@@ -9,10 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// What a node does when it has applied a split: steps 3 to 5 of fork.go.
+// What a node does when it has applied a split: steps 3 to 5 of split.go.
 
 // begin executes a split. On the worker, or before it runs.
-func (s *splitter) begin(parent *Partition, f *fork) {
+func (s *splitter) begin(parent *Partition, f *Fork) {
 	q := s.partitions[f.Into]
 	q.open()
 	var room int64
@@ -26,23 +26,23 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 	forms := s.mayForm(q, hard.Replica)
 	switch {
 	// A snapshot of the parent that is about to be installed would replace the log that q needs.
-	case forms && f.filled && parent.receivedUpTo < f.First.Index:
+	case forms && f.Filled && parent.receivedUpTo < f.First.Index:
 		s.switchOver(parent, q, f, hard, vote)
 		forms = false
 	case forms:
 		q.setMode(modeForming)
-	case f.filled:
+	case f.Filled:
 		q.Table.Clear()
-		f.copies.set(0)
+		f.SetDuplicateBytes(0)
 	}
 	s.addSplit(f.Split)
 	s.wg.Go(func() {
 		defer s.reserved.Add(-room)
-		defer f.copies.set(0)
+		defer f.SetDuplicateBytes(0)
 		formed := !forms || s.form(parent, q, f, hard)
-		f.Image.Close()
+		f.View.Close()
 		if formed && s.awaitMajority(q, f) && s.dropMoved(parent, q, f) == nil {
-			parent.splitting.Add(-1)
+			parent.Splits.EndSplit()
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
 	})
@@ -57,9 +57,9 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 
 // switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
 // request that has arrived for it; nil: none. On the worker.
-func (s *splitter) switchOver(parent, q *Partition, f *fork, hard raftgroup.HardState, vote *raftgroup.Message) {
+func (s *splitter) switchOver(parent, q *Partition, f *Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
 	q.setFork(f)
-	parent.moved.add(q.Table, f.generations)
+	parent.Splits.CountMoved(f, q.Table)
 	q.reading.BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
 	start := raftgroup.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
@@ -75,32 +75,24 @@ func (s *splitter) switchOver(parent, q *Partition, f *fork, hard raftgroup.Hard
 	}
 }
 
-// setFork gives a new partition its first state.
-func (p *Partition) setFork(f *fork) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.Table.SetTime(f.First.Stamp)
-	p.group, p.forkedAt = f.Group, f.First.Index
-}
-
 // saveLater writes the first snapshot of a new partition that is running. The parent keeps its log until then.
 func (s *splitter) saveLater(parent, q *Partition) {
-	parent.unsaved.Add(1)
+	parent.Splits.AddUnsaved(1)
 	s.wg.Go(func() {
 		if s.writeFirst(q) {
-			parent.unsaved.Add(-1)
+			parent.Splits.AddUnsaved(-1)
 		}
 	})
 }
 
 // form makes this node's replica of a new partition in the background. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *fork, hard raftgroup.HardState) bool {
+func (s *splitter) form(parent, q *Partition, f *Fork, hard raftgroup.HardState) bool {
 	copied := func() error {
-		f.copies.set(q.Table.Stats().Data)
+		f.SetDuplicateBytes(q.Table.Stats().Data)
 		return s.ctx.Err()
 	}
-	if !f.filled {
-		if err := f.fill(q.Table, copied); err != nil {
+	if !f.Filled {
+		if err := f.Fill(q.Table, copied); err != nil {
 			if s.ctx.Err() == nil {
 				s.fatal("copy the entries of a new partition", err)
 			}
@@ -108,7 +100,7 @@ func (s *splitter) form(parent, q *Partition, f *fork, hard raftgroup.HardState)
 		}
 	}
 	q.setFork(f)
-	parent.moved.add(q.Table, f.generations)
+	parent.Splits.CountMoved(f, q.Table)
 	return s.writeFirst(q) && s.run(q, hard, parent.leads())
 }
 
@@ -144,11 +136,12 @@ func (s *splitter) run(q *Partition, hard raftgroup.HardState, leads bool) bool 
 // splitAgainAfter is the pause after a failure: the disk may be full, or the leader may have changed.
 const splitAgainAfter = time.Second
 
-// awaitMajority waits until the split is complete, or until the new partition's replica here was
+// awaitMajority waits until the child has applied an entry after its first index, which proves that a majority
+// has begun, or until the new partition's replica here was
 // removed. A replica can only be removed by an entry after the first one. It returns false if the
 // node closes.
-func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
-	for !f.complete(q.reading.Applied()) && q.mode.Load() != modeAbsent {
+func (s *splitter) awaitMajority(q *Partition, f *Fork) bool {
+	for q.reading.Applied() <= f.First.Index && q.mode.Load() != modeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
 		}
@@ -157,12 +150,12 @@ func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 }
 
 // dropMoved deletes the entries that the parent has given to q. An error means that the node closes.
-func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
+func (s *splitter) dropMoved(parent, q *Partition, f *Fork) error {
 	if s.o.BeforeDrop != nil {
 		s.o.BeforeDrop(s.ctx)
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	bytes, keys := float64(f.copies.bytes), float64(max(q.Table.Len(), 1))
+	bytes, keys := float64(f.DuplicateBytes()), float64(max(q.Table.Len(), 1))
 	dropped := 0.0
 	moved := func(key []byte) bool {
 		if ring.Slot(key) < f.At {
@@ -171,8 +164,8 @@ func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
 		dropped++
 		return true
 	}
-	return parent.moved.drop(parent.Table, moved, func() error {
-		f.copies.set(int64(bytes * max(1-dropped/keys, 0)))
+	return parent.Splits.DropMoved(parent.Table, moved, func() error {
+		f.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
 		return duty.Rest(s.ctx)
 	})
 }

@@ -41,7 +41,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.slots.Load().Len() <= into || n.partitions[parent].splitting.Load() > 0 || n.partitions[into].mode.Load() != modeRaft) {
+			if n != nil && (n.slots.Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].mode.Load() != modeRaft) {
 				return false
 			}
 		}

@@ -66,7 +66,8 @@ var mayImport = map[string]string{
 	"node":     "node/... cluster/... command changelog/... storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
-	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command storage/store storage/wal",
+	"node/memory":     "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command storage/store storage/wal",
+	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
 
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 

@@ -82,7 +82,7 @@ func (s *Service) count(_ context.Context, p *node.Partition, in *exchange.Reade
 	if err != nil {
 		return err
 	}
-	if !p.CountIsExact() {
+	if !p.Splits.CountIsExact() {
 		return request.ErrBusy // the caller asks again
 	}
 	out.Number(uint64(s.data.CountKeys(db, func(other *node.Partition) bool { return other == p })))
