@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -21,7 +22,7 @@ import (
 type Partition struct {
 	Number int
 	Table  *store.Table
-	Splits Parent
+	Splits fork.Parent
 
 	tables *tableMaker
 	opened sync.Once // see open
@@ -73,9 +74,9 @@ type Partition struct {
 	// offers counts the offered snapshots in flight. See split_offer.go.
 	lastLeaderAt    time.Time
 	offers          atomic.Int32
-	restoredFrom    *Partition // the parent, if recovery has made the replica from its log; used by Load
-	forks           []*Fork    // splits that recovery has replayed; used by Load
-	splitProposedAt time.Time  // used by the worker
+	restoredFrom    *Partition   // the parent, if recovery has made the replica from its log; used by Load
+	forks           []*fork.Fork // splits that recovery has replayed; used by Load
+	splitProposedAt time.Time    // used by the worker
 	reads           readCounters
 }
 

@@ -3,12 +3,13 @@ package node
 import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
 // or no other goroutine uses p.
-func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *Fork, err error) {
+func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.tables.limit.Usage, entry)
 	if _, ok := command.TransactionOf(entry); ok {
@@ -21,7 +22,7 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 }
 
 // setFork gives a new partition its first state.
-func (p *Partition) setFork(f *Fork) {
+func (p *Partition) setFork(f *fork.Fork) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.Table.SetTime(f.First.Stamp)

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -190,7 +191,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 }
 
 // forkOf returns the replayed split that has made q; nil: none.
-func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *Fork {
+func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -175,7 +176,7 @@ func (s *splitter) copy(ctx context.Context, c *earlyCopy) error {
 }
 
 // beginMirror waits while a snapshot replaces the parent's table, and then begins to copy it.
-func (c *earlyCopy) beginMirror(ctx context.Context) (*Mirror, error) {
+func (c *earlyCopy) beginMirror(ctx context.Context) (*fork.Mirror, error) {
 	c.child.Table.FreeGarbage() // of an earlier attempt; the sweeper does not know the partition yet
 	for {
 		if m, err := c.tryMirror(); m != nil || err != nil {
@@ -187,7 +188,7 @@ func (c *earlyCopy) beginMirror(ctx context.Context) (*Mirror, error) {
 	}
 }
 
-func (c *earlyCopy) tryMirror() (*Mirror, error) {
+func (c *earlyCopy) tryMirror() (*fork.Mirror, error) {
 	p := c.parent
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -201,7 +202,7 @@ func (c *earlyCopy) tryMirror() (*Mirror, error) {
 }
 
 // abortMirror deletes the copies, unless the split has taken them.
-func (c *earlyCopy) abortMirror(m *Mirror) {
+func (c *earlyCopy) abortMirror(m *fork.Mirror) {
 	p := c.parent
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -209,7 +210,7 @@ func (c *earlyCopy) abortMirror(m *Mirror) {
 }
 
 // step calls work between two entries of the parent, and rests.
-func (c *earlyCopy) step(ctx context.Context, m *Mirror, duty *snapshot.DutyCycle, work func()) error {
+func (c *earlyCopy) step(ctx context.Context, m *fork.Mirror, duty *snapshot.DutyCycle, work func()) error {
 	p := c.parent
 	p.mu.Lock()
 	err := ctx.Err()
@@ -228,7 +229,7 @@ func (c *earlyCopy) step(ctx context.Context, m *Mirror, duty *snapshot.DutyCycl
 }
 
 // copyChanged copies as many keys as are pending now. So it ends, however fast clients write.
-func (c *earlyCopy) copyChanged(ctx context.Context, m *Mirror, duty *snapshot.DutyCycle) error {
+func (c *earlyCopy) copyChanged(ctx context.Context, m *fork.Mirror, duty *snapshot.DutyCycle) error {
 	for left := m.Pending(); ; {
 		copied := 0
 		if err := c.step(ctx, m, duty, func() { copied = m.CopyChanged() }); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -88,7 +89,7 @@ func (s *splitter) blocksRepair(c *earlyCopy) bool {
 func (c *earlyCopy) measure(ctx context.Context) int64 {
 	p := c.parent
 	p.mu.Lock()
-	moves := MovingKeys(c.At, p.group)
+	moves := fork.MovingKeys(c.At, p.group)
 	p.mu.Unlock()
 	var copied, all int64
 	add := func(e *store.Entry) {
@@ -98,8 +99,8 @@ func (c *earlyCopy) measure(ctx context.Context) int64 {
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	for cursor := p.Table.Scan(0, ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
-		cursor = p.Table.Scan(cursor, ScanBatch, add)
+	for cursor := p.Table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
+		cursor = p.Table.Scan(cursor, fork.ScanBatch, add)
 	}
 	share := float64(copied) / float64(max(all, 1))
 	return int64(share * float64(p.Table.Stats().Data)) // with the rounding of the allocator

@@ -6,13 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 // What a node does when it has applied a split: steps 3 to 5 of split.go.
 
 // begin executes a split. On the worker, or before it runs.
-func (s *splitter) begin(parent *Partition, f *Fork) {
+func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 	q := s.partitions[f.Into]
 	q.open()
 	var room int64
@@ -57,7 +58,7 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 
 // switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
 // request that has arrived for it; nil: none. On the worker.
-func (s *splitter) switchOver(parent, q *Partition, f *Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
+func (s *splitter) switchOver(parent, q *Partition, f *fork.Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
 	q.setFork(f)
 	parent.Splits.CountMoved(f, q.Table)
 	q.reading.BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
@@ -86,7 +87,7 @@ func (s *splitter) saveLater(parent, q *Partition) {
 }
 
 // form makes this node's replica of a new partition in the background. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *Fork, hard raftgroup.HardState) bool {
+func (s *splitter) form(parent, q *Partition, f *fork.Fork, hard raftgroup.HardState) bool {
 	copied := func() error {
 		f.SetDuplicateBytes(q.Table.Stats().Data)
 		return s.ctx.Err()
@@ -140,7 +141,7 @@ const splitAgainAfter = time.Second
 // has begun, or until the new partition's replica here was
 // removed. A replica can only be removed by an entry after the first one. It returns false if the
 // node closes.
-func (s *splitter) awaitMajority(q *Partition, f *Fork) bool {
+func (s *splitter) awaitMajority(q *Partition, f *fork.Fork) bool {
 	for q.reading.Applied() <= f.First.Index && q.mode.Load() != modeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
@@ -150,7 +151,7 @@ func (s *splitter) awaitMajority(q *Partition, f *Fork) bool {
 }
 
 // dropMoved deletes the entries that the parent has given to q. An error means that the node closes.
-func (s *splitter) dropMoved(parent, q *Partition, f *Fork) error {
+func (s *splitter) dropMoved(parent, q *Partition, f *fork.Fork) error {
 	if s.o.BeforeDrop != nil {
 		s.o.BeforeDrop(s.ctx)
 	}

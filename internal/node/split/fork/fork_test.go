@@ -1,0 +1,210 @@
+package fork
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
+func TestFork_DividesTheEntries(t *testing.T) {
+	const at = ring.Slots / 2
+	parent, child := store.New(store.Options{}), store.New(store.Options{})
+	defer parent.Close()
+	defer child.Close()
+	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
+	index := uint64(0)
+	apply := func(entry []byte) (*Fork, error) {
+		index++
+		command.SetTimestamp(entry, 1000+int64(index))
+		err := g.Apply(parent, index, 2, entry, nil)
+		return new(Parent).AfterApply(g, parent, nil, entry), err
+	}
+	key := func(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
+	const keys = 2000
+	for i := range keys {
+		entry := command.AppendPut(command.Begin(nil), key(i), key(i), command.PutOp{})
+		if i%10 == 0 {
+			entry = command.AppendCall(command.Begin(nil), [][]byte{[]byte("RPUSH"), key(i), []byte("a"), []byte("b")})
+		}
+		if f, err := apply(entry); f != nil || err != nil {
+			t.Fatal(f, err)
+		}
+	}
+	f, err := apply(command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: 1}))
+	if f == nil || err != nil || f.First != g.State() {
+		t.Fatal(f, err)
+	}
+	defer f.View.Close()
+	for i := range keys { // the parent goes on
+		if _, err := apply(command.AppendDelete(command.Begin(nil), key(i), command.DeleteOp{})); err != nil != (ring.Slot(key(i)) >= at) {
+			t.Fatalf("key %d: %v", i, err)
+		}
+	}
+	if err := f.Fill(child, func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if err := new(Parent).DropMoved(parent, g.Moved(), func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if parent.Len() != 0 {
+		t.Errorf("the parent still has %d entries", parent.Len())
+	}
+	for i := range keys {
+		h := child.Hash(key(i))
+		s := child.Stripe(h)
+		s.Lock()
+		var e store.Entry
+		found := s.Find(h, key(i), &e)
+		s.Unlock()
+		if found != (ring.Slot(key(i)) >= at) || found && e.Version != uint64(i+1) {
+			t.Errorf("key %d: %v, version %d", i, found, e.Version)
+		}
+	}
+}
+
+func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
+	table, stop := store.New(store.Options{}), errors.New("stop")
+	defer table.Close()
+	h := table.Hash([]byte("k"))
+	s := table.Stripe(h)
+	s.Lock()
+	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
+	s.Unlock()
+	f := &Fork{Group: statemachine.NewGroup(types.Table(), 2, statemachine.State{}), View: table.NewView()}
+	defer f.View.Close()
+	into := store.New(store.Options{})
+	defer into.Close()
+	if err := f.Fill(into, func() error { return stop }); err != stop {
+		t.Errorf("fill: %v", err)
+	}
+	if err := new(Parent).DropMoved(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
+		t.Errorf("drop: %v", err)
+	}
+}
+
+func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
+	var p Parent
+	table, child := store.New(store.Options{}), store.New(store.Options{})
+	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
+	split := command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1})
+	if err := g.Apply(table, 1, 1, split, nil); err != nil {
+		t.Fatal(err)
+	}
+	defer table.Close()
+	defer child.Close()
+	moves := func(key []byte) bool { return ring.Slot(key) >= ring.Slots/2 }
+	var want [database.Count]store.Count
+	version := uint64(1)
+	for i := range 12 * ScanBatch {
+		db, expiring := i%3, i%2
+		e := store.Entry{Key: fmt.Append(database.Prefix(db), "key", i), Version: 1, ExpireAt: int64(expiring)}
+		err := table.Load(&e)
+		if moves(e.Key) {
+			err = errors.Join(err, child.Load(&e))
+		} else {
+			want[db].Entries++
+			want[db].Expiring += expiring
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func() error {
+		if got := p.Databases(table); got != want {
+			return fmt.Errorf("%v, not %v", got, want)
+		}
+		return nil
+	}
+	p.begin()
+	f := &Fork{generations: table.Generations()}
+	change := func(a, b int) { // SWAPDB, or FLUSHDB if both are equal
+		table.LockMask(table.AllStripes())
+		defer table.UnlockMask(table.AllStripes())
+		if a == b {
+			table.ClearDatabaseLocked(a)
+			want[a] = store.Count{}
+			return
+		}
+		version++
+		table.SwapLocked(a, b, version)
+		want[a], want[b] = want[b], want[a]
+	}
+	change(0, 5) // before a late copy has ended
+	if p.CountIsExact() {
+		t.Error("the count is exact before the moved keys are known")
+	}
+	p.CountMoved(f, child)
+	table.SetTime(2)
+	for !p.Sweep(table, g.Moved(), store.SweepLimit{Version: 1, Time: 2}, 2, ScanBatch).Wrapped {
+	}
+	for db := range want {
+		want[db] = store.Count{Entries: want[db].Entries - want[db].Expiring}
+	}
+	steps := 0
+	err := errors.Join(check(), p.DropMoved(table, moves, func() error {
+		if steps++; steps == 1 {
+			change(2, 2)
+		}
+		change(1, 5)
+		return check()
+	}))
+	p.EndSplit()
+	if err := errors.Join(err, check()); err != nil || steps < 3 {
+		t.Errorf("after %d steps: %v", steps, err)
+	}
+}
+
+// The child gets the last value of each moving key, whether it was written before, during or after the scan.
+func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
+	usage := store.NewMemory(0)
+	table, child := store.New(store.Options{Memory: usage}), store.New(store.Options{Memory: usage})
+	defer table.Close()
+	defer child.Close()
+	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
+	var p Parent
+	apply := func(entry []byte) *Fork {
+		if err := g.Apply(table, g.State().Index+1, 1, entry, nil); err != nil {
+			t.Fatal(err)
+		}
+		return p.AfterApply(g, table, usage, entry)
+	}
+	const keys = 3 * maxPending
+	putAll := func(value string) {
+		for i := range keys {
+			apply(command.AppendPut(command.Begin(nil), fmt.Append(nil, i), []byte(value), command.PutOp{}))
+		}
+	}
+	putAll("old")
+	split := command.Split{At: ring.Slots / 2, Into: 1}
+	m := p.BeginMirror(split, g, table, child)
+	for m.Scan() {
+	}
+	putAll("latest")
+	if m.Pending() > maxPending || !p.Mirrors(m) || p.BeginMirror(split, g, table, child) != nil {
+		t.Fatalf("%d keys are pending, or the mirror is not the only one", m.Pending())
+	}
+	f := apply(command.AppendSplit(command.Begin(nil), split))
+	defer f.View.Close()
+	p.AbortMirror(m) // too late to have an effect
+	if !f.Filled || !p.Splitting() || f.DuplicateBytes() == 0 {
+		t.Fatalf("%+v", f)
+	}
+	for i := range keys {
+		key := fmt.Append(nil, i)
+		if got := child.ValueBytes(key); got == table.ValueBytes(key) != (ring.Slot(key) >= split.At) {
+			t.Fatalf("key %s has %d bytes in the child", key, got)
+		}
+	}
+}
