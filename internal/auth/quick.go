@@ -57,8 +57,8 @@ func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	return false
 }
 
-// permitsOneKey is PermitsAtOnce for all databases. It also tries further patterns if MatchRest fails.
-func (u *User) permitsOneKey(spec *command.Spec, args [][]byte) bool {
+// allowsOneKey is PermitsAtOnce for all databases. It also tries further patterns if MatchRest fails.
+func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 	if !u.quickCommands.has(spec) {
 		return false
 	}

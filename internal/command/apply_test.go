@@ -23,11 +23,11 @@ func find(t *store.Table, key string) (e store.Entry, ok bool) {
 	return e, ok
 }
 
-func mustApply(t testing.TB, table *store.Table, index uint64, stamp int64, ops ...[]byte) (results []outcomeOf) {
+func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []outcomeOf) {
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
 	SetCount(entry, len(ops))
-	SetTimestamp(entry, stamp)
+	SetTimestamp(entry, timestamp)
 	if err := theTable.Apply(table, index, entry, keepOutcomes(&results)); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 
 // The entry's stamp decides, not how late it is applied: a follower that lags
 // must not see other expiries than its leader.
-func TestApply_ExpiryIsJudgedByTheStamp(t *testing.T) {
+func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, IncrOp{}))[0]; r.n != 2 || r.expireAt != 100 {
@@ -312,7 +312,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 	}
 }
 
-func TestApply_EntryBornExpiredTakesNoRoom(t *testing.T) {
+func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 	x := newMachine(t)
 	key := []byte("k")
 	for name, op := range map[string][]byte{

@@ -38,11 +38,11 @@ type Taken struct {
 }
 
 // Reset empties e for an entry with this stamp. It keeps the memory of Ops.
-func (e *Effects) Reset(stamp int64) {
+func (e *Effects) Reset(timestamp int64) {
 	e.Ops = e.Ops[:0]
 	e.AllKeys, e.Flushed = false, 0
 	e.Taken = nil
-	e.now = stamp
+	e.now = timestamp
 }
 
 // at prepares for an op with this time.

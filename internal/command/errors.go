@@ -57,12 +57,12 @@ func missingFeature(name string) string {
 func unknownCommand(args [][]byte) *resp.Error {
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
-		room := QuoteLimit - quoted.Len()
-		if room <= 0 {
+		remaining := QuoteLimit - quoted.Len()
+		if remaining <= 0 {
 			break
 		}
 		quoted.WriteByte('\'')
-		quoted.Write(CString(arg, room))
+		quoted.Write(CString(arg, remaining))
 		quoted.WriteString("' ")
 	}
 	name := strings.ToLower(string(CString(args[0], QuoteLimit)))

@@ -68,7 +68,7 @@ func (a *Applier) notify(o ChangeObserver, existed bool) {
 		return
 	}
 	if !gone {
-		r := remarks{o, c.Key, a.index}
+		r := secondaryEvents{o, c.Key, a.index}
 		r.created(!existed)
 		if a.op.code == opPut || a.op.code == opStore || a.op.code == opTake {
 			r.overwritten(oldValue{existed, a.old.Kind}, c.Kind)
@@ -155,9 +155,9 @@ func (k *openKey) notifyStored(c *Call, n, changes int) {
 			Kind: k.kind, Len: n, Gone: empty, Version: c.index,
 		})
 	}
-	remarksOn(c, k.key).created(!k.existed)
+	secondaryEventsOf(c, k.key).created(!k.existed)
 	if !c.spec.GenericEvents {
-		remarksOn(c, k.key).overwritten(k.events.overwritten, k.kind)
+		secondaryEventsOf(c, k.key).overwritten(k.events.overwritten, k.kind)
 	}
 	expired, changed := c.fields[:k.events.expiredBytes], c.fields[k.events.expiredBytes:]
 	if k.events.expired > 0 {
@@ -170,7 +170,7 @@ func (k *openKey) notifyStored(c *Call, n, changes int) {
 		emit(k.events.after, changed)
 	}
 	if c.spec.GenericEvents { // Redis's order
-		remarksOn(c, k.key).overwritten(k.events.overwritten, k.kind)
+		secondaryEventsOf(c, k.key).overwritten(k.events.overwritten, k.kind)
 	}
 	if empty {
 		c.Notify(k.key, k.kind, "del", true)

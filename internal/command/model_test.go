@@ -34,10 +34,10 @@ type outcomeOf struct {
 	expireAt int64
 }
 
-func (m model) apply(index uint64, stamp int64, limit int64, o op) (out outcomeOf) {
+func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outcomeOf) {
 	key := string(o.key)
 	e, live := m[key]
-	if live && e.expireAt != 0 && e.expireAt <= stamp {
+	if live && e.expireAt != 0 && e.expireAt <= timestamp {
 		delete(m, key)
 		e, live = modelEntry{}, false
 	}
@@ -51,7 +51,7 @@ func (m model) apply(index uint64, stamp int64, limit int64, o op) (out outcomeO
 	// set stores an entry unless its time has come, and notes it in the outcome.
 	set := func(value string, expireAt int64) {
 		out.version, out.expireAt = index, expireAt
-		if expireAt != 0 && expireAt <= stamp {
+		if expireAt != 0 && expireAt <= timestamp {
 			delete(m, key)
 			return
 		}
@@ -110,7 +110,7 @@ func (m model) apply(index uint64, stamp int64, limit int64, o op) (out outcomeO
 			f&ExpireGT != 0 && (endless || o.expireAt <= e.expireAt),
 			f&ExpireLT != 0 && !endless && o.expireAt >= e.expireAt:
 			out.status = wire.ConditionFailed
-		case o.expireAt <= stamp:
+		case o.expireAt <= timestamp:
 			delete(m, key)
 			out.version, out.expireAt = index, 0
 			changed()
@@ -341,9 +341,9 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 	img := table.NewView()
 	defer img.Close()
 	inTable := 0
-	for room := img.Next(nil); len(room) > 0; room = img.Next(room) {
-		for i := range room {
-			if !Expired(room[i].ExpireAt, now) {
+	for scratch := img.Next(nil); len(scratch) > 0; scratch = img.Next(scratch) {
+		for i := range scratch {
+			if !Expired(scratch[i].ExpireAt, now) {
 				inTable++
 			}
 		}

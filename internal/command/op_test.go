@@ -63,8 +63,8 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		if with {
 			entry = BeginSession(nil, session)
 		}
-		stamp := rapid.Int64().Draw(t, "stamp")
-		SetTimestamp(entry, stamp)
+		timestamp := rapid.Int64().Draw(t, "stamp")
+		SetTimestamp(entry, timestamp)
 		count := rapid.IntRange(0, 3).Draw(t, "count")
 		SetCount(entry, count)
 		for range count {
@@ -73,7 +73,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		if err := theTable.Validate(entry); err != nil {
 			t.Fatal(err)
 		}
-		if Timestamp(entry) != stamp || Count(entry) != count {
+		if Timestamp(entry) != timestamp || Count(entry) != count {
 			t.Fatalf("stamp %d, count %d", Timestamp(entry), Count(entry))
 		}
 		if got, ok := EntrySession(entry); ok != with || ok && got != session {

@@ -16,7 +16,7 @@ const encodingShared = EncodingVersion | 0x40
 func BeginShared(dst, first []byte) []byte {
 	dst = append(dst, first[:HeaderBytes]...)
 	dst[0] = encodingShared
-	dst[offFlags] &= entryRoom
+	dst[offFlags] &= entryReplyBudget
 	return dst
 }
 

@@ -125,13 +125,13 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 
 // CheckPasses judges a check at a log time, in unix ms. expires reports whether the key, or one of its
 // fields, has an expiry.
-func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, stamp int64) (holds, expires bool) {
+func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (holds, expires bool) {
 	h := t.Hash(check.Key)
 	s := t.Stripe(h)
 	s.Lock()
 	defer s.Unlock()
 	e := &a.old
-	if !s.Find(h, check.Key, e) || Expired(e.ExpireAt, stamp) {
+	if !s.Find(h, check.Key, e) || Expired(e.ExpireAt, timestamp) {
 		return check.Version == 0, false
 	}
 	expires = e.ExpireAt != 0

@@ -40,7 +40,7 @@ type Type struct {
 	RestoreBlob func(v *rdb.Value) ([]byte, error)
 	// RestoreCollection fills an empty collection, without the elements that have expired at now
 	// (unix ms). room is scratch memory. Only collections have this function.
-	RestoreCollection func(to *store.Collection, v *rdb.Value, now int64, room *store.StreamElements)
+	RestoreCollection func(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements)
 	// Equal compares two values of this format, if rdb.Value.Equal is too strict. May be nil.
 	Equal func(a, b *rdb.Value) bool
 	// Decode is for a collection whose format has no elements. It checks a value, and returns the

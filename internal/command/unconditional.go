@@ -31,7 +31,7 @@ func MayRemove(entry []byte) bool {
 		case opDelete, opExpire, opFlush, opSwap, opCall:
 			return true
 		case opPut, opIncr, opStore, opTake:
-			if Expired(o.expireAt, h.stamp) {
+			if Expired(o.expireAt, h.timestamp) {
 				return true
 			}
 		}

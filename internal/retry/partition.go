@@ -64,16 +64,16 @@ func (p *Partition[N]) Moved() bool { return p.moved }
 // no node is known for the partition. Any node may then have a newer topology.
 //
 // Pick calls random at most once.
-func (p *Partition[N]) Pick(relaxed bool, turn *uint32, random func() uint64, health func(*N) Health) *N {
+func (p *Partition[N]) Pick(relaxed bool, rotation *uint32, random func() uint64, health func(*N) Health) *N {
 	if !relaxed {
 		if n := p.leader.Load(); n != nil {
 			return n
 		}
 	}
-	return p.pick(relaxed, turn, random, health)
+	return p.pick(relaxed, rotation, random, health)
 }
 
-func (p *Partition[N]) pick(relaxed bool, turn *uint32, random func() uint64, health func(*N) Health) *N {
+func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64, health func(*N) Health) *N {
 	if relaxed {
 		if n := p.Replica(random(), health); n != nil {
 			return n
@@ -82,9 +82,9 @@ func (p *Partition[N]) pick(relaxed bool, turn *uint32, random func() uint64, he
 			return n
 		}
 	}
-	*turn++
+	*rotation++
 	for i := range p.replicas {
-		if n := p.replicas[(int(*turn)+i)%len(p.replicas)]; health(n) != Down {
+		if n := p.replicas[(int(*rotation)+i)%len(p.replicas)]; health(n) != Down {
 			return n
 		}
 	}

@@ -72,9 +72,9 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 			var p Partition[peer]
 			p.Set(all[c.leader], 1, []*peer{pa, pb, pc}, near)
 			got := map[string]bool{}
-			var turn uint32
+			var rotation uint32
 			for i := range 30 {
-				n := p.Pick(c.relaxed, &turn, random(uint64(i)<<59), (*peer).how)
+				n := p.Pick(c.relaxed, &rotation, random(uint64(i)<<59), (*peer).how)
 				got[n.String()] = true
 				if !slices.Contains(c.want, n.String()) {
 					t.Fatalf("%v", n)
@@ -91,10 +91,10 @@ func TestPick_ReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
 	a, b, c := peers()
 	var p Partition[peer]
 	p.Set(nil, 0, []*peer{a, b, c}, nil)
-	var turn uint32
+	var rotation uint32
 	got := ""
 	for range 6 {
-		got += p.Pick(false, &turn, nil, (*peer).how).name
+		got += p.Pick(false, &rotation, nil, (*peer).how).name
 	}
 	if got != "bcabca" {
 		t.Error(got)
@@ -207,9 +207,9 @@ func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 	a, b, _ := peers()
 	var p Partition[peer]
 	p.Set(a, 1, []*peer{a, b}, nil)
-	var turn uint32
+	var rotation uint32
 	if n := testing.AllocsPerRun(100, func() {
-		if p.Pick(false, &turn, nil, nil) != a {
+		if p.Pick(false, &rotation, nil, nil) != a {
 			t.Error("not the leader")
 		}
 	}); n != 0 {
@@ -227,9 +227,9 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 		knows := map[*peer]int{a: 0, b: 0, c: 0}                             // which term
 		var p Partition[peer]
 		p.Set(nil, 0, all, nil)
-		var turn uint32
+		var rotation uint32
 		ask := func() bool {
-			n := p.Pick(false, &turn, nil, (*peer).how)
+			n := p.Pick(false, &rotation, nil, (*peer).how)
 			if n == nil {
 				t.Fatal("nobody to ask")
 			}

@@ -92,7 +92,7 @@ func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 	}
 }
 
-func TestSession_ClockIsDoubtedWhenAYoungSessionIsRefusedAndTheNewsIsOld(t *testing.T) {
+func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *testing.T) {
 	ages, born := DefaultAges(), time.Unix(5000, 0)
 	s := &Session{CreatedAt: born}
 	for _, c := range []struct {

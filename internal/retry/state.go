@@ -27,10 +27,10 @@ type State struct {
 	// replica would be allowed.
 	AtLeader bool
 
-	redirects uint8 // consecutive NOT_LEADER replies; counts up to 2
-	doubts    uint8 // UNKNOWN_OUTCOME replies
-	renewals  uint8 // SESSION_EXPIRED replies
-	pause     backoff.Pause
+	redirects       uint8 // consecutive NOT_LEADER replies; counts up to 2
+	unknownOutcomes uint8 // UNKNOWN_OUTCOME replies
+	renewals        uint8 // SESSION_EXPIRED replies
+	pause           backoff.Pause
 }
 
 // Decided reports whether the last attempt returned the result of a write.
@@ -108,8 +108,8 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		}
 	case wire.UnknownOutcome:
 		l.Refresh = true
-		s.doubts++
-		l.Again = s.doubts <= MaxUnknownOutcomes
+		s.unknownOutcomes++
+		l.Again = s.unknownOutcomes <= MaxUnknownOutcomes
 	case wire.SessionExpired:
 		s.renewals++
 		l.Renew = Fresh

@@ -21,11 +21,11 @@ var (
 
 func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	type row struct {
-		name    string
-		outcome Outcome
-		status  wire.Status
-		yes     []Request // of all the kinds
-		doubts  bool
+		name            string
+		outcome         Outcome
+		status          wire.Status
+		yes             []Request // of all the kinds
+		unknownOutcomes bool
 	}
 	all := []Request{read, bare, numbered, foreign, pinned, whole}
 	for _, c := range []row{
@@ -57,8 +57,8 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 					want = want || y == r
 				}
 				s := State{Outcome: c.outcome, Status: c.status}
-				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.doubts {
-					t.Errorf("%+v: %v, want %v; in doubt: %v, want %v", r, got, want, s.MayHaveExecuted, c.doubts)
+				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.unknownOutcomes {
+					t.Errorf("%+v: %v, want %v; in doubt: %v, want %v", r, got, want, s.MayHaveExecuted, c.unknownOutcomes)
 				}
 				s = State{Outcome: c.outcome, Status: c.status}
 				if c.outcome.Lost() && s.Retriable(r, false) {
@@ -69,7 +69,7 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	}
 }
 
-func TestRetry_SessionThatHasExpiredAfterADoubtIsNotReplaced(t *testing.T) {
+func TestRetry_SessionThatHasExpiredAfterAnUnknownOutcomeIsNotReplaced(t *testing.T) {
 	s := State{Outcome: LostSent}
 	if !s.Retriable(numbered, true) {
 		t.Fatal("a write of a session is repeated")

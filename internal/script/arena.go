@@ -124,21 +124,21 @@ type shortString struct {
 func (a *arena) text(b []byte) lua.LValue {
 	const longest = len(a.bytes) / 8
 	var header *string
-	var room []byte
+	var scratch []byte
 	switch n := len(b); {
 	case n == 0:
 		return lua.LString("")
 	case n <= longest && n <= len(a.bytes)-a.usedBytes && a.usedStrings < len(a.strings):
-		header, room = &a.strings[a.usedStrings], a.bytes[a.usedBytes:]
+		header, scratch = &a.strings[a.usedStrings], a.bytes[a.usedBytes:]
 		a.usedStrings++
 		a.usedBytes += n
 	case n <= len(shortString{}.bytes):
 		s := new(shortString)
-		header, room = &s.text, s.bytes[:]
+		header, scratch = &s.text, s.bytes[:]
 	default:
 		return lua.LString(b)
 	}
-	*header = unsafe.String(&room[0], copy(room, b))
+	*header = unsafe.String(&scratch[0], copy(scratch, b))
 	return boxAt(lua.LString(""), unsafe.Pointer(header))
 }
 

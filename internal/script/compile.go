@@ -105,9 +105,9 @@ func compileCost(source string, limit int) int {
 	return cost
 }
 
-// mendConstructors corrects the code of table constructors. Each SETLIST stores the next 50 elements.
+// fixConstructors corrects the code of table constructors. Each SETLIST stores the next 50 elements.
 // gopher-lua gets its number wrong when a named field or a call follows a multiple of 50, and above 511.
-func mendConstructors(p *lua.FunctionProto) {
+func fixConstructors(p *lua.FunctionProto) {
 	const largestC = 0x1ff
 	var stored [256]int // by the register of the table: its SETLISTs so far
 	for pc, inst := range instructions(p) {
@@ -134,7 +134,7 @@ func mendConstructors(p *lua.FunctionProto) {
 
 func (c *chunk) index(p *lua.FunctionProto) {
 	endScopes(p)
-	mendConstructors(p)
+	fixConstructors(p)
 	for _, inst := range instructions(p) {
 		c.sealedGlobals = c.sealedGlobals || opcode(inst) == lua.OP_SETGLOBAL
 		c.slowInstructions = c.slowInstructions || opcode(inst) == lua.OP_SETTABLE

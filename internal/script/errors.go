@@ -100,23 +100,23 @@ func (vm *machine) explain(L *lua.LState, raw string) string {
 	o := operands{L: L, proto: p, pc: pc}
 	switch op := opcode(inst); {
 	case text == "attempt to call a non-function object":
-		text = o.complain("call", argA(inst))
+		text = o.raiseTypeError("call", argA(inst))
 	case strings.HasPrefix(text, "attempt to index a non-table"):
 		operand := argB(inst)
 		if op == lua.OP_SETTABLE || op == lua.OP_SETTABLEKS {
 			operand = argA(inst)
 		}
-		text = o.complain("index", operand)
+		text = o.raiseTypeError("index", operand)
 	case strings.HasPrefix(text, "cannot perform"):
 		operand := argB(inst)
 		if _, ok := toNumber(o.value(operand)); ok {
 			operand = argC(inst)
 		}
-		text = o.complain("perform arithmetic on", operand)
+		text = o.raiseTypeError("perform arithmetic on", operand)
 	case text == "__unm undefined":
-		text = o.complain("perform arithmetic on", argB(inst))
+		text = o.raiseTypeError("perform arithmetic on", argB(inst))
 	case text == "__len undefined":
-		text = o.complain("get length of", argB(inst))
+		text = o.raiseTypeError("get length of", argB(inst))
 	default:
 		text = plainText(text)
 	}
@@ -161,12 +161,12 @@ func (o operands) value(operand int) lua.LValue {
 	return v
 }
 
-// complain returns "attempt to index field 'x' (a nil value)".
-func (o operands) complain(verb string, operand int) string {
-	return o.complainOf(verb, operand, o.value(operand))
+// raiseTypeError returns "attempt to index field 'x' (a nil value)".
+func (o operands) raiseTypeError(verb string, operand int) string {
+	return o.raiseTypeErrorOf(verb, operand, o.value(operand))
 }
 
-func (o operands) complainOf(verb string, operand int, v lua.LValue) string {
+func (o operands) raiseTypeErrorOf(verb string, operand int, v lua.LValue) string {
 	if operand&constantBit == 0 {
 		if kind, name := describe(o.proto, o.pc, operand); kind != "" {
 			return fmt.Sprintf("attempt to %s %s '%s' (a %s value)", verb, kind, name, v.Type())
@@ -191,7 +191,7 @@ func (vm *machine) badOperand(L *lua.LState, verb string, n int, v lua.LValue) {
 	case n == 2 && op != lua.OP_UNM:
 		operand = argC(inst)
 	}
-	text := operands{L: L, level: 1, proto: p, pc: pc}.complainOf(verb, operand, v)
+	text := operands{L: L, level: 1, proto: p, pc: pc}.raiseTypeErrorOf(verb, operand, v)
 	vm.raise(L, lua.LString(vm.where(L, 1)+text))
 }
 

@@ -24,18 +24,18 @@ func fieldsOf(t *lua.LTable) *tableFields { return (*tableFields)(unsafe.Pointer
 
 // setField is t.RawSet for a key that is a string. It does not allocate the key again. room is the
 // number of fields that the table will probably get.
-func setField(t *lua.LTable, key, value lua.LValue, room int) {
+func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 	f, name := fieldsOf(t), string(key.(lua.LString))
 	if value == lua.LNil {
 		delete(f.strdict, name)
 		return
 	}
 	if f.strdict == nil {
-		f.strdict = make(map[string]lua.LValue, room)
+		f.strdict = make(map[string]lua.LValue, capacity)
 	}
 	if f.keys == nil {
-		f.keys = make([]lua.LValue, 0, room)
-		f.k2i = make(map[lua.LValue]int, room)
+		f.keys = make([]lua.LValue, 0, capacity)
+		f.k2i = make(map[lua.LValue]int, capacity)
 	}
 	complete := len(f.strdict) == len(f.keys) // no entry was removed
 	f.strdict[name] = value

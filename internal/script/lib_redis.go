@@ -235,10 +235,10 @@ func redisLog(vm *machine, L *lua.LState) int {
 		return 0
 	}
 	var words []string
-	for i, room := 2, maxLogBytes; i <= L.GetTop() && room > 0; i++ {
+	for i, remaining := 2, maxLogBytes; i <= L.GetTop() && remaining > 0; i++ {
 		if text, ok := toText(L.Get(i)); ok {
-			words = append(words, text[:min(len(text), room)])
-			room -= len(text) + 1
+			words = append(words, text[:min(len(text), remaining)])
+			remaining -= len(text) + 1
 		}
 	}
 	vm.input.Log(int(level), strings.Clone(strings.Join(words, " "))) // see arena

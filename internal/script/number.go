@@ -25,8 +25,8 @@ func appendNumber(b []byte, f float64) []byte {
 }
 
 func numberText(n lua.LNumber) string {
-	var room [32]byte
-	return string(appendNumber(room[:0], float64(n)))
+	var scratch [32]byte
+	return string(appendNumber(scratch[:0], float64(n)))
 }
 
 // negative is C's signbit. Where C's functions return the NaN of an x86 processor, whose sign is set, Go's

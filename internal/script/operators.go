@@ -99,13 +99,13 @@ func concatValues(vm *machine, L *lua.LState, n int) int {
 }
 
 // binary calls the metamethod of one of the operands. Without one it calls complain, which raises the error.
-func (vm *machine) binary(L *lua.LState, event string, a, b lua.LValue, complain func()) lua.LValue {
+func (vm *machine) binary(L *lua.LState, event string, a, b lua.LValue, raiseTypeError func()) lua.LValue {
 	fn := metamethod(L, a, event)
 	if fn == lua.LNil {
 		fn = metamethod(L, b, event)
 	}
 	if fn == lua.LNil {
-		complain()
+		raiseTypeError()
 	}
 	L.Push(fn)
 	L.Push(a)

@@ -254,7 +254,7 @@ func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 			}
 		}()
 		seen := map[string]bool{}
-		timeout := time.After(patience)
+		expired := time.After(timeout)
 		for len(seen) < jobs {
 			select {
 			case job := <-done:
@@ -262,11 +262,11 @@ func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 					t.Fatalf("%q was handed out twice", job)
 				}
 				seen[job] = true
-			case <-timeout:
+			case <-expired:
 				t.Fatalf("%d of %d jobs were handed out", len(seen), jobs)
 			}
 		}
-		h.stop(patience)
+		h.stop(timeout)
 	})
 }
 
@@ -278,7 +278,7 @@ func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
 		c := h.talker(t)
 		c.say("BLPOP a 0\r\n")
 		h.awaitBlocked(1)
-		if took := h.stop(patience); took > patience/2 {
+		if took := h.stop(timeout); took > timeout/2 {
 			t.Errorf("the server stopped after %v", took)
 		}
 		c.hears("-UNBLOCKED")

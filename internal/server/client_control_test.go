@@ -103,7 +103,7 @@ func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
 		admin.asks("CLIENT PAUSE 10000000000000 WRITE\r\n", "+OK")
 		writer.say("SET a 2\r\n")
 		h.awaitBlocked(1)
-		if took := h.stop(patience); took > patience/2 {
+		if took := h.stop(timeout); took > timeout/2 {
 			t.Errorf("with a paused client, the server stopped after %v", took)
 		}
 		writer.hears("-")

@@ -55,7 +55,7 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		h.await("they are open", func() bool { return h.srv.Stats().Accepted > 160 }) // a reset one may have gone unseen
-		h.stop(patience)
+		h.stop(timeout)
 		for _, conn := range conns {
 			conn.Close()
 		}
@@ -108,7 +108,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	h.srv.shared.ReapAll(h.srv.shared.NowMs())
 	trimmed := make(chan struct{})
 	for _, ses := range h.srv.shared.Sessions.Open() { // behind what the reaper has posted
-		ses.Link.(*session.Connection).Conn.Do(func() { trimmed <- struct{}{} })
+		ses.Link.(*session.Connection).Socket.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
 	idle := memoryInUse()

@@ -83,10 +83,10 @@ func newForwardingHarness(t testing.TB, change func(*Options)) *harness {
 	only := &oneNodeCluster{node: newHarness(t, harnessOptions{}).connectNative()}
 	cluster := proxy.New(proxy.Options{
 		Open:           func(context.Context) (proxy.Client, error) { return only, nil },
-		RequestTimeout: patience, MaxRequests: 100, Poll: time.Hour,
+		RequestTimeout: timeout, MaxRequests: 100, Poll: time.Hour,
 	})
 	cluster.Connect()
-	for deadline := time.Now().Add(patience); cluster.View() == nil; time.Sleep(50 * time.Microsecond) {
+	for deadline := time.Now().Add(timeout); cluster.View() == nil; time.Sleep(50 * time.Microsecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the cluster is not reached")
 		}

@@ -165,7 +165,7 @@ func (c *testConn) send(data string) string {
 // settle brings every wait back.
 func (c *testConn) settle() {
 	c.h.t.Helper()
-	timeout := time.After(patience)
+	expired := time.After(timeout)
 	c.settleLog()
 	for {
 		for c.collect(); len(c.ses.Gate.Delayed) > 0; c.collect() {
@@ -186,7 +186,7 @@ func (c *testConn) settle() {
 				c.ses.Resume()
 				c.settleLog()
 			}
-		case <-timeout:
+		case <-expired:
 			c.h.t.Fatalf("%d requests still wait, parked=%v", c.ses.Queue.Open, c.ses.Paused)
 		}
 	}
@@ -207,7 +207,7 @@ func (c *testConn) awaitLog() {
 	c.h.srv.shared.Local.Log.NotifyDurable(c.ses.Gate.Delayed[0].Pos, func() { close(safe) })
 	select {
 	case <-safe:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		c.h.t.Fatal("the log is not durable in time")
 	}
 }

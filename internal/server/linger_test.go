@@ -136,7 +136,7 @@ func TestStop_LosesNoReply(t *testing.T) {
 			}
 			return true
 		})
-		h.stop(patience)
+		h.stop(timeout)
 		wg.Wait()
 		for c := range replies {
 			if executed, got := h.counter(fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
@@ -174,7 +174,7 @@ func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 		if idle := h.srv.shared.NowMs() - h.srv.shared.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
 			t.Error("the session counts as busy")
 		}
-		if h.stop(patience); len(h.srv.shared.Sessions.Open()) != 0 {
+		if h.stop(timeout); len(h.srv.shared.Sessions.Open()) != 0 {
 			t.Error("a connection is left")
 		}
 	})

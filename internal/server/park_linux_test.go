@@ -47,7 +47,7 @@ func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
 		h.await("the loop is parked", func() bool { return parkedLoops() > 0 })
 		ping()
 	}
-	h.stop(patience)
+	h.stop(timeout)
 	if after := epollDescriptors(t); after > before {
 		t.Errorf("%d epoll descriptors before, %d after", before, after)
 	}

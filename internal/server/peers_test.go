@@ -55,7 +55,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
 			if err := s.Stop(ctx); err != nil {
 				t.Errorf("stop node %d: %v", i, err)
@@ -88,7 +88,7 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
 			servers := realCluster(t, policy)
-			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*timeout)
 			defer cancel()
 			topology, _ := servers[1].shared.Local.Topology()
 			c := redis.NewClusterClient(&redis.ClusterOptions{
@@ -165,7 +165,7 @@ func newPipe(t *testing.T, s *Server, key string) *pipe {
 // check expects that a read behind a write that was done sees it, if it is done too. It
 // reports whether the connection is good for another.
 func (p *pipe) check(n int64) bool {
-	p.conn.SetDeadline(time.Now().Add(patience))
+	p.conn.SetDeadline(time.Now().Add(timeout))
 	_, err := fmt.Fprintf(p.conn, "SET %s %d\r\nGET %s\r\n", p.key, n, p.key)
 	line := func() (text string) {
 		if err == nil {

@@ -153,7 +153,7 @@ func TestEval_PublishesAfterItsWrites(t *testing.T) {
 	if n, err := c.Eval(ctx, "local n = redis.call('PUBLISH', 'news', ARGV[1]) redis.call('SET', KEYS[1], 'v') return n", []string{"k"}, "hello").Int(); n != 1 || err != nil {
 		t.Errorf("PUBLISH: %d, %v", n, err)
 	}
-	m, err := sub.ReceiveTimeout(ctx, patience)
+	m, err := sub.ReceiveTimeout(ctx, timeout)
 	if message, ok := m.(*redis.Message); err != nil || !ok || message.Payload != "hello" {
 		t.Fatalf("received %v, %v", m, err)
 	}
@@ -197,7 +197,7 @@ func killedScript(t *testing.T, run func(ctx context.Context, c *redis.Client) e
 		if err == nil || !strings.HasPrefix(err.Error(), "ERR Script killed by user with SCRIPT KILL...") {
 			t.Errorf("the script's reply: %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("the script goes on")
 	}
 	if n, err := c.Exists(ctx, "k").Result(); n != 0 || err != nil {
@@ -246,7 +246,7 @@ func TestEval_EndsWithTheServer(t *testing.T) {
 	h.await("a running script", func() bool {
 		return h.runningScripts() > 0
 	})
-	h.stop(patience)
+	h.stop(timeout)
 }
 
 func BenchmarkScript(b *testing.B) {

@@ -133,8 +133,8 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		for _, ses := range s.shared.Sessions.Open() {
 			ses.Interrupt(session.ServerStops)
 		}
-		patience := time.AfterFunc(netloop.StopPatience, s.shared.Cancel)
-		defer patience.Stop()
+		timeout := time.AfterFunc(netloop.StopTimeout, s.shared.Cancel)
+		defer timeout.Stop()
 		if s.clusterDriver != nil {
 			err = s.clusterDriver.Stop(ctx)
 		}
@@ -164,7 +164,7 @@ func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.shared.AcceptN
 // for example in the console. from is the user's address. Its commands reach the whole cluster. It
 // returns at once.
 func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
-	s.nodes.Serve(conn, func(c netloop.Conn) netloop.Session { return s.shared.AcceptUser(c, from, user) })
+	s.nodes.Serve(conn, func(c netloop.Socket) netloop.Session { return s.shared.AcceptUser(c, from, user) })
 }
 
 // Admin executes an administrative request of a user who has logged in elsewhere in this process.

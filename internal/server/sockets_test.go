@@ -21,8 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-// patience is how long the tests here wait for what should come at once.
-const patience = time.Minute
+// timeout is how long the tests here wait for what should come at once.
+const timeout = time.Minute
 
 // listen opens the harness's server with the driver of that name.
 func (h *harness) listen(driver string) {
@@ -33,7 +33,7 @@ func (h *harness) listen(driver string) {
 	if err := h.srv.Start("127.0.0.1:0"); err != nil {
 		h.t.Fatal(err)
 	}
-	h.t.Cleanup(func() { h.stop(patience) })
+	h.t.Cleanup(func() { h.stop(timeout) })
 }
 
 // stop ends the server and says how long that took.
@@ -57,7 +57,7 @@ func (h *harness) open() net.Conn {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(timeout))
 	h.t.Cleanup(func() { conn.Close() })
 	return conn
 }
@@ -220,7 +220,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 				write(t, conn, "PING\r\n")
 			}
 			for i, conn := range conns {
-				conn.SetDeadline(time.Now().Add(patience))
+				conn.SetDeadline(time.Now().Add(timeout))
 				if line, err := bufio.NewReader(conn).ReadString('\n'); line != "+PONG\r\n" || err != nil {
 					t.Fatalf("%q, %v", line, err)
 				}

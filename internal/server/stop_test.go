@@ -41,7 +41,7 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
 		h.await("the writes wait for the disk", func() bool { return h.srv.Stats().OutputBytes == repliesTo(writes, 1) })
 		stopped := make(chan struct{})
-		go func() { defer close(stopped); h.stop(patience) }()
+		go func() { defer close(stopped); h.stop(timeout) }()
 		if out, err := io.ReadAll(idle); len(out) > 0 || err != nil {
 			t.Errorf("an idle connection: %q, %v", out, err)
 		}
@@ -56,7 +56,7 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 			t.Errorf("replies end with %q, %v", out[max(0, len(out)-40):], err)
 		}
 		<-stopped
-		if _, err := net.DialTimeout("tcp", h.srv.Addr().String(), patience); err == nil {
+		if _, err := net.DialTimeout("tcp", h.srv.Addr().String(), timeout); err == nil {
 			t.Error("a connection was accepted after the end")
 		}
 	})
@@ -89,7 +89,7 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 			})
 		}
 		h.await("work is done", func() bool { return h.srv.Stats().Calls > 500 })
-		if took := h.stop(patience); took > 20*time.Second {
+		if took := h.stop(timeout); took > 20*time.Second {
 			t.Errorf("stopping took %v", took)
 		}
 		after := disk.CrashClone(nil) // the power goes: what is not synced is lost
@@ -118,8 +118,8 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 		conn.SetReadBuffer(16 << 10)
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
 		h.await("output piles up", func() bool { return h.srv.Stats().OutputBytes > 0 })
-		if took := h.stop(patience); took < netloop.StopPatience || took > netloop.StopPatience+20*time.Second {
-			t.Errorf("stopping took %v, patience is %v", took, netloop.StopPatience)
+		if took := h.stop(timeout); took < netloop.StopTimeout || took > netloop.StopTimeout+20*time.Second {
+			t.Errorf("stopping took %v, patience is %v", took, netloop.StopTimeout)
 		}
 	})
 }

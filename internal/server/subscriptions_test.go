@@ -167,7 +167,7 @@ func TestPublish_ClientMayFloodItself(t *testing.T) {
 	write(t, conn, "HELLO 3\r\nSUBSCRIBE news\r\n")
 	n := session.MaxUnreadMessages + 1
 	go fmt.Fprintf(conn, "*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n$%d\r\n%s\r\n", n, strings.Repeat("x", n))
-	conn.SetReadDeadline(time.Now().Add(patience))
+	conn.SetReadDeadline(time.Now().Add(timeout))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection hangs")
 	}

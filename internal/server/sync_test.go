@@ -34,7 +34,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	}
 	turns := log.syncs.Load
 	for range 3 {
-		for before, deadline := turns(), time.Now().Add(patience); turns() < before+10; {
+		for before, deadline := turns(), time.Now().Add(timeout); turns() < before+10; {
 			write(t, writer, "SET k v\r\n")
 			answered()
 			if time.Now().After(deadline) {

@@ -189,7 +189,7 @@ func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 		c, done := h.connect(), make(chan string)
 		stripe(last).Lock()
 		go func() { done <- c.send(command) }()
-		for deadline := time.Now().Add(patience); stripe(first).TryLock(); time.Sleep(10 * time.Microsecond) {
+		for deadline := time.Now().Add(timeout); stripe(first).TryLock(); time.Sleep(10 * time.Microsecond) {
 			stripe(first).Unlock()
 			if time.Now().After(deadline) {
 				t.Fatalf("%s waits for one key without having locked the other", command)

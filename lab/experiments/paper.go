@@ -180,7 +180,7 @@ var papers = []Paper{
 		Break: []Break{
 			{"unsynced-snapshot", "fileWriter.finish", "./internal/storage/snapshot",
 				"TestCrash_LeavesTheOldSnapshotOrTheNew"},
-			{"log-truncated-first", "Log.pinned", "./internal/storage/wal", "TestTruncate_FollowsTheFloors"},
+			{"log-truncated-first", "Log.pinned", "./internal/storage/wal", "TestTruncate_FollowsTheLowWatermarks"},
 		},
 		Puzzles: []string{
 			"A follower was away for a week, and the leader has deleted the log that it needs. How does it catch up?",

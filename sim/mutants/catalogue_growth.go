@@ -24,7 +24,7 @@ var inPlanner = []entry{
 		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps"},
 	{mutant.SplitInPause, "a partition is split while the program whose requests would cross is stopped",
 		"meta `planner.planCrossedMarks`",
-		"cluster/meta", "TestSplitPolicy_RemembersCrossingRequestsUntilOthersReplaceThem"},
+		"cluster/meta", "TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem"},
 	{mutant.SplitUnobserved, "a partition is split before its requests are known",
 		"meta `Usage.obstacle`",
 		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps"},

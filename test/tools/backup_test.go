@@ -148,7 +148,7 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestBackup_ResumedWithoutAnImageOfItsMomentTakesANewMoment(t *testing.T) {
+func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()

@@ -73,7 +73,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for {
-		switch room := sendBuffer - c.unacked(); {
+		switch remaining := sendBuffer - c.unacked(); {
 		case c.closed:
 			return written, c.failure("write", net.ErrClosed)
 		case c.writeBy.passed():
@@ -84,8 +84,8 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			return written, c.failure("write", os.NewSyscallError("write", syscall.EPIPE))
 		case written == len(b):
 			return written, nil
-		case room > 0:
-			size := min(len(b)-written, room, segmentBytes)
+		case remaining > 0:
+			size := min(len(b)-written, remaining, segmentBytes)
 			c.out.send(slices.Clone(b[written : written+size]))
 			written += size
 			continue

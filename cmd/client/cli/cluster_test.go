@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
 
-func TestStatus_ShowsAWholeCluster(t *testing.T) {
+func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	_, w := newFakeCluster(t)
 	r := w.run(t, "cluster", "status", "--check")
 	r.want(t, exitOK, "~cluster c0ffee00 at epoch 12 is whole", "")

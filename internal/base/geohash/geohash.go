@@ -21,7 +21,7 @@ func Decode(score float64) (lon, lat float64) {
 		score = 0
 	}
 	bits := uint64(int64(score))
-	c := cell{gather(bits >> 1), gather(bits), maxStep}
+	c := cell{deinterleave(bits >> 1), deinterleave(bits), maxStep}
 	west, east, south, north := c.borders()
 	lon = min(MaxLon, max(-MaxLon, (west+east)/2))
 	lat = min(MaxLat, max(-MaxLat, (south+north)/2))
@@ -106,8 +106,8 @@ func spread(v uint32) uint64 {
 	return x
 }
 
-// gather is the inverse of spread. It ignores the bits between.
-func gather(x uint64) uint32 {
+// deinterleave is the inverse of spread. It ignores the bits between.
+func deinterleave(x uint64) uint32 {
 	x &= masks[4].mask
 	for i := len(masks) - 1; i > 0; i-- {
 		x = (x | x>>masks[i].shift) & masks[i-1].mask

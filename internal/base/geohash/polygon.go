@@ -43,8 +43,8 @@ func (a *Area) encloses(lon, lat float64) (inside bool) {
 	from := a.Vertices[len(a.Vertices)-1]
 	for _, to := range a.Vertices {
 		if (from.Lat > lat) != (to.Lat > lat) {
-			crossing := to.Lon + float64((from.Lon-to.Lon)*(lat-to.Lat))/(from.Lat-to.Lat)
-			inside = inside != (lon < crossing)
+			intersection := to.Lon + float64((from.Lon-to.Lon)*(lat-to.Lat))/(from.Lat-to.Lat)
+			inside = inside != (lon < intersection)
 		}
 		from = to
 	}

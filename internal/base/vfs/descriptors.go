@@ -15,15 +15,15 @@ func OutOfDescriptors(err error) bool {
 }
 
 const (
-	shortagePatience = 5 * time.Second
-	shortagePause    = 10 * time.Millisecond
+	shortageTimeout = 5 * time.Second
+	shortagePause   = 10 * time.Millisecond
 )
 
-// openFile is os.OpenFile, which it tries again for up to shortagePatience while there are too many open files.
+// openFile is os.OpenFile, which it tries again for up to shortageTimeout while there are too many open files.
 func openFile(name string, flag int) (f *os.File, err error) {
 	for began := time.Now(); ; time.Sleep(shortagePause) {
 		f, err = os.OpenFile(name, flag, filePerm)
-		if !OutOfDescriptors(err) || time.Since(began) > shortagePatience {
+		if !OutOfDescriptors(err) || time.Since(began) > shortageTimeout {
 			return f, err
 		}
 	}
@@ -32,33 +32,33 @@ func openFile(name string, flag int) (f *os.File, err error) {
 // WaitingForDescriptors returns a file system that waits for a free descriptor as long as ctx lasts, in Open,
 // List and SyncDir. It is for work that cannot be refused or undone, such as the installation of a
 // snapshot.
-func WaitingForDescriptors(ctx context.Context, fs FS) FS { return patient{fs, ctx} }
+func WaitingForDescriptors(ctx context.Context, fs FS) FS { return descriptorWaiter{fs, ctx} }
 
-type patient struct {
+type descriptorWaiter struct {
 	FS
 	ctx context.Context
 }
 
-func (p patient) Open(name string) (f File, err error) {
+func (p descriptorWaiter) Open(name string) (f File, err error) {
 	for f, err = p.FS.Open(name); p.again(err); f, err = p.FS.Open(name) {
 	}
 	return f, err
 }
 
-func (p patient) List(dir string) (names []string, err error) {
+func (p descriptorWaiter) List(dir string) (names []string, err error) {
 	for names, err = p.FS.List(dir); p.again(err); names, err = p.FS.List(dir) {
 	}
 	return names, err
 }
 
-func (p patient) SyncDir(dir string) (err error) {
+func (p descriptorWaiter) SyncDir(dir string) (err error) {
 	for err = p.FS.SyncDir(dir); p.again(err); err = p.FS.SyncDir(dir) {
 	}
 	return err
 }
 
 // again pauses and returns true if an operation that has failed with err should be repeated.
-func (p patient) again(err error) bool {
+func (p descriptorWaiter) again(err error) bool {
 	if !OutOfDescriptors(err) || p.ctx.Err() != nil {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 // Watchdog watches the steps of one loop.
 type Watchdog struct {
 	takeOver func()
-	patience atomic.Int64 // a time.Duration
+	timeout  atomic.Int64 // a time.Duration
 	// step is odd during a step. The goroutine that raises it to the next even number owns the loop.
 	step  atomic.Uint64
 	armed atomic.Bool // the timer will call check, or check is running
@@ -18,16 +18,16 @@ type Watchdog struct {
 
 // New returns a Watchdog that calls takeOver on a new goroutine when a step has lasted between
 // patience and twice as long. That goroutine owns the loop from then on.
-func New(patience time.Duration, takeOver func()) *Watchdog {
+func New(timeout time.Duration, takeOver func()) *Watchdog {
 	w := &Watchdog{takeOver: takeOver}
-	w.SetTimeout(patience)
+	w.SetTimeout(timeout)
 	w.timer = time.AfterFunc(time.Hour, w.check)
 	w.timer.Stop()
 	return w
 }
 
 // SetTimeout changes the patience from the next interval on.
-func (w *Watchdog) SetTimeout(patience time.Duration) { w.patience.Store(int64(patience)) }
+func (w *Watchdog) SetTimeout(timeout time.Duration) { w.timeout.Store(int64(timeout)) }
 
 // Begin marks the beginning of a step. Until End, the caller must not use the state of the loop.
 func (w *Watchdog) Begin() (step uint64) {
@@ -46,7 +46,7 @@ func (w *Watchdog) Steps() uint64 { return w.step.Load() / 2 }
 
 func (w *Watchdog) arm() {
 	if !w.armed.Swap(true) {
-		w.timer.Reset(time.Duration(w.patience.Load()))
+		w.timer.Reset(time.Duration(w.timeout.Load()))
 	}
 }
 

@@ -55,12 +55,12 @@ type request struct {
 	Result
 }
 
-// Apply executes a command of the log. index is its log index and stampMs its log time; neither ever
+// Apply executes a command of the log. index is its log index and timestampMs its log time; neither ever
 // decreases.
 //
 // An error means that this version does not know the command, or that the same index was applied twice. The
 // state is then unchanged and must not be used any more.
-func (s *State) Apply(index uint64, stampMs int64, command []byte) (Result, error) {
+func (s *State) Apply(index uint64, timestampMs int64, command []byte) (Result, error) {
 	if index <= s.Index {
 		return Result{}, fmt.Errorf("meta command at index %d: the state is already at index %d", index, s.Index)
 	}
@@ -68,7 +68,7 @@ func (s *State) Apply(index uint64, stampMs int64, command []byte) (Result, erro
 	if err != nil {
 		return Result{}, fmt.Errorf("at index %d: %w", index, err)
 	}
-	s.Index, s.TimestampMs = index, max(s.TimestampMs, stampMs)
+	s.Index, s.TimestampMs = index, max(s.TimestampMs, timestampMs)
 	if result, done := s.Lookup(id); done {
 		return result, nil
 	}

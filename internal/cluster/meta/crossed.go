@@ -32,9 +32,9 @@ func (p *planner) planCrossedMarks() {
 	marks := new(big.Int).Set(before)
 	for i, u := range p.v.Usage {
 		switch r := u.Minute; {
-		case r.CrossPartition >= markFrom && r.cross(crossingPercent):
+		case r.CrossPartition >= markFrom && r.cross(crossPartitionPercent):
 			marks.SetBit(marks, i, 1)
-		case r.All >= unmarkFrom && !r.cross(crossingPercent/2), mutant.On(mutant.SplitInPause):
+		case r.All >= unmarkFrom && !r.cross(crossPartitionPercent/2), mutant.On(mutant.SplitInPause):
 			marks.SetBit(marks, i, 0)
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// gatherLeaders changes the order of each partition's desired nodes, for View.LeadersTogether.
+// colocateLeaders changes the order of each partition's desired nodes, for View.LeadersTogether.
 //
 // The coordinator is the leader of partition 0. Each partition with a replica on its preferred node gets
 // the order of partition 0. A group is led by the first of its nodes that is able to. So if that node dies
 // or stops, the leaders gather on the next one without a new plan. The other partitions keep their order.
 //
 // The order comes from the present targets alone, because ring.Place spreads the leaders in each call.
-func (p *planner) gatherLeaders(desired, present [][]ring.NodeID) {
+func (p *planner) colocateLeaders(desired, present [][]ring.NodeID) {
 	coordinators := slices.DeleteFunc(slices.Clone(present[0]), func(id ring.NodeID) bool { return !p.wanted(id) })
 	for i, nodes := range desired {
 		order := present[i]

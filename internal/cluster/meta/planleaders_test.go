@@ -22,7 +22,7 @@ func (s *sim) checkTogether() (coordinator ring.NodeID) {
 	return order[0]
 }
 
-func TestPlan_LeadersGatherAndSpreadWithoutAMove(t *testing.T) {
+func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		s := growInOneZone(t, nodes, 15, 3)
 		before := s.Clone()

@@ -67,7 +67,7 @@ func (p *planner) planPartitions() {
 	}
 	desired := ring.Place(members, len(present), p.s.Replicas, present)
 	if p.v.LeadersTogether {
-		p.gatherLeaders(desired, present)
+		p.colocateLeaders(desired, present)
 	}
 
 	var moves [urgencies][]move

@@ -87,9 +87,9 @@ const (
 	// replicasPerNode keeps each node between 0.8 and 1.25 times the mean of the data: the placement gives
 	// a node its share of equal replicas, rounded up or down.
 	replicasPerNode = 4
-	// crossingPercent of the requests prevent a split. It is below 50, because a request with two random
+	// crossPartitionPercent of the requests prevent a split. It is below 50, because a request with two random
 	// keys crosses the middle in half of all cases.
-	crossingPercent = 40
+	crossPartitionPercent = 40
 	// halfPercent of the keys, or of the requests, must be in the smaller half for a split to help.
 	halfPercent = 20
 	// narrowest is the fewest slots that an automatic split gives to a partition.
@@ -177,7 +177,7 @@ func divided(upper, all int64) bool {
 // that nobody has used needs no observation.
 func (u *Usage) obstacle() SplitObstacle {
 	switch {
-	case u.Recent.cross(crossingPercent) || u.Minute.cross(crossingPercent):
+	case u.Recent.cross(crossPartitionPercent) || u.Minute.cross(crossPartitionPercent):
 		return RequestsCross
 	case !u.Observed && (len(u.Slots) > 0 || u.Minute.All > 0) && !mutant.On(mutant.SplitUnobserved):
 		return Unobserved

@@ -63,7 +63,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	}
 }
 
-func TestSplitPolicy_RemembersCrossingRequestsUntilOthersReplaceThem(t *testing.T) {
+func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *testing.T) {
 	s := growInOneZone(t, 3, 1, 3)
 	s.rules.Auto = true
 	partitionsAfter := func(r Requests) int {

@@ -122,10 +122,10 @@ func (b *balancer) run() {
 		source, sink := b.extremes(stuck)
 		switch {
 		case source >= 0 && b.acct(source).over():
-			if sink >= 0 && b.acct(sink).room() && b.step(source, sink) {
+			if sink >= 0 && b.acct(sink).belowCeiling() && b.step(source, sink) {
 				continue
 			}
-			if !b.path(source, func(n int) bool { return b.acct(n).room() }, false) {
+			if !b.path(source, func(n int) bool { return b.acct(n).belowCeiling() }, false) {
 				stuck[source] = true
 			}
 		case sink >= 0 && b.acct(sink).under():

@@ -54,13 +54,13 @@ type account struct {
 }
 
 // The goal is that every account is between the floor and the ceiling of its share.
-func (a *account) floor() int    { return shareFloor(a.share) }
-func (a *account) ceil() int     { return shareCeil(a.share) }
-func (a *account) over() bool    { return a.have > a.ceil() }
-func (a *account) under() bool   { return a.have < a.floor() }
-func (a *account) room() bool    { return a.have < a.ceil() }
-func (a *account) spare() bool   { return a.have > a.floor() }
-func (a *account) excess() int64 { return int64(a.have)<<shareBits - int64(a.share) }
+func (a *account) floor() int         { return shareFloor(a.share) }
+func (a *account) ceil() int          { return shareCeil(a.share) }
+func (a *account) over() bool         { return a.have > a.ceil() }
+func (a *account) under() bool        { return a.have < a.floor() }
+func (a *account) belowCeiling() bool { return a.have < a.ceil() }
+func (a *account) spare() bool        { return a.have > a.floor() }
+func (a *account) excess() int64      { return int64(a.have)<<shareBits - int64(a.share) }
 
 // placement is the state of one call of Place. A node is identified by its index in nodes, which is sorted
 // by id.
@@ -182,7 +182,7 @@ func (pl *placement) successor(p int) int {
 		if !pl.mayAdd(p, n) {
 			continue
 		}
-		if pl.nodes[n].held.room() {
+		if pl.nodes[n].held.belowCeiling() {
 			return n
 		}
 		if fallback < 0 {

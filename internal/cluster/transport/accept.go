@@ -182,7 +182,7 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 		return nil, &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
 	}
 	self, cluster := t.options.Node, t.options.Cluster
-	stranger := h.cluster.IsZero()
+	nonMember := h.cluster.IsZero()
 	switch {
 	case h.highest < t.oldest():
 		return refuse(WrongVersion,
@@ -203,18 +203,18 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 		return refuse(CopyRunning,
 			"this node has the same id, %s: a copy of its data directory is running; "+
 				"stop one of them, and start each node on a data directory of its own", self)
-	case stranger && h.purpose != purposeCall:
+	case nonMember && h.purpose != purposeCall:
 		return refuse(BadRequest, "only calls are taken without the id of the cluster")
-	case !stranger && cluster.IsZero():
+	case !nonMember && cluster.IsZero():
 		return refuse(WrongCluster, "this node does not belong to a cluster yet")
-	case !stranger && h.cluster != cluster:
+	case !nonMember && h.cluster != cluster:
 		return refuse(WrongCluster,
 			"this node belongs to cluster %.8s…, you to %.8s…: check the addresses of the peers", cluster, h.cluster)
 	case h.to.IsZero() && h.purpose != purposeCall:
 		return refuse(BadRequest, "the hello does not say who is expected here")
 	case !h.to.IsZero() && h.to != self:
 		return refuse(WrongNode, "node %s lives at this address, not %s", self, h.to)
-	case stranger:
+	case nonMember:
 		return nil, nil
 	}
 	if t.options.Admit != nil {
@@ -245,7 +245,7 @@ func (t *Transport) peer(node ring.NodeID) *peer {
 func (t *Transport) establish(c *conn, h hello) *RefusedError {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	stranger := h.cluster.IsZero()
+	nonMember := h.cluster.IsZero()
 	switch {
 	case t.established >= t.limits.Connections:
 		return &RefusedError{Code: Busy, Text: fmt.Sprintf("this node has %d connections, its limit", t.established)}
@@ -254,7 +254,7 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 			Code: Busy,
 			Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving),
 		}
-	case stranger && t.nonMemberCalls >= t.limits.NonMemberCalls:
+	case nonMember && t.nonMemberCalls >= t.limits.NonMemberCalls:
 		return &RefusedError{
 			Code: Busy,
 			Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again",
@@ -262,7 +262,7 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 		}
 	}
 	t.established++
-	if stranger {
+	if nonMember {
 		t.nonMemberCalls++
 	} else {
 		c.node = h.from

@@ -111,8 +111,8 @@ func (c *conn) noAnswer(addr string, err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) && !overTLS {
 		err = c.probeProtocol(err)
 	}
-	if stranger := (*notAnAnswerError)(nil); errors.As(err, &stranger) {
-		return &NotAPeerError{Addr: addr, Text: stranger.describe(overTLS)}
+	if other := (*notAnAnswerError)(nil); errors.As(err, &other) {
+		return &NotAPeerError{Addr: addr, Text: other.describe(overTLS)}
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {

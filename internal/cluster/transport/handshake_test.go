@@ -86,7 +86,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	}
 }
 
-func TestHandshake_NodeWithoutAClusterTakesOnlyStrangersCalls(t *testing.T) {
+func TestHandshake_NodeWithoutAClusterTakesOnlyCallsOfNonMembers(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {

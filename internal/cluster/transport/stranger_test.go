@@ -46,7 +46,7 @@ func untilLineEnd(c net.Conn) {
 	}
 }
 
-func TestStranger_WhatIsNoPeerPortIsRecognised(t *testing.T) {
+func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, newBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
 	for name, test := range map[string]struct {

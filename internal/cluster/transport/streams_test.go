@@ -40,7 +40,7 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 	suite.Eventually(t, "the connections to be gone", func() bool { return z.accepted() == 0 })
 }
 
-func TestCall_StrangerMayCallAndNothingElse(t *testing.T) {
+func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, _ uint8, body []byte) ([]byte, error) {

@@ -85,7 +85,7 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 		w.Errorf("ERR", "The command has no key arguments")
 	case !s.ArityOK(len(request)):
 		w.Errorf("ERR", "Invalid number of arguments specified for command")
-	case !countsKeysRightly(s, request):
+	case !numKeysMatches(s, request):
 		w.Errorf("ERR", "Invalid arguments specified for command")
 	default:
 		keys := s.KeysOf(request)
@@ -102,15 +102,15 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 	}
 }
 
-// countsKeysRightly reports whether a request has as many keys as its argument numkeys says, if it
+// numKeysMatches reports whether a request has as many keys as its argument numkeys says, if it
 // has one. A script may have none.
-func countsKeysRightly(s *command.Spec, request [][]byte) bool {
+func numKeysMatches(s *command.Spec, request [][]byte) bool {
 	for _, k := range s.KeySpecs {
 		if !k.Counted || k.Keyword != "" || s.Flags&command.FlagNoMandatoryKeys != 0 {
 			continue
 		}
 		n, _ := resp.ParseInt(request[k.Index])
-		if room := (len(request) - k.Index - 2 + k.Step) / k.Step; n < 1 || n > int64(room) {
+		if remaining := (len(request) - k.Index - 2 + k.Step) / k.Step; n < 1 || n > int64(remaining) {
 			return false
 		}
 	}

@@ -16,11 +16,11 @@ func Fingerprint(t *store.Table, now int64) (sum uint64) {
 	img := t.NewView()
 	defer img.Close()
 	h := fnv.New64a()
-	var room []store.Entry
+	var scratch []store.Entry
 	var fixed [25]byte
-	for room = img.Next(room[:0]); len(room) > 0; room = img.Next(room[:0]) {
-		for i := range room {
-			e := &room[i]
+	for scratch = img.Next(scratch[:0]); len(scratch) > 0; scratch = img.Next(scratch[:0]) {
+		for i := range scratch {
+			e := &scratch[i]
 			if command.Expired(e.ExpireAt, now) {
 				continue
 			}

@@ -12,14 +12,14 @@ const maxText = 512 << 20
 // decoder reads from b. After the first error, everything that it returns is zero. What it returns
 // are views of b, or of room.
 type decoder struct {
-	b      []byte
-	more   func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
-	room   []byte               // numbers as text, and decompressed strings
-	parts  [][]byte             // of a listpack
-	spare  *Stream              // whose memory the next stream may use; nil: none
-	fields [][]byte             // of all entries of a stream
-	saved  int64                // bytes that compression has saved in the strings that skip has passed
-	err    error
+	b       []byte
+	more    func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
+	scratch []byte               // numbers as text, and decompressed strings
+	parts   [][]byte             // of a listpack
+	spare   *Stream              // whose memory the next stream may use; nil: none
+	fields  [][]byte             // of all entries of a stream
+	saved   int64                // bytes that compression has saved in the strings that skip has passed
+	err     error
 
 	partsRead, mostParts int // strings of the value; mostParts 0: no limit
 }
@@ -71,9 +71,9 @@ func (d *decoder) lack(n uint64) {
 
 // number returns n as text.
 func (d *decoder) number(n int64) []byte {
-	start := len(d.room)
-	d.room = strconv.AppendInt(d.room, n, 10)
-	return d.room[start:len(d.room):len(d.room)]
+	start := len(d.scratch)
+	d.scratch = strconv.AppendInt(d.scratch, n, 10)
+	return d.scratch[start:len(d.scratch):len(d.scratch)]
 }
 
 func (d *decoder) u8() uint8 {
@@ -178,9 +178,9 @@ func (d *decoder) expand(b []byte, size uint64) []byte {
 		d.fail(errBad)
 		return nil
 	}
-	start := len(d.room)
-	d.room = slices.Grow(d.room, int(size))[:start+int(size)]
-	out := d.room[start:len(d.room):len(d.room)]
+	start := len(d.scratch)
+	d.scratch = slices.Grow(d.scratch, int(size))[:start+int(size)]
+	out := d.scratch[start:len(d.scratch):len(d.scratch)]
 	if !expandLZF(out, b) {
 		d.fail(errBad)
 		return nil

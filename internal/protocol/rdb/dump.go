@@ -92,10 +92,10 @@ type Restorer struct {
 	stream Stream
 }
 
-// keptElements and keptRoom limit the memory that a Restorer keeps.
+// keptElements and keptScratchBytes limit the memory that a Restorer keeps.
 const (
-	keptElements = 1 << 10
-	keptRoom     = 64 << 10
+	keptElements     = 1 << 10
+	keptScratchBytes = 64 << 10
 )
 
 // Restore is like the function Restore. The value is valid until the next call.
@@ -119,10 +119,10 @@ func (r *Restorer) Value(raw []byte) (*Value, error) { return r.decode(raw[0], r
 
 func (r *Restorer) decode(code uint8, b []byte, mostParts int) (*Value, error) {
 	if max(cap(r.v.Elements), cap(r.d.parts), cap(r.d.fields), cap(r.stream.Entries)) > keptElements ||
-		cap(r.d.room) > keptRoom {
+		cap(r.d.scratch) > keptScratchBytes {
 		*r = Restorer{}
 	}
-	r.d = decoder{b: b, room: r.d.room[:0], parts: r.d.parts[:0], fields: r.d.fields[:0], spare: &r.stream}
+	r.d = decoder{b: b, scratch: r.d.scratch[:0], parts: r.d.parts[:0], fields: r.d.fields[:0], spare: &r.stream}
 	r.d.mostParts = mostParts
 	r.v = Value{Elements: r.v.Elements[:0]}
 	err := r.d.valueTo(&r.v, code)

@@ -236,9 +236,9 @@ func (r *Reader) entry(code uint8) bool {
 		r.d.err = UnsupportedError{Code: code}
 	}
 	all := r.buf[r.begin:]
-	key := decoder{b: all[1:max(value, 1)], room: r.d.room[:0]}
+	key := decoder{b: all[1:max(value, 1)], scratch: r.d.scratch[:0]}
 	r.Key = append(r.Key[:0], key.text()...)
-	r.d.room = key.room
+	r.d.scratch = key.scratch
 	if r.d.err != nil {
 		r.err = r.damaged(r.d.err)
 		return false
@@ -253,9 +253,9 @@ func (r *Reader) IsString() bool { return r.Raw[0] == codeString }
 
 // Text decodes the present value, which is a string. The result is valid until the next call of Next.
 func (r *Reader) Text() ([]byte, error) {
-	d := decoder{b: r.Raw[1:], room: r.d.room[:0]}
+	d := decoder{b: r.Raw[1:], scratch: r.d.scratch[:0]}
 	text := d.text()
-	r.d.room = d.room
+	r.d.scratch = d.scratch
 	if d.err != nil {
 		return nil, r.damaged(d.err)
 	}

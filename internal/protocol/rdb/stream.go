@@ -133,10 +133,10 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 		names = append(names, l.next())
 	}
 	l.number() // 0, the end of the head
-	room := int(max(min(count, int64(len(l.b)/leastEntry)), 0))
-	s.Entries = slices.Grow(s.Entries, room)
+	capacity := int(max(min(count, int64(len(l.b)/leastEntry)), 0))
+	s.Entries = slices.Grow(s.Entries, capacity)
 	fields := d.fields
-	if need := 2 * min(room*len(names), len(l.b)/2); cap(fields)-len(fields) < need {
+	if need := 2 * min(capacity*len(names), len(l.b)/2); cap(fields)-len(fields) < need {
 		fields = make([][]byte, 0, max(need, min(2*cap(fields), keptElements))) // earlier entries keep their memory
 	}
 	for ; count > 0 && d.err == nil; count-- {

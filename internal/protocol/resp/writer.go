@@ -121,8 +121,8 @@ func (w *Writer) Bool(v bool) {
 // Double writes a floating-point number with the fewest digits that identify it. RESP2: the same digits as
 // a string.
 func (w *Writer) Double(v float64) {
-	var room [32]byte
-	w.DoubleText(AppendDouble(room[:0], v))
+	var scratch [32]byte
+	w.DoubleText(AppendDouble(scratch[:0], v))
 }
 
 // DoubleText is Double for a number that is already a text.
@@ -159,8 +159,8 @@ func AppendDouble(dst []byte, v float64) []byte {
 	if v == 0 {
 		return append(dst, '0')
 	}
-	room, n, last := digitsOf(v)
-	digits, exp := room[:n], last+n-1
+	scratch, n, last := digitsOf(v)
+	digits, exp := scratch[:n], last+n-1
 	switch whole := exp + 1; {
 	case last >= 0 && exp < len(digits)+7:
 		dst = append(dst, digits...)

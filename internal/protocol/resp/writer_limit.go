@@ -33,8 +33,8 @@ type Limit struct {
 // freeBuffer is the capacity up to which a buffer grows without a call of the Account.
 const freeBuffer = 64 << 10
 
-// headerRoom is the size of the longest header: type, sign, 19 digits, CR and LF.
-const headerRoom = 23
+// headerReserve is the size of the longest header: type, sign, 19 digits, CR and LF.
+const headerReserve = 23
 
 // BeginLimit applies l to everything that is written until EndLimit.
 func (w *Writer) BeginLimit(l *Limit) {
@@ -70,7 +70,7 @@ func (w *Writer) EndLimit() (size int, complete bool) {
 }
 
 // lacks reports whether a string of n bytes with its header may not fit into the buffer.
-func (w *Writer) lacks(n int) bool { return cap(w.Buf)-len(w.Buf) < n+headerRoom+2 }
+func (w *Writer) lacks(n int) bool { return cap(w.Buf)-len(w.Buf) < n+headerReserve+2 }
 
 // skips is called before n bytes are written that may not fit into the buffer. It reports whether
 // the bytes must be left out. Otherwise it makes room.
@@ -87,7 +87,7 @@ func (w *Writer) skips(n int) bool {
 		return false
 	}
 	// Doubling leaves as much garbage as the reply has bytes. append would leave four times as much.
-	size := max(min(2*cap(w.Buf), l.start+l.Bytes), need) + 2*headerRoom
+	size := max(min(2*cap(w.Buf), l.start+l.Bytes), need) + 2*headerReserve
 	if l.Account != nil && size > freeBuffer {
 		if !l.Account.Take(size - l.taken) {
 			l.skipped += n

@@ -30,21 +30,21 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 	for proto := 2; proto <= 3; proto++ {
 		plain := Writer{Proto: proto}
 		writeSample(&plain, 200)
-		for _, room := range []int{0, 100, len(plain.Buf) - 1, len(plain.Buf)} {
+		for _, remaining := range []int{0, 100, len(plain.Buf) - 1, len(plain.Buf)} {
 			w := Writer{Buf: []byte("earlier"), Proto: proto}
-			w.BeginLimit(&Limit{Bytes: room})
+			w.BeginLimit(&Limit{Bytes: remaining})
 			writeSample(&w, 200)
 			largest := cap(w.Buf)
 			size, complete := w.EndLimit()
 			want := "earlier"
-			if room == len(plain.Buf) {
+			if remaining == len(plain.Buf) {
 				want += string(plain.Buf)
 			}
-			if size != len(plain.Buf) || complete != (room == size) || string(w.Buf) != want {
-				t.Errorf("RESP%d, limit %d: counted %d of %d, complete: %v", proto, room, size, len(plain.Buf), complete)
+			if size != len(plain.Buf) || complete != (remaining == size) || string(w.Buf) != want {
+				t.Errorf("RESP%d, limit %d: counted %d of %d, complete: %v", proto, remaining, size, len(plain.Buf), complete)
 			}
-			if largest > room+100 {
-				t.Errorf("RESP%d, limit %d: the buffer had %d bytes", proto, room, largest)
+			if largest > remaining+100 {
+				t.Errorf("RESP%d, limit %d: the buffer had %d bytes", proto, remaining, largest)
 			}
 		}
 	}

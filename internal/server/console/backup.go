@@ -30,19 +30,19 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-tar")
 	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name+".tar"))
 	c.opts.Logger.Info("a user takes a backup in the console", "user", user.Name, "remote", r.RemoteAddr)
-	if err := c.opts.Backup(r.Context(), &patient{w: w, to: http.NewResponseController(w)}); err != nil {
+	if err := c.opts.Backup(r.Context(), &slowResponse{w: w, to: http.NewResponseController(w)}); err != nil {
 		c.opts.Logger.Warn("a backup in the console has failed", "error", err)
 		panic(http.ErrAbortHandler) // so that the browser does not take the archive for complete
 	}
 }
 
-// patient is a response that may take long, as long as the browser keeps reading.
-type patient struct {
+// slowResponse is a response that may take long, as long as the browser keeps reading.
+type slowResponse struct {
 	w  http.ResponseWriter
 	to *http.ResponseController
 }
 
-func (p *patient) Write(data []byte) (int, error) {
+func (p *slowResponse) Write(data []byte) (int, error) {
 	if err := p.to.SetWriteDeadline(time.Now().Add(pieceWithin)); err != nil {
 		return 0, err
 	}

@@ -34,9 +34,9 @@ func needsSession(spec *command.Spec) bool {
 	return spec.Group == "transactions" || spec.Name == "monitor" || strings.HasSuffix(spec.Name, "subscribe")
 }
 
-// permit returns why the console does not execute a command. The node checks the user's rights once more.
+// checkCommand returns why the console does not execute a command. The node checks the user's rights once more.
 // withOthers is set if other commands share its connection.
-func (c *Console) permit(user *auth.User, db int, args [][]byte, withOthers bool) error {
+func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOthers bool) error {
 	if c.opts.Access() == config.ConsoleNone {
 		return errStatisticsOnly
 	}
@@ -93,7 +93,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	args, err := request.words()
 	if err == nil {
-		err = c.permit(userOf(r), request.Database, args, false)
+		err = c.checkCommand(userOf(r), request.Database, args, false)
 	}
 	if err != nil {
 		writeJSON(w, commandReply{Text: "(error) " + err.Error(), Failed: true})
@@ -128,7 +128,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, errPipeline.Error(), http.StatusBadRequest)
 			return
 		}
-		if err := c.permit(userOf(r), request.Database, args, len(request.Commands) > 1); err != nil {
+		if err := c.checkCommand(userOf(r), request.Database, args, len(request.Commands) > 1); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}

@@ -19,11 +19,11 @@ type HotKey struct {
 	Key []byte
 	// Reads and Writes are calls per second in HotKeys, and microseconds or bytes for HOTKEYS.
 	Reads, Writes float64
-	// floor is the count that the key has taken over from another one. It is no use of this key.
-	floor float64
+	// inherited is the count that the key has taken over from another one. It is no use of this key.
+	inherited float64
 }
 
-func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.floor }
+func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.inherited }
 
 // KeyCounts finds the keys with the highest counts in limited memory, with the Space-Saving algorithm
 // (Metwally et al., 2005): a key that is not counted yet replaces one with a low count, and continues from
@@ -41,7 +41,7 @@ func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 		if len(c) == hotTracked {
 			lowest := c.lowest()
 			delete(c, string(lowest.Key))
-			k.floor = lowest.uses()
+			k.inherited = lowest.uses()
 		}
 		c[string(key)] = k
 	}

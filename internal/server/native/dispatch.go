@@ -67,7 +67,7 @@ func (s *frontEnd) executeFrame(frame []byte) {
 		err = s.admitHeader(req)
 	}
 	if err == nil {
-		err = s.makeRoomForRequest(req)
+		err = s.reserveForRequest(req)
 	}
 	if err == nil {
 		err = s.serveOp(req)
@@ -99,9 +99,9 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return errNotReady
 	case s.conn.Login.Early:
-		return s.permitGuest(req)
+		return s.authorizeGuest(req)
 	case s.conn.Login.Rights != nil:
-		return s.permitOp(req.Op)
+		return s.authorizeOp(req.Op)
 	}
 	return nil
 }

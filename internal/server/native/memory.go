@@ -31,8 +31,8 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 	return cost
 }
 
-// makeRoomForRequest charges a native request.
-func (s *frontEnd) makeRoomForRequest(req *wire.Request) error {
+// reserveForRequest charges a native request.
+func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	s.conn.Memory.Request = s.requestCost(req)
 	if s.conn.Memory.Covers(0) || s.conn.Memory.Request <= session.SmallRequest && s.conn.Queue.Open == 0 {
 		return nil

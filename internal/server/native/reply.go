@@ -58,10 +58,10 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		}
 		return true
 	}
-	var room [wire.MaxReplyHeader]byte
+	var scratch [wire.MaxReplyHeader]byte
 	var header []byte
 	if head.Flags == 0 && id.epoch == 0 {
-		header = wire.BeginReply(room[:0], id.id, head.Status, head.Version)
+		header = wire.BeginReply(scratch[:0], id.id, head.Status, head.Version)
 	} else {
 		head.Kind, head.ID = wire.KindReply, id.id
 		if head.Version > 0 {
@@ -71,7 +71,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 			head.Flags |= wire.ReplyEpoch
 			head.Epoch = id.epoch
 		}
-		header = head.AppendHeader(room[:0])
+		header = head.AppendHeader(scratch[:0])
 	}
 	failed = head.Status > wire.VersionMismatch || id.command && request.CountError(s.conn.Out.Buf[start:]) > 0
 	buf := append(s.conn.Out.Buf, header...)

@@ -31,9 +31,9 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 	}
 }
 
-// permitOp returns an error if the user may not use a native operation at all. Its handler checks keys,
+// authorizeOp returns an error if the user may not use a native operation at all. Its handler checks keys,
 // channels and commands.
-func (s *frontEnd) permitOp(op wire.Op) error {
+func (s *frontEnd) authorizeOp(op wire.Op) error {
 	user := s.conn.Login.User
 	allowed := true
 	switch op {
@@ -56,8 +56,8 @@ func (s *frontEnd) permitOp(op wire.Op) error {
 	return nil
 }
 
-// permitGuest returns auth.ErrLoading for all requests that a guest may not make: see auth.User.Guest.
-func (s *frontEnd) permitGuest(req *wire.Request) error {
+// authorizeGuest returns auth.ErrLoading for all requests that a guest may not make: see auth.User.Guest.
+func (s *frontEnd) authorizeGuest(req *wire.Request) error {
 	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
 	allowed := false
 	switch req.Op {

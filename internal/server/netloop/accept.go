@@ -47,23 +47,23 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 	}
 }
 
-// StopPatience is how long a client may read none of its replies before a stopping server closes its
+// StopTimeout is how long a client may read none of its replies before a stopping server closes its
 // connection.
-const StopPatience = time.Second
+const StopTimeout = time.Second
 
-// waitEnded waits for connections that end after their requests were answered. Every StopPatience
+// waitEnded waits for connections that end after their requests were answered. Every StopTimeout
 // it calls closeStalled, which closes the connections of clients that read nothing in the meantime.
 // When ctx ends, it calls cut, which closes all connections, and returns the error of ctx.
 func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut func()) error {
 	ended := make(chan struct{})
 	go func() { running.Wait(); close(ended) }()
-	patience := time.NewTicker(StopPatience)
-	defer patience.Stop()
+	timeout := time.NewTicker(StopTimeout)
+	defer timeout.Stop()
 	for {
 		select {
 		case <-ended:
 			return nil
-		case <-patience.C:
+		case <-timeout.C:
 			closeStalled()
 		case <-ctx.Done():
 			cut()

@@ -80,7 +80,7 @@ func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	var running sync.WaitGroup
 	running.Add(1)
 	began := time.Now()
-	if err := waitEnded(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopPatience {
+	if err := waitEnded(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopTimeout {
 		t.Errorf("hurried after %v: %v", time.Since(began), err)
 	}
 

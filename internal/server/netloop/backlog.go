@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// outputRoom limits the output that may wait for a client. Above the limit, the session executes no more of
+// outputAllowance limits the output that may wait for a client. Above the limit, the session executes no more of
 // its commands.
 //
 // If a client reads slowly, it is slowed down: above PauseOutput bytes, the server stops reading its input
@@ -14,7 +14,7 @@ import (
 // all. So a client that reads nothing gets more room over time, up to output-limit. A slow client does not,
 // so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
 // closed.
-type outputRoom struct {
+type outputAllowance struct {
 	grown int   // present limit in bytes; 0: PauseOutput
 	taken int64 // bytes that the client's system had received at the last check
 	last  bool  // the limit cannot grow, and this is the last wait
@@ -23,26 +23,26 @@ type outputRoom struct {
 const (
 	// PauseOutput is the limit for a client that reads.
 	PauseOutput = 1 << 20
-	// firstSilence is how long a client must read nothing before its limit first grows. This time doubles
+	// firstCheckDelay is how long a client must read nothing before its limit first grows. This time doubles
 	// together with the limit.
-	firstSilence = 5 * time.Millisecond
-	// lastSilence is how long a client may read nothing when its limit cannot grow.
-	lastSilence = time.Second
+	firstCheckDelay = 5 * time.Millisecond
+	// lastCheckDelay is how long a client may read nothing when its limit cannot grow.
+	lastCheckDelay = time.Second
 )
 
-func (r *outputRoom) size() int { return max(r.grown, PauseOutput) }
+func (r *outputAllowance) size() int { return max(r.grown, PauseOutput) }
 
 // nextCheck returns the time until the next check.
-func (r *outputRoom) nextCheck() time.Duration {
+func (r *outputAllowance) nextCheck() time.Duration {
 	if r.last {
-		return lastSilence
+		return lastCheckDelay
 	}
-	return firstSilence * time.Duration(r.size()/PauseOutput)
+	return firstCheckDelay * time.Duration(r.size()/PauseOutput)
 }
 
 // check checks a client that has reached its limit. taken is how much its system has received so far. If
 // check returns an error, the connection must end.
-func (r *outputRoom) check(o *Options, taken int64) (Failure, error) {
+func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 	silent := taken == r.taken
 	r.taken = taken
 	if !silent {

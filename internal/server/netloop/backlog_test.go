@@ -7,11 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-func TestOutput_OnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
+func TestOutput_OnlyAPeerThatTakesNothingGetsALargerAllowance(t *testing.T) {
 	settings := config.Default()
 	settings.OutputLimit, settings.BufferLimit = 8<<20, 100<<20
 	o := testOptions(settings)
-	var r outputRoom
+	var r outputAllowance
 	for taken := range int64(100) {
 		if _, err := r.check(&o, taken+1); err != nil || r.size() != PauseOutput {
 			t.Fatalf("a slow reader has room for %d bytes, %v", r.size(), err)
@@ -24,13 +24,13 @@ func TestOutput_OnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
 			t.Fatalf("after %v of silence: %d bytes, %v; want %d", waited, r.size(), err, want)
 		}
 	}
-	if r.nextCheck() != lastSilence {
+	if r.nextCheck() != lastCheckDelay {
 		t.Errorf("the last wait is %v", r.nextCheck())
 	}
 	if why, err := r.check(&o, 100); err == nil || why != FailedOutputLimit {
 		t.Errorf("at the limit: %v", err)
 	}
-	r = outputRoom{}
+	r = outputAllowance{}
 	o.Buffers.Add(90 << 20)
 	r.check(&o, 0)
 	if why, err := r.check(&o, 0); r.size() != PauseOutput || err == nil || why != FailedBufferLimit {

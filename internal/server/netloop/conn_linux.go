@@ -19,9 +19,9 @@ type conn struct {
 	// written is the number of bytes that the kernel has accepted. taken is the number that the client had
 	// received at the last call of closeStalled.
 	written, taken int64
-	room           outputRoom
+	allowance      outputAllowance
 	heldUntil      uint64      // of the last call of Session.Output
-	checkDue       bool        // a check of room is scheduled, see checkRoomLater
+	checkDue       bool        // a check of room is scheduled, see checkAllowanceLater
 	due            bool        // it is in loop.touched
 	holding        bool        // it is in loop.holding
 	gotInput       bool        // the client has sent input in this turn
@@ -118,7 +118,9 @@ func (c *conn) resume() State {
 }
 
 // mayResume reports whether the session can continue, and the client has not too much output to read.
-func (c *conn) mayResume(st State) bool { return st.Is(CanResume) && c.waiting(st) < c.room.size() }
+func (c *conn) mayResume(st State) bool {
+	return st.Is(CanResume) && c.waiting(st) < c.allowance.size()
+}
 
 // waiting returns the size of the replies that wait for the client or for the log.
 func (c *conn) waiting(st State) int { return c.refused() + st.Held }
@@ -249,7 +251,7 @@ func (c *conn) report(progress bool) State {
 	st := c.ses.State()
 	unsent, waiting := c.refused(), c.waiting(st)
 	if unsent == 0 {
-		c.room = outputRoom{}
+		c.allowance = outputAllowance{}
 	}
 	c.ses.Unsent(Unsent{Bytes: waiting, Refused: unsent, Progress: progress, Enforce: waiting > PauseOutput})
 	if waiting == 0 {
@@ -262,12 +264,12 @@ func (c *conn) report(progress bool) State {
 // does not read. After the end of the session, input is read and ignored.
 func (c *conn) updateEvents(st State) {
 	var want uint32
-	full := c.waiting(st) >= c.room.size() || st.Is(InputFull)
+	full := c.waiting(st) >= c.allowance.size() || st.Is(InputFull)
 	if (st.Is(Closing) || !full) && !c.eof && !c.loop.draining {
 		want |= unix.EPOLLIN
 	}
-	if c.refused() >= c.room.size() && !st.Is(Closing) {
-		c.checkRoomLater()
+	if c.refused() >= c.allowance.size() && !st.Is(Closing) {
+		c.checkAllowanceLater()
 	}
 	if c.refused() > 0 {
 		want |= unix.EPOLLOUT
@@ -311,19 +313,19 @@ func (c *conn) leave(st State) {
 	}
 }
 
-// checkRoomLater schedules a check of a client that has used up its room, after it has had time to read.
-func (c *conn) checkRoomLater() {
+// checkAllowanceLater schedules a check of a client that has used up its room, after it has had time to read.
+func (c *conn) checkAllowanceLater() {
 	if c.checkDue {
 		return
 	}
 	c.checkDue = true
-	time.AfterFunc(c.room.nextCheck(), func() {
+	time.AfterFunc(c.allowance.nextCheck(), func() {
 		c.post(func() {
 			c.checkDue = false
-			if c.ended || c.ses.State().Is(Closing) || c.refused() < c.room.size() {
+			if c.ended || c.ses.State().Is(Closing) || c.refused() < c.allowance.size() {
 				return
 			}
-			if why, err := c.room.check(c.loop.opts, c.received()); err != nil {
+			if why, err := c.allowance.check(c.loop.opts, c.received()); err != nil {
 				c.ses.Fail(why, err)
 			}
 			c.touch()

@@ -5,13 +5,13 @@
 //
 // The Host makes a Session for each connection. The driver passes received bytes to Session.Input,
 // and sends the replies of Session.Output. If a reply needs work on another goroutine, that
-// goroutine passes its result to Conn.Deliver, and the driver passes it on to Session.Complete. So
+// goroutine passes its result to Socket.Deliver, and the driver passes it on to Session.Complete. So
 // a session needs no lock.
 //
 //	           ──▶ Input ───▶           ──▶ other goroutines
 //	driver     ◀── Output ───  session          │
 //	  ▲        ── Complete ─▶                   │
-//	  └─────────────── Conn.Deliver ◀───────────┘
+//	  └─────────────── Socket.Deliver ◀──────────┘
 //
 // The driver calls a session a few times for each event of its socket, however many commands the input has.
 //
@@ -46,11 +46,11 @@
 // When a session is Closing, its connection is closed after all earlier requests were answered and
 // sent. The socket stays open until the client has closed its side, or for one second, because a
 // TCP reset would destroy replies that the client has not read yet (lingerTime). Driver.Stop ends
-// all connections in this way. It does not wait for clients that read nothing for StopPatience.
+// all connections in this way. It does not wait for clients that read nothing for StopTimeout.
 //
 // # Locks
 //
-// An event loop holds no lock while it runs a session. Streams holds streamConn.mu. Conn.Deliver may be called
+// An event loop holds no lock while it runs a session. Streams holds streamConn.mu. Socket.Deliver may be called
 // with other locks held. Locks are taken in this order:
 //
 //	streamConn.mu → the session's locks → loop.mu, streamConn.mail

@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
-// patience is how long the tests wait for something that should happen at once.
-const patience = time.Minute
+// timeout is how long the tests wait for something that should happen at once.
+const timeout = time.Minute
 
 // echo is a session that sends its input back. Its results are functions, which it calls.
 type echo struct{ out []byte }
@@ -42,10 +42,12 @@ func (e *echo) Output() (out []byte, heldUntil uint64) {
 
 type echoHost struct{}
 
-func (echoHost) Accept(Conn, netip.AddrPort, netip.AddrPort) (Session, []byte) { return new(echo), nil }
-func (echoHost) Remove(Session)                                                {}
-func (echoHost) IdleFor(Session) time.Duration                                 { return 0 }
-func (echoHost) Background() (loading, perRequest bool)                        { return false, false }
+func (echoHost) Accept(Socket, netip.AddrPort, netip.AddrPort) (Session, []byte) {
+	return new(echo), nil
+}
+func (echoHost) Remove(Session)                         {}
+func (echoHost) IdleFor(Session) time.Duration          { return 0 }
+func (echoHost) Background() (loading, perRequest bool) { return false, false }
 
 func testOptions(settings config.Server) Options {
 	return Options{
@@ -70,7 +72,7 @@ func dial(t *testing.T, addr netip.AddrPort) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(timeout))
 	return conn
 }
 

@@ -62,7 +62,7 @@ type loop struct {
 	results   []any // for one call of Session.Complete; reused
 	// See takeover_linux.go.
 	commands *watchdog.Watchdog
-	rest     turnRest
+	rest     iterationRest
 	detached int // sessions
 	// draining: the loop reads no more input, and closes connections when all their requests are answered.
 	// ending: the loop waits for nothing more.
@@ -98,8 +98,8 @@ func newLoopDriver(o Options, threads int) Driver {
 		if o.TLS != nil {
 			l.records = make([]byte, tlsReadBytes)
 		}
-		l.commands = watchdog.New(commandPatience, l.takeOver)
-		l.syncer.disk = watchdog.New(syncPatience, l.takeOverFromSync)
+		l.commands = watchdog.New(commandTimeout, l.takeOver)
+		l.syncer.disk = watchdog.New(syncTimeout, l.takeOverFromSync)
 		d.loops = append(d.loops, l)
 	}
 	return d
@@ -266,7 +266,7 @@ func (l *loop) serve() (owner bool) {
 		if mail && l.readMail() {
 			return true
 		}
-		l.finishTurn()
+		l.finishIteration()
 		if l.syncer.wanted && !l.sync(n == 0) {
 			return false
 		}
@@ -274,9 +274,9 @@ func (l *loop) serve() (owner bool) {
 	return true
 }
 
-// finishTurn continues the sessions that can continue, writes the new log entries of this turn, and sends
+// finishIteration continues the sessions that can continue, writes the new log entries of this turn, and sends
 // the replies.
-func (l *loop) finishTurn() {
+func (l *loop) finishIteration() {
 	var pos uint64
 	log, touched := l.opts.Log, l.touched
 	l.touched = l.previous[:0] // sending may mark a connection for the next turn
@@ -358,7 +358,7 @@ func (l *loop) shut() {
 	for _, f := range posted { // connections that the loop should adopt are refused
 		f()
 	}
-	l.finishTurn()
+	l.finishIteration()
 	for _, c := range l.conns {
 		c.end()
 	}

@@ -13,10 +13,10 @@ import (
 // and keeps the cost of the signature off the loop. The loop still does all I/O, so only the loop
 // uses the descriptor. It reads only when the goroutine waits for input.
 type handshake struct {
-	conn    *conn
-	input   chan []byte // capacity 1; closed when the connection has ended
-	timeout *time.Timer
-	hungry  bool // the goroutine waits for input; only the loop uses it
+	conn       *conn
+	input      chan []byte // capacity 1; closed when the connection has ended
+	timeout    *time.Timer
+	needsInput bool // the goroutine waits for input; only the loop uses it
 }
 
 // startHandshake begins TLS on a new connection.
@@ -66,7 +66,7 @@ func (c *conn) continueHandshake() {
 	var want uint32
 	if len(c.tls.sealed) > 0 {
 		want = unix.EPOLLOUT
-	} else if c.tls.handshake.hungry {
+	} else if c.tls.handshake.needsInput {
 		want = unix.EPOLLIN
 	}
 	c.watch(want)
@@ -74,7 +74,7 @@ func (c *conn) continueHandshake() {
 
 // feed passes records to the goroutine, which waits for them.
 func (h *handshake) feed(records []byte) {
-	h.hungry = false
+	h.needsInput = false
 	h.input <- bytes.Clone(records)
 	h.conn.touch()
 }
@@ -88,7 +88,7 @@ func (h *handshake) abandon() {
 // await is called by the goroutine. It returns the next input, or nil if the connection has ended.
 func (h *handshake) await() []byte {
 	h.conn.post(func() {
-		h.hungry = true
+		h.needsInput = true
 		h.conn.touch()
 	})
 	return <-h.input

@@ -56,7 +56,7 @@ func New(o Options, threads int) Driver {
 // Host owns the sessions of a driver. It must be safe for concurrent use.
 type Host interface {
 	// Accept returns the session for a new connection, or nil and the reply that refuses it.
-	Accept(c Conn, remote, local netip.AddrPort) (s Session, refusal []byte)
+	Accept(c Socket, remote, local netip.AddrPort) (s Session, refusal []byte)
 	// Remove is called once when a connection has ended. The driver holds no lock. Session.Close follows.
 	Remove(s Session)
 	// IdleFor returns the time since the last request or reply of a session.

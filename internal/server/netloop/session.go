@@ -7,7 +7,7 @@ type Session interface {
 	Input(data []byte)
 	// HangUp is called when the client sends nothing more. It may still read.
 	HangUp()
-	// Complete receives values that were passed to Conn.Deliver, in their order. The driver reuses the slice.
+	// Complete receives values that were passed to Socket.Deliver, in their order. The driver reuses the slice.
 	Complete(results []any)
 	// Resume continues with unread input. It does nothing unless the flag CanResume is set.
 	Resume()
@@ -26,9 +26,9 @@ type Session interface {
 	Close()
 }
 
-// Conn is the driver's side of a connection. It is safe for concurrent use. A session must not call Do or Close
+// Socket is the driver's side of a connection. It is safe for concurrent use. A session must not call Do or Close
 // of a connection from within its own methods, because they may wait for a session's lock.
-type Conn interface {
+type Socket interface {
 	// Deliver passes the result of work on another goroutine to Session.Complete.
 	Deliver(result any)
 	// Do calls f, now or soon, at a time when no method of the session runs. It may drop f if the

@@ -45,7 +45,7 @@ func NewStreams(o Options) *Streams {
 
 // Serve serves a connection that was opened elsewhere. It works without Start, and returns at once.
 // open replaces Host.Accept; if it returns nil, the connection is closed.
-func (d *Streams) Serve(conn net.Conn, open func(Conn) Session) {
+func (d *Streams) Serve(conn net.Conn, open func(Socket) Session) {
 	l := d.newConn(conn)
 	if ses := open(l); ses != nil {
 		d.begin(l, ses)

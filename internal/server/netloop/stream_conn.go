@@ -31,9 +31,9 @@ type streamConn struct {
 	unsent    backlog // output that the session has produced while the writer was busy
 	draining  bool    // the driver is stopping
 	logFailed bool    // no more output may be taken from the session
-	room      outputRoom
+	allowance outputAllowance
 	awaits    atomic.Bool // the log will wake the writer
-	checkDue  bool        // a check of room is scheduled, see checkRoomLater
+	checkDue  bool        // a check of room is scheduled, see checkAllowanceLater
 
 	mail      sync.Mutex // locked after mu; guards the fields below
 	delivered []any
@@ -161,8 +161,8 @@ func (l *streamConn) feed(data []byte) bool {
 		switch {
 		case l.over(st):
 			return false
-		case l.crowded(st):
-			l.checkRoomLater()
+		case l.outputIsFull(st):
+			l.checkAllowanceLater()
 		case !st.Is(InputFull):
 			return true
 		}
@@ -181,13 +181,13 @@ func (l *streamConn) unread(st State) int {
 	return l.sending + l.unsent.len() + st.Buffered + st.Held
 }
 
-// crowded reports whether there is so much output that the session must wait. l.mu is held.
-func (l *streamConn) crowded(st State) bool { return l.unread(st) >= l.room.size() }
+// outputIsFull reports whether there is so much output that the session must wait. l.mu is held.
+func (l *streamConn) outputIsFull(st State) bool { return l.unread(st) >= l.allowance.size() }
 
 // advance lets the session continue while there is room for its output, and returns its state. l.mu is held.
 func (l *streamConn) advance() State {
-	st := l.settle()
-	for !l.crowded(st) && !l.broken {
+	st := l.flushLog()
+	for !l.outputIsFull(st) && !l.broken {
 		if st.Is(OutputFull) {
 			st = l.stash()
 		}
@@ -195,7 +195,7 @@ func (l *streamConn) advance() State {
 			break
 		}
 		l.ses.Resume()
-		st = l.settle()
+		st = l.flushLog()
 	}
 	l.ses.Unsent(Unsent{Bytes: l.unread(st)}) // the writer cannot count it while the client reads nothing
 	timeutil.Signal(l.wake)
@@ -227,19 +227,19 @@ func (l *streamConn) stash() State {
 	return l.ses.State()
 }
 
-// checkRoomLater schedules a check of a client that has used up its room, after it has had time to
+// checkAllowanceLater schedules a check of a client that has used up its room, after it has had time to
 // read. l.mu is held.
-func (l *streamConn) checkRoomLater() {
+func (l *streamConn) checkAllowanceLater() {
 	if l.checkDue {
 		return
 	}
 	l.checkDue = true
-	time.AfterFunc(l.room.nextCheck(), func() {
+	time.AfterFunc(l.allowance.nextCheck(), func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.checkDue = false
-		if st := l.ses.State(); !l.over(st) && l.unread(st)-st.Held >= l.room.size() {
-			if why, err := l.room.check(l.driver.opts, l.received()); err != nil {
+		if st := l.ses.State(); !l.over(st) && l.unread(st)-st.Held >= l.allowance.size() {
+			if why, err := l.allowance.check(l.driver.opts, l.received()); err != nil {
 				l.ses.Fail(why, err)
 			}
 		}
@@ -281,8 +281,8 @@ func (l *streamConn) handshake() bool {
 	return !l.broken
 }
 
-// settle makes the session's writes safe before their replies are sent. l.mu is held.
-func (l *streamConn) settle() State {
+// flushLog makes the session's writes safe before their replies are sent. l.mu is held.
+func (l *streamConn) flushLog() State {
 	st := l.ses.State()
 	if err := l.driver.opts.Log.FlushLog(st.DependsOn); err != nil {
 		l.broken, l.logFailed = true, true

@@ -57,14 +57,14 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.completeDelivered()
-	if l.ses.State().Held < l.room.size() {
+	if l.ses.State().Held < l.allowance.size() {
 		l.ses.Resume()
 	}
-	l.settle()
+	l.flushLog()
 	if l.unsent.len() == 0 {
 		out, _ = l.output()
 		l.ses.Lend(spare[:0])
-		l.room = outputRoom{taken: l.room.taken}
+		l.allowance = outputAllowance{taken: l.allowance.taken}
 	}
 	st := l.stash()
 	if out == nil {
@@ -78,7 +78,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if st.Is(Abrupt) {
 		return nil, true
 	}
-	if l.unsent.len() > 0 || st.Is(CanResume) && st.Held < l.room.size() {
+	if l.unsent.len() > 0 || st.Is(CanResume) && st.Held < l.allowance.size() {
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
 	timeutil.Signal(l.more)

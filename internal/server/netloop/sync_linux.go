@@ -24,20 +24,20 @@ import (
 type syncer struct {
 	wanted bool // replies are held that need a sync by the loop
 
-	held        float64 // share of the connections served lately whose replies had to wait
-	crowd       int     // number of connections that usually wait for a sync: a peak that decays
-	waiting     int     // number of connections that wait now
-	first, last time.Time
+	held         float64 // share of the connections served lately whose replies had to wait
+	usualClients int     // number of connections that usually wait for a sync: a peak that decays
+	waiting      int     // number of connections that wait now
+	first, last  time.Time
 
 	disk *watchdog.Watchdog
 }
 
 const (
-	syncQuiet    = 50 * time.Microsecond  // a client in lockstep returns within this time of the previous one
-	syncWait     = 500 * time.Microsecond // maximum time to wait for clients
-	syncShort    = 2 * time.Millisecond   // longer syncs are left to the log's goroutine
-	syncPatience = 2 * time.Millisecond
-	syncFade     = 8 // with each sync, old numbers lose this part of their weight
+	syncQuiet   = 50 * time.Microsecond  // a client in lockstep returns within this time of the previous one
+	syncWait    = 500 * time.Microsecond // maximum time to wait for clients
+	syncShort   = 2 * time.Millisecond   // longer syncs are left to the log's goroutine
+	syncTimeout = 2 * time.Millisecond
+	syncDecay   = 8 // with each sync, old numbers lose this part of their weight
 )
 
 // note counts a connection that was served.
@@ -56,7 +56,7 @@ func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual
 // more reports whether to wait for more clients before the sync. waiting is the number of those
 // that wait for it.
 func (s *syncer) more(waiting int) bool {
-	if waiting*10 >= s.crowd*9 {
+	if waiting*10 >= s.usualClients*9 {
 		return false
 	}
 	now := time.Now()
@@ -72,10 +72,10 @@ func (s *syncer) more(waiting int) bool {
 // begin records the number of clients that wait for the sync that begins now.
 func (s *syncer) begin(waiting int) {
 	s.wanted, s.waiting = false, 0
-	if waiting >= s.crowd {
-		s.crowd = waiting
+	if waiting >= s.usualClients {
+		s.usualClients = waiting
 	} else {
-		s.crowd -= (s.crowd - waiting + syncFade - 1) / syncFade
+		s.usualClients -= (s.usualClients - waiting + syncDecay - 1) / syncDecay
 	}
 }
 
@@ -98,7 +98,7 @@ func (l *loop) sync(idle bool) (owner bool) {
 		return true
 	}
 	l.release()
-	l.finishTurn()
+	l.finishIteration()
 	return true
 }
 

@@ -22,7 +22,7 @@ func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	}
 	s.begin(10)
 	s.more(5)
-	for deadline := time.Now().Add(patience); s.more(5); {
+	for deadline := time.Now().Add(timeout); s.more(5); {
 		if time.Now().After(deadline) {
 			t.Fatal("it waits for ever")
 		}

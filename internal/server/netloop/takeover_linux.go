@@ -14,10 +14,10 @@ import (
 // read from its socket, and keeps everything that arrives for it.
 
 const (
-	// commandPatience is how long a session may occupy its loop. While sessions are detached, more
-	// are likely to wait for the same lock, so the loop has only detachPatience with each.
-	commandPatience = 10 * time.Millisecond
-	detachPatience  = time.Millisecond
+	// commandTimeout is how long a session may occupy its loop. While sessions are detached, more
+	// are likely to wait for the same lock, so the loop has only detachTimeout with each.
+	commandTimeout = 10 * time.Millisecond
+	detachTimeout  = time.Millisecond
 	// mostDetached limits the goroutines that compete with the rest of the node for processors.
 	mostDetached = 64
 )
@@ -28,9 +28,9 @@ type detachment struct {
 	calls   []func()
 }
 
-// turnRest is the part of a turn that a new owner of the loop has to continue. Events of sockets
+// iterationRest is the part of a turn that a new owner of the loop has to continue. Events of sockets
 // need no record, because epoll reports them again.
-type turnRest struct {
+type iterationRest struct {
 	running   *conn
 	delivered []delivery
 	posted    []func()
@@ -61,14 +61,14 @@ func (l *loop) takeOver() {
 	rest := l.rest
 	c := rest.running
 	// The old goroutine may still read these slices.
-	l.rest = turnRest{}
+	l.rest = iterationRest{}
 	l.previous, l.empty = nil, nil
 	l.results = nil
 	l.in = make([]byte, loopReadBytes)
 	l.opts.Buffers.Add(loopReadBytes)
 	c.detached = new(detachment)
 	l.detached++
-	l.commands.SetTimeout(detachPatience)
+	l.commands.SetTimeout(detachTimeout)
 	if err := c.controlIfOpen(unix.EPOLL_CTL_DEL); err != nil {
 		l.opts.Logger.Error("detach a connection", "err", err)
 	}
@@ -87,7 +87,7 @@ func (c *conn) reattach() {
 	l.opts.Buffers.Give(loopReadBytes)
 	l.detached--
 	if l.detached == 0 {
-		l.commands.SetTimeout(commandPatience)
+		l.commands.SetTimeout(commandTimeout)
 	}
 	c.touch()
 	delivered := make([]delivery, len(arrived.results))
@@ -135,7 +135,7 @@ func (c *conn) post(f func()) {
 // awaitDetached waits for the commands of all detached sessions, because they use the node's tables.
 func (l *loop) awaitDetached() {
 	for l.detached > 0 {
-		time.Sleep(detachPatience)
+		time.Sleep(detachTimeout)
 		l.readMail()
 	}
 }

@@ -42,7 +42,7 @@ const (
 // readTLS is read for a connection with TLS.
 func (c *conn) readTLS() {
 	t, l := c.tls, c.loop
-	if t.early || t.handshake != nil && !t.handshake.hungry {
+	if t.early || t.handshake != nil && !t.handshake.needsInput {
 		c.touch() // epoll reports the input again, when the connection is ready for it
 		return
 	}

@@ -48,7 +48,7 @@ func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, ne
 	} {
 		t.Run(name, func(t *testing.T) {
 			settings := config.Default()
-			settings.HandshakeTimeout = 2 * patience
+			settings.HandshakeTimeout = 2 * timeout
 			o := testOptions(settings)
 			o.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 			if change != nil {
@@ -136,7 +136,7 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 			t.Fatal(err)
 		}
 		conn.CloseWrite() // close_notify alone: the socket stays open
-		socket.SetDeadline(time.Now().Add(patience))
+		socket.SetDeadline(time.Now().Add(timeout))
 		expect(t, conn, data)
 		if n, err := conn.Read(data); n != 0 || err != io.EOF {
 			t.Errorf("%d more bytes, %v", n, err)

@@ -22,8 +22,8 @@ const (
 	sendEvery = time.Second
 	// sendWithin limits the time of a request.
 	sendWithin = 5 * time.Second
-	// complainEvery is the shortest time between two log lines about the collector.
-	complainEvery = time.Minute
+	// warnEvery is the shortest time between two log lines about the collector.
+	warnEvery = time.Minute
 )
 
 // Options configure an Exporter.
@@ -89,15 +89,15 @@ func (e *Exporter) run(ctx context.Context) {
 	ticker := time.NewTicker(sendEvery)
 	defer ticker.Stop()
 	var spans []Span
-	var complained time.Time
+	var warned time.Time
 	send := func() {
 		if len(spans) == 0 {
 			return
 		}
 		if err := e.send(ctx, spans); err != nil {
 			e.dropped.Add(uint64(len(spans)))
-			if time.Since(complained) > complainEvery {
-				complained = time.Now()
+			if time.Since(warned) > warnEvery {
+				warned = time.Now()
 				e.o.Logger.Warn("the OpenTelemetry collector does not take traces",
 					"endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
 			}

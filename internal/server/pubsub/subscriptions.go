@@ -25,8 +25,8 @@ const (
 var (
 	errTooManySubscriptions = resp.Errorf("ERR",
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
-	errNoRoom = resp.NewError("OOM", "buffer-limit has no room for more subscriptions")
-	errRouter = resp.Err(
+	errBufferLimit = resp.NewError("OOM", "buffer-limit has no room for more subscriptions")
+	errRouter      = resp.Err(
 		"a router has subscribers only for invalidations and keyspace events: subscribe at a node")
 )
 
@@ -75,7 +75,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	case int64(size) > maxSubscriptionBytes-u.memory.Held():
 		return errTooManySubscriptions
 	case !c.reserve(size):
-		return errNoRoom
+		return errBufferLimit
 	}
 	own := string(name)
 	if err := c.hub.Subscribe(kind, own, c); err != nil {

@@ -165,7 +165,7 @@ func (c *Client) StartTracking(o TrackingOptions) *resp.Error {
 		return errManyPrefixes
 	}
 	if !c.conn.Account().Take(size - charged) {
-		return errNoRoom
+		return errBufferLimit
 	}
 	if c.tracker == nil {
 		c.tracker = &Tracker{table: &c.hub.local, reader: c}

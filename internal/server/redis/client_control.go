@@ -68,7 +68,7 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 		s.out.Error(err)
 		return
 	}
-	killed, suicide := int64(0), false
+	killed, killsItself := int64(0), false
 	for _, other := range s.shared.Sessions.Open() {
 		c := Describe(other)
 		if other.Disconnecting.Load() || !filter.Matches(&c) {
@@ -76,7 +76,7 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 		}
 		killed++
 		if other == s.conn {
-			suicide = true
+			killsItself = true
 		} else {
 			s.shared.Disconnect(other, metrics.ClosedKilled, "CLIENT KILL")
 		}
@@ -89,30 +89,30 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 	default:
 		s.out.OK()
 	}
-	if suicide {
+	if killsItself {
 		s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
 	}
 }
 
-// silence says which replies a connection does not want (CLIENT REPLY).
-type silence uint8
+// replyMode says which replies a connection does not want (CLIENT REPLY).
+type replyMode uint8
 
 const (
-	silenceNone silence = iota
-	silenceNext         // not the reply to the next command
-	silenceAll
+	replyOn   replyMode = iota
+	replySkip           // not the reply to the next command
+	replyOff
 )
 
 func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
 	switch strings.ToLower(string(args[2])) {
 	case "on":
-		s.silence, s.conn.Muted = silenceNone, false
+		s.replyMode, s.conn.Muted = replyOn, false
 		s.out.OK()
 	case "off":
-		s.silence, s.conn.Muted = silenceAll, true
+		s.replyMode, s.conn.Muted = replyOff, true
 	case "skip":
-		if s.silence == silenceNone {
-			s.silence = silenceNext
+		if s.replyMode == replyOn {
+			s.replyMode = replySkip
 		}
 	default:
 		s.out.Error(request.ErrSyntax)
@@ -122,18 +122,18 @@ func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
 // executeSilently executes a command whose reply the client does not want. Messages, and the
 // confirmations of SUBSCRIBE and its relatives, are sent all the same.
 func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
-	before := s.silence
+	before := s.replyMode
 	s.conn.Muted = spec == nil || spec.Group != "pubsub" || !strings.HasSuffix(spec.Name, "subscribe")
 	// otherwise earlier replies may be added, and this one has a pending reply
 	mark := len(s.out.Buf)
 	alone := s.conn.Queue.Head == nil
-	if before == silenceNext {
-		s.silence = silenceNone
+	if before == replySkip {
+		s.replyMode = replyOn
 	}
 	s.dispatch(spec, args, err)
 	switch {
 	case s.conn.Postponed: // it will be executed later
-		s.silence = before
+		s.replyMode = before
 	case s.conn.Muted && alone:
 		s.out.Buf = s.out.Buf[:mark]
 	}

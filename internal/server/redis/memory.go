@@ -8,9 +8,9 @@ import (
 // cost returns the memory of a transaction, including the copies that EXEC makes.
 func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemBytes }
 
-// makeRoomForCommand charges a RESP command that needs more than the account covers. It returns
+// reserveForCommand charges a RESP command that needs more than the account covers. It returns
 // false if the command was refused, or has to wait for the replies to earlier ones.
-func (s *frontEnd) makeRoomForCommand(spec *command.Spec, args [][]byte) bool {
+func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	if s.conn.Queue.Head != nil && s.shared.LowOnBuffers() {
 		s.postpone(args)
 		return false

@@ -26,8 +26,8 @@ func (s *frontEnd) RunPostponed() bool {
 	args := h.args
 	h.args = nil // this command may stop the session again
 	s.conn.Meter.Batch.Begin()
-	if s.lacksPermit {
-		s.lacksPermit = false
+	if s.awaitsReadBarrier {
+		s.awaitsReadBarrier = false
 		s.conn.Meter.Waited = time.Since(s.waitingSince)
 	}
 	spec, err := s.shared.Table.Resolve(args)
@@ -38,8 +38,8 @@ func (s *frontEnd) RunPostponed() bool {
 	if !s.conn.Postponed {
 		s.retrying = false
 	}
-	if s.lacksPermit {
-		s.awaitPermits(s.conn.RestOfInput())
+	if s.awaitsReadBarrier {
+		s.awaitReadBarriers(s.conn.RestOfInput())
 	}
 	s.conn.Meter.EndBatch()
 	s.publishWork()
@@ -53,13 +53,13 @@ func (s *frontEnd) RunPostponed() bool {
 	return !s.conn.Paused && !s.conn.Closing
 }
 
-// maxLookAhead limits the commands for which awaitPermits requests permits. Later commands mostly use the
+// maxLookAhead limits the commands for which awaitReadBarriers requests permits. Later commands mostly use the
 // same partitions; otherwise the session waits once more.
 const maxLookAhead = 256
 
-// awaitPermits stops the session until the postponed read has its permit, and so have the reads at the
+// awaitReadBarriers stops the session until the postponed read has its permit, and so have the reads at the
 // start of rest.
-func (s *frontEnd) awaitPermits(rest []byte) {
+func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
 		args, took, err := s.parser.Next(rest, s.conn.Args[:0])
 		if err != nil || len(args) == 0 {

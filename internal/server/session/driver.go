@@ -41,11 +41,11 @@ type driverHost struct {
 	port Port
 }
 
-func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (netloop.Session, []byte) {
+func (h *driverHost) Accept(conn netloop.Socket, remote, local netip.AddrPort) (netloop.Session, []byte) {
 	if local == netloop.UnixPeer() {
 		local = h.srv.Addr.Load() // replies about the topology need an address that clients can connect to
 	}
-	c := &Connection{Conn: conn}
+	c := &Connection{Socket: conn}
 	ses, refused := h.srv.Admit(remote, local, c)
 	if ses == nil {
 		h.srv.noteRefusal(remote, refused)
@@ -76,15 +76,15 @@ func (h *driverHost) Background() (loading, perRequest bool) {
 // Connection joins a session and its driver. It implements netloop.Session, and link.
 type Connection struct {
 	Session *Session
-	Conn    netloop.Conn
+	Socket  netloop.Socket
 	unsent  int // bytes of output that are included in the server's total
 }
 
-func (c *Connection) Deliver(w *PendingReply) { c.Conn.Deliver(w) }
+func (c *Connection) Deliver(w *PendingReply) { c.Socket.Deliver(w) }
 
-func (c *Connection) Disconnect() { c.Conn.Close() }
+func (c *Connection) Disconnect() { c.Socket.Close() }
 
-func (c *Connection) Trim() { c.Conn.Do(func() { c.Session.Trim() }) }
+func (c *Connection) Trim() { c.Socket.Do(func() { c.Session.Trim() }) }
 
 func (c *Connection) HangUp() { c.Session.hangUp() }
 
@@ -190,7 +190,7 @@ func (c *Connection) Fail(why netloop.Failure, err error) {
 
 // AcceptNode makes the session of a connection on which a node forwards requests. That node has checked
 // the rights of its clients and counted their connections. It returns nil if the server is stopping.
-func (s *Shared) AcceptNode(conn netloop.Conn) netloop.Session {
+func (s *Shared) AcceptNode(conn netloop.Socket) netloop.Session {
 	return s.acceptInternal(conn, netip.AddrPort{}, netip.AddrPort{}, func(ses *Session) {
 		ses.State.FromNode = true
 		ses.Login.Reset()
@@ -199,7 +199,7 @@ func (s *Shared) AcceptNode(conn netloop.Conn) netloop.Session {
 
 // AcceptUser makes the session of a user who has logged in elsewhere in this process. It returns nil if
 // the server is stopping.
-func (s *Shared) AcceptUser(conn netloop.Conn, from netip.AddrPort, user *auth.User) netloop.Session {
+func (s *Shared) AcceptUser(conn netloop.Socket, from netip.AddrPort, user *auth.User) netloop.Session {
 	return s.acceptInternal(conn, from, s.Addr.Load(), func(ses *Session) {
 		ses.Meter.Counts = &s.internalCounters
 		ses.Login.LogIn(user)
@@ -208,8 +208,8 @@ func (s *Shared) AcceptUser(conn netloop.Conn, from netip.AddrPort, user *auth.U
 }
 
 // acceptInternal accepts a connection to which the limits on the number of connections do not apply.
-func (s *Shared) acceptInternal(conn netloop.Conn, from, to netip.AddrPort, prepare func(*Session)) netloop.Session {
-	c := &Connection{Conn: conn}
+func (s *Shared) acceptInternal(conn netloop.Socket, from, to netip.AddrPort, prepare func(*Session)) netloop.Session {
+	c := &Connection{Socket: conn}
 	c.Session, _ = s.Sessions.Admit(from.Addr(), 0, 0, func() *Session {
 		return s.register(c, from, to, &s.internalCounters)
 	})

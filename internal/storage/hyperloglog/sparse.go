@@ -69,8 +69,8 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	if rank > rankMost {
 		return setInDense(v, index, rank)
 	}
-	var room [5]byte
-	parts := appendRun(room[:0], index-first, r.rank)
+	var scratch [5]byte
+	parts := appendRun(scratch[:0], index-first, r.rank)
 	parts = appendRun(parts, 1, rank)
 	parts = appendRun(parts, first+r.n-1-index, r.rank)
 	if longer := len(parts) - r.size; longer > 0 && len(v)+longer > sparseMost {

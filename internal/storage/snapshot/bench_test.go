@@ -119,8 +119,8 @@ func BenchmarkTable(b *testing.B) {
 		s.Put(h, e.Key, e.Value, store.Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind})
 		s.Unlock()
 	}
-	for room := make([]store.Entry, 256); ; {
-		batch := img.Next(room)
+	for scratch := make([]store.Entry, 256); ; {
+		batch := img.Next(scratch)
 		if len(batch) == 0 {
 			break
 		}

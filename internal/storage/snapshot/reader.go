@@ -181,7 +181,7 @@ func (r *fileReader) readState(ctx context.Context) error {
 // each verifies every block after the state and passes the entries to sink. progress, if not nil, receives
 // the number of bytes read since its last call.
 func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
-	room := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
+	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
 	for r.got.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -193,11 +193,11 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 		}
 		switch bh.kind {
 		case kindEntries:
-			err = r.entries(at, bh, body, room, sink)
+			err = r.entries(at, bh, body, scratch, sink)
 		case kindState:
 			err = corrupt(r.path, at, "a block of state is out of place")
 		default:
-			err = r.piece(at, bh, body, room, sink)
+			err = r.piece(at, bh, body, scratch, sink)
 		}
 		if err != nil {
 			return err
@@ -271,13 +271,13 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 }
 
 // entries decodes a block at file offset at into room, and passes its entries to sink.
-func (r *fileReader) entries(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
+func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
 	}
 	if b := r.helpers.take(); b != nil {
 		b.body = append(b.body[:0], body...)
-		err := r.decode(at, bh, b.body, room, func(some []store.Entry) error {
+		err := r.decode(at, bh, b.body, scratch, func(some []store.Entry) error {
 			b.entries = append(b.entries, some...)
 			return nil
 		})
@@ -286,11 +286,11 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, room []store
 		}
 		return r.helpers.give(b)
 	}
-	return r.decode(at, bh, body, room, sink)
+	return r.decode(at, bh, body, scratch, sink)
 }
 
-func (r *fileReader) decode(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
-	count, some := uint32(0), room[:0]
+func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
+	count, some := uint32(0), scratch[:0]
 	for rest := body; len(rest) > 0; count++ {
 		some = some[:len(some)+1]
 		e := &some[len(some)-1]
@@ -299,11 +299,11 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, room []store.
 			return corrupt(r.path, at, "%v (byte %d of the decoded block)", err, len(body)-len(rest))
 		}
 		r.count(e)
-		if rest = rest[n:]; len(rest) == 0 || len(some) == len(room) {
+		if rest = rest[n:]; len(rest) == 0 || len(some) == len(scratch) {
 			if err := sink(some); err != nil {
 				return err
 			}
-			some = room[:0]
+			some = scratch[:0]
 		}
 	}
 	if count != bh.entries {
@@ -314,7 +314,7 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, room []store.
 
 // piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer
 // grows with the pieces.
-func (r *fileReader) piece(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
+func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	first := bh.kind == kindFirst
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {
 		return corrupt(r.path, at, "a piece of a large entry is out of place")
@@ -333,14 +333,14 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, room []store.E
 	case have < total:
 		return nil
 	}
-	e := &room[0]
+	e := &scratch[0]
 	if _, err := decodeEntry(r.large, r.h.Index, e); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
 	// Do not keep the buffer: it may be as large as the largest value.
 	r.large = nil
 	r.count(e)
-	return sink(room[:1])
+	return sink(scratch[:1])
 }
 
 // count counts an entry. Only the first part of a large collection counts.

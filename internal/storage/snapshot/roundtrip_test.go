@@ -86,7 +86,7 @@ func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 	})
 }
 
-func TestRoundTrip_TableComesBackFromItsImage(t *testing.T) {
+func TestRoundTrip_TableComesBackFromItsView(t *testing.T) {
 	const n = 20_000
 	table := store.New(store.Options{})
 	defer table.Close()

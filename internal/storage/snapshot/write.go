@@ -156,7 +156,7 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 
 // addAll writes all entries of the image.
 func (w *fileWriter) addAll(img Source) error {
-	room := make([]store.Entry, nextEntries)
+	scratch := make([]store.Entry, nextEntries)
 	for {
 		if err := w.ctx.Err(); err != nil {
 			return err
@@ -164,7 +164,7 @@ func (w *fileWriter) addAll(img Source) error {
 		if err := w.duty.Rest(w.ctx); err != nil {
 			return err
 		}
-		batch := img.Next(room)
+		batch := img.Next(scratch)
 		if len(batch) == 0 {
 			return nil
 		}

@@ -95,15 +95,15 @@ func (w *fileWriter) addLarge(e *store.Entry) error {
 	kind := uint8(kindFirst)
 	for _, part := range [2][]byte{e.Key, e.Value} {
 		for len(part) > 0 {
-			room := blockHeaderBytes + MaxBlockBytes - len(w.raw)
-			if room == 0 {
+			remaining := blockHeaderBytes + MaxBlockBytes - len(w.raw)
+			if remaining == 0 {
 				if err := w.flush(kind); err != nil {
 					return err
 				}
 				kind = kindFurther
 				continue
 			}
-			n := min(room, len(part))
+			n := min(remaining, len(part))
 			w.raw = append(w.raw, part[:n]...)
 			part = part[n:]
 		}

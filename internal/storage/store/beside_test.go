@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestImages_OfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again, and takes
-// images meanwhile. Each must show how far the writer had come. Memory comes from the Go heap, so that the race detector
-// sees it.
-func TestImages_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
+// TestViews_OfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again,
+// and takes images meanwhile. Each must show how far the writer had come. Memory comes from the Go heap, so
+// that the race detector sees it.
+func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
 	leafMost, innerMost = 256, 16
 	const fields, turns = 1000, 15

@@ -41,12 +41,12 @@ type Collection struct {
 	main    tree
 	members tree // sorted set: scores by member; hash: fields that expire, by time
 
-	rooms  [2][]byte // for packed values, in turns
-	turn   int
-	elem   []byte // the element that is being written
-	member []byte // an element of members that is being written
-	p, q   path   // in main and in members
-	walk   walk   // of At
+	scratchBuffers [2][]byte // for packed values, in turns
+	scratchIndex   int
+	elem           []byte // the element that is being written
+	member         []byte // an element of members that is being written
+	p, q           path   // in main and in members
+	walk           walk   // of At
 
 	streamPart
 }

@@ -7,9 +7,9 @@ import "encoding/binary"
 // splice replaces elements of a packed value.
 func (c *Collection) splice(from, to int, e ...[]byte) {
 	c.changes++
-	c.packed = c.packed.splice(c.rooms[c.turn], from, to, e...)
-	c.rooms[c.turn] = c.packed
-	c.turn ^= 1
+	c.packed = c.packed.splice(c.scratchBuffers[c.scratchIndex], from, to, e...)
+	c.scratchBuffers[c.scratchIndex] = c.packed
+	c.scratchIndex ^= 1
 }
 
 // overwritePacked is splice for one element that keeps its length, so that all starts stay. It
@@ -27,9 +27,9 @@ func (c *Collection) overwritePacked(i int, e []byte) bool {
 
 // copyPacked makes the packed value a copy in one of the rooms.
 func (c *Collection) copyPacked() {
-	c.packed = append(c.rooms[c.turn][:0], c.packed...)
-	c.rooms[c.turn] = c.packed
-	c.turn ^= 1
+	c.packed = append(c.scratchBuffers[c.scratchIndex][:0], c.packed...)
+	c.scratchBuffers[c.scratchIndex] = c.packed
+	c.scratchIndex ^= 1
 }
 
 // total returns the number of elements, for a stream including those of its Side.

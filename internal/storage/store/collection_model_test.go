@@ -37,7 +37,7 @@ type collectionModel struct {
 	mem      *Memory
 	table    *Table
 	want     map[string]*plain
-	images   []runningImage
+	views    []runningImage
 	c        Collection
 	span     int // of different keys of elements
 	deleting bool
@@ -72,14 +72,14 @@ func (m *collectionModel) step() {
 	switch n := m.rng.IntN(4000); {
 	case n < 12:
 		m.compare(m.table, m.want)
-	case n < 20 && len(m.images) < 3:
+	case n < 20 && len(m.views) < 3:
 		want := map[string]*plain{}
 		for name, p := range m.want {
 			want[name] = p.clone()
 		}
-		m.images = append(m.images, runningImage{m.table.NewView(), want, New(Options{Stripes: 1})})
-	case n < 60 && len(m.images) > 0:
-		m.readImage(m.rng.IntN(len(m.images)))
+		m.views = append(m.views, runningImage{m.table.NewView(), want, New(Options{Stripes: 1})})
+	case n < 60 && len(m.views) > 0:
+		m.readImage(m.rng.IntN(len(m.views)))
 	case n < 100:
 		m.table.Sweep(0, 50)
 	case n < 104:
@@ -291,7 +291,7 @@ func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
 
 // readImage reads a part of a running image, and compares the whole image at its end.
 func (m *collectionModel) readImage(n int) {
-	r := &m.images[n]
+	r := &m.views[n]
 	got := r.img.Next(nil)
 	for i := range got {
 		if err := r.into.Load(&got[i]); err != nil {
@@ -306,7 +306,7 @@ func (m *collectionModel) readImage(n int) {
 	}
 	r.img.Close()
 	r.into.Close()
-	m.images = slices.Delete(m.images, n, n+1)
+	m.views = slices.Delete(m.views, n, n+1)
 }
 
 // compare compares all that can be read.
@@ -387,7 +387,7 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 // end deletes everything and checks that all memory is free.
 func (m *collectionModel) end() {
 	m.compare(m.table, m.want)
-	for _, r := range m.images {
+	for _, r := range m.views {
 		r.img.Close()
 		r.into.Close()
 	}

@@ -66,8 +66,9 @@ func hasExpiry(at int64) int {
 	return 0
 }
 
-// tally changes the count of the key's database. That of database 0 is the rest, so its keys cost nothing here.
-func (s *shard) tally(key []byte, entries, expiring int) {
+// countInDatabase changes the count of the key's database. That of database 0 is the rest, so its keys cost
+// nothing here.
+func (s *shard) countInDatabase(key []byte, entries, expiring int) {
 	if database.Plain(key) {
 		return
 	}
@@ -166,23 +167,23 @@ func (s *Stripe) clearDatabase(n, db int) {
 }
 
 // removeIf removes the entries of a segment for which fn returns true.
-func (s *Stripe) removeIf(g segment, at place, fn func(ref uint32) bool) {
+func (s *Stripe) removeIf(g segment, at segmentPosition, fn func(ref uint32) bool) {
 	d := s.shard
-	for i := range d.homes + d.stash {
+	for i := range d.ranges + d.stash {
 		for slot, ref := range g.bucket(i).refs {
 			if ref == 0 || !fn(ref) {
 				continue
 			}
 			f := found{
-				g:      g,
-				at:     at,
-				home:   homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes),
-				bucket: i,
-				slot:   slot,
-				ref:    ref,
+				g:          g,
+				at:         at,
+				rangeIndex: rangeOf(cellOf(d.hashOf(ref)), at.shift, d.ranges),
+				bucket:     i,
+				slot:       slot,
+				ref:        ref,
 			}
 			if s.newest != 0 {
-				s.save(g, at, f.home)
+				s.save(g, at, f.rangeIndex)
 			}
 			s.delete(&f)
 		}

@@ -107,8 +107,8 @@ func (m *Memory) NextGeneration(tables []*Table) {
 	const step = cells / agingSteps
 	from := uint64(now%agingSteps) * step
 	for _, t := range tables {
-		t.eachSegment(from, from+step, func(d *shard, g segment, _ place) {
-			d.eachInBuckets(g, 0, d.homes+d.stash, func(b block, _ uint32) {
+		t.eachSegment(from, from+step, func(d *shard, g segment, _ segmentPosition) {
+			d.eachInBuckets(g, 0, d.ranges+d.stash, func(b block, _ uint32) {
 				if b.age(now) > MaxAge {
 					b.setGeneration(uint8(now-MaxAge) & generationMask)
 				}
@@ -121,7 +121,7 @@ func (m *Memory) NextGeneration(tables []*Table) {
 const cells = 1 << cellBits
 
 // eachSegment calls fn for the segments that have one of the cells from … to-1, each under its lock.
-func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at place)) {
+func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at segmentPosition)) {
 	for cell := from; cell < to; {
 		s := t.Stripe(cell << hashRest)
 		s.Lock()
@@ -180,14 +180,14 @@ func (t *Table) Sample(w Window, expiring bool, fn func(c *Candidate)) {
 func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 	var e Entry
 	var c Candidate
-	t.eachSegment(from, to, func(d *shard, g segment, at place) {
+	t.eachSegment(from, to, func(d *shard, g segment, at segmentPosition) {
 		if expiring && g.header().expiring == 0 {
 			return
 		}
 		// A home belongs to the window that has its last cell. The stash goes with the last home.
-		first, end := homeOf(max(from, at.start), at.shift, d.homes), d.homes+d.stash
+		first, end := rangeOf(max(from, at.start), at.shift, d.ranges), d.ranges+d.stash
 		if to < at.end() {
-			end = homeOf(to, at.shift, d.homes)
+			end = rangeOf(to, at.shift, d.ranges)
 		}
 		now := t.mem.generation.Load()
 		d.eachInBuckets(g, first, end, func(b block, ref uint32) {

@@ -64,14 +64,14 @@ type retired struct {
 }
 
 func (t *Table) retire(r retired) {
-	t.graveMu.Lock()
-	defer t.graveMu.Unlock()
+	t.retiredMu.Lock()
+	defer t.retiredMu.Unlock()
 	t.retired = append(t.retired, r)
 }
 
 func (t *Table) nextRetired() (r retired) {
-	t.graveMu.Lock()
-	defer t.graveMu.Unlock()
+	t.retiredMu.Lock()
+	defer t.retiredMu.Unlock()
 	if last := len(t.retired) - 1; last >= 0 {
 		r, t.retired[last] = t.retired[last], r
 		t.retired = t.retired[:last]
@@ -87,7 +87,7 @@ func (t *Table) emptyRetired() bool {
 			return false
 		}
 		if r.empty(&budget) {
-			t.toGrave(&r.heap)
+			t.queueForUnmap(&r.heap)
 			r.nodes.leave()
 		} else {
 			t.retire(r)

@@ -55,7 +55,7 @@ func (c *Collection) fillPacked(n int, at func(i int) Element) (small, done bool
 	var ends [packedCount + 1]int
 	var seen keyFilter
 	done = true
-	all := c.rooms[c.turn^1][:0]
+	all := c.scratchBuffers[c.scratchIndex^1][:0]
 	for i := range n {
 		element := at(i)
 		e := c.encode(&element)
@@ -75,17 +75,17 @@ func (c *Collection) fillPacked(n int, at func(i int) Element) (small, done bool
 		}
 		ends[i+1] = len(all)
 	}
-	c.rooms[c.turn^1] = all
+	c.scratchBuffers[c.scratchIndex^1] = all
 	if !done {
 		return true, false
 	}
-	w := newPackedWriter(c.rooms[c.turn], n, len(all))
+	w := newPackedWriter(c.scratchBuffers[c.scratchIndex], n, len(all))
 	for _, start := range ends[:n] {
 		w.start(start)
 	}
 	c.packed = append(w.v, all...)
-	c.rooms[c.turn] = c.packed
-	c.turn ^= 1
+	c.scratchBuffers[c.scratchIndex] = c.packed
+	c.scratchIndex ^= 1
 	c.changes++
 	return true, true
 }

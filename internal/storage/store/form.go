@@ -105,13 +105,13 @@ func (c *Collection) pack() {
 	}
 	var v packed
 	if n > 0 {
-		to := newPackedWriter(c.rooms[c.turn], n, size)
+		to := newPackedWriter(c.scratchBuffers[c.scratchIndex], n, size)
 		for i := range n {
 			to.add(c.raw(i, &w))
 		}
 		v = to.v
-		c.rooms[c.turn] = v
-		c.turn ^= 1
+		c.scratchBuffers[c.scratchIndex] = v
+		c.scratchIndex ^= 1
 	}
 	c.drop()
 	c.packed = v

@@ -39,32 +39,32 @@ func TestData_IsWhatARestartNeeds(t *testing.T) {
 	})
 	want("a copy", 4)
 	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
-	image := tab.NewView()
+	view := tab.NewView()
 	deleteKey(tab, "a")
 	want("deleting the original beside an image", 3)
 	deleteKey(tab, "s")
 	want("deleting a string that the image keeps", 2)
 	tab.Clear()
 	want("Clear", 0)
-	image.Close()
+	view.Close()
 	if mem.Data() != 0 {
 		t.Errorf("%d bytes of data after the end of the image", mem.Data())
 	}
 }
 
-func TestStrained_WhileImagesOrDeletedTreesTakeTooMuch(t *testing.T) {
+func TestUnderPressure_WhileViewsOrDeletedTreesTakeTooMuch(t *testing.T) {
 	mem := NewMemory(12 << 20)
 	tab := New(Options{Memory: mem})
 	defer tab.Close()
 	putList(tab, "old", 10_000)
-	image := tab.NewView()
+	view := tab.NewView()
 	deleteKey(tab, "old")
 	putList(tab, "new", 10_000)
 	maintain(tab)
 	if mem.Over() || !mem.UnderPressure() {
 		t.Errorf("beside an image: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.UnderPressure())
 	}
-	image.Close()
+	view.Close()
 	maintain(tab)
 	if mem.UnderPressure() {
 		t.Errorf("%d bytes are still in use", mem.Used())

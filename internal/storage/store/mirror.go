@@ -26,11 +26,11 @@ type Mirror struct {
 	from, to *Table
 	wanted   func(key []byte) bool
 
-	cursor  uint64                // of the scan
-	changed []map[string]struct{} // by stripe, and guarded by it: the keys to copy again
-	pending atomic.Int64          // number of these keys
-	broken  atomic.Bool
-	turn    int // the stripe with which CopyChanged goes on
+	cursor     uint64                // of the scan
+	changed    []map[string]struct{} // by stripe, and guarded by it: the keys to copy again
+	pending    atomic.Int64          // number of these keys
+	broken     atomic.Bool
+	nextStripe int // the stripe with which CopyChanged goes on
 }
 
 const (
@@ -110,7 +110,7 @@ func (m *Mirror) Scan() (more bool) {
 	}
 	const atOnce = mirrorBytes / mirrorAtOnce
 	for left := mirrorEntries; left > 0 && bytes < mirrorBytes && !m.Scanned(); left -= atOnce {
-		step := scanBudget{entries: atOnce, homes: mirrorEntries, keyBytes: mirrorBytes}
+		step := scanBudget{entries: atOnce, ranges: mirrorEntries, keyBytes: mirrorBytes}
 		s := m.from.Stripe(m.cursor << hashRest)
 		s.Lock()
 		m.cursor = s.shard.scanSegment(&all, m.cursor, 1<<cellBits, &step, &e, visit)
@@ -124,8 +124,8 @@ func (m *Mirror) Scan() (more bool) {
 func (m *Mirror) CopyChanged() (keys int) {
 	bytes := 0
 	for looked := 0; looked < len(m.changed) && m.Pending() > 0; looked++ {
-		s, changed := &m.from.stripes[m.turn], m.changed[m.turn]
-		m.turn = (m.turn + 1) % len(m.changed)
+		s, changed := &m.from.stripes[m.nextStripe], m.changed[m.nextStripe]
+		m.nextStripe = (m.nextStripe + 1) % len(m.changed)
 		s.Lock()
 		for key := range changed {
 			if keys >= mirrorEntries || bytes >= mirrorBytes {

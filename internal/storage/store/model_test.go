@@ -19,14 +19,14 @@ type modelEntry struct {
 
 // tableModel drives a table and a plain map with the same operations.
 type tableModel struct {
-	t      *Table
-	mem    *Memory
-	want   map[string]modelEntry
-	images []*imageModel
-	scan   *scanModel
-	clock  int64
-	time   int64  // what the table was told
-	swap   uint64 // version of the last swap: later ones are higher
+	t     *Table
+	mem   *Memory
+	want  map[string]modelEntry
+	views []*imageModel
+	scan  *scanModel
+	clock int64
+	time  int64  // what the table was told
+	swap  uint64 // version of the last swap: later ones are higher
 }
 
 func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
@@ -273,8 +273,8 @@ func (m *tableModel) scanOn(t *rapid.T) {
 	}
 }
 
-func (m *tableModel) image(t *rapid.T) {
-	if len(m.images) == 4 {
+func (m *tableModel) view(t *rapid.T) {
+	if len(m.views) == 4 {
 		return
 	}
 	i := &imageModel{img: m.t.NewView(), want: map[string]modelEntry{}}
@@ -284,15 +284,15 @@ func (m *tableModel) image(t *rapid.T) {
 	if i.img.Len() != len(i.want) {
 		t.Fatalf("image of %d entries, want %d", i.img.Len(), len(i.want))
 	}
-	m.images = append(m.images, i)
+	m.views = append(m.views, i)
 }
 
 func (m *tableModel) imageNext(t *rapid.T) {
-	if len(m.images) == 0 {
+	if len(m.views) == 0 {
 		return
 	}
-	n := rapid.IntRange(0, len(m.images)-1).Draw(t, "image")
-	i := m.images[n]
+	n := rapid.IntRange(0, len(m.views)-1).Draw(t, "image")
+	i := m.views[n]
 	var buf []Entry
 	for range rapid.IntRange(1, 5).Draw(t, "calls") {
 		buf = i.img.Next(buf)
@@ -307,16 +307,16 @@ func (m *tableModel) imageNext(t *rapid.T) {
 				}
 			}
 			i.img.Close()
-			m.images = append(m.images[:n], m.images[n+1:]...)
+			m.views = append(m.views[:n], m.views[n+1:]...)
 			return
 		}
 	}
 }
 
 func (m *tableModel) imageClose(t *rapid.T) {
-	if len(m.images) > 0 && rapid.IntRange(0, 3).Draw(t, "seldom") == 0 {
-		m.images[0].img.Close()
-		m.images = m.images[1:]
+	if len(m.views) > 0 && rapid.IntRange(0, 3).Draw(t, "seldom") == 0 {
+		m.views[0].img.Close()
+		m.views = m.views[1:]
 	}
 }
 
@@ -355,22 +355,22 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	}
 }
 
-func TestTable_BehavesLikeAMapWithImagesScansAndExpiry(t *testing.T) {
+func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),
-			images:   rapid.SampledFrom([]uint32{0, maxImage - 2}).Draw(t, "images"),
-			shape:    rapid.SampledFrom([]shape{tiny(), {homes: 1, stash: 1, walk: 1}, {homes: 7, stash: 2, walk: 5}}).Draw(t, "shape"),
+			views:    rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "images"),
+			shape:    rapid.SampledFrom([]shape{tiny(), {ranges: 1, stash: 1, walk: 1}, {ranges: 7, stash: 2, walk: 5}}).Draw(t, "shape"),
 		}
 		m := &tableModel{t: New(o), mem: o.Memory, want: map[string]modelEntry{}, clock: 1000, time: 1000}
 		m.t.SetTime(m.time)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
-			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "image": m.image, "image next": m.imageNext, "image on": m.imageNext,
+			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "image": m.view, "image next": m.imageNext, "image on": m.imageNext,
 			"image close": m.imageClose, "": m.checkAll,
 		})
-		for _, i := range m.images {
+		for _, i := range m.views {
 			i.img.Close()
 		}
 		m.t.Close()

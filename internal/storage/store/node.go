@@ -33,16 +33,16 @@ func (n node) init(class uint8) {
 
 // poison overwrites a node that is freed, to find views that are used for too long.
 func (n node) poison() {
-	if size := n.room(); size > 0 {
+	if size := n.blockBytes(); size > 0 {
 		for i := innerHead; i < size; i++ {
 			n.at(i, 1)[0] = '?'
 		}
 	}
 }
 
-// room returns the size of the block. It is 0 for a block with a mapping of its own, which is never
+// blockBytes returns the size of the block. It is 0 for a block with a mapping of its own, which is never
 // changed in place.
-func (n node) room() int {
+func (n node) blockBytes() int {
 	if c := n.class(); c != classBig {
 		return int(classSize(c))
 	}
@@ -59,13 +59,13 @@ type child struct {
 func innerSize(children int) int { return innerHead + childSize*children }
 
 // capacity returns how many children an inner node has room for.
-func (n node) capacity() int { return (n.room() - innerHead) / childSize }
+func (n node) capacity() int { return (n.blockBytes() - innerHead) / childSize }
 
-func (n node) kids() *[1 << 12]child { return (*[1 << 12]child)(n.ptr(innerHead)) }
-func (n node) child(i int) uint32    { return n.kids()[i].ref }
+func (n node) children() *[1 << 12]child { return (*[1 << 12]child)(n.ptr(innerHead)) }
+func (n node) child(i int) uint32        { return n.children()[i].ref }
 
 // take copies m children of o, from place j on, to place i. o may be n.
-func (n node) take(i int, o node, j, m int) { copy(n.kids()[i:i+m], o.kids()[j:j+m]) }
+func (n node) take(i int, o node, j, m int) { copy(n.children()[i:i+m], o.children()[j:j+m]) }
 
 // total returns the number of elements in a leaf or below an inner node.
 func (n node) total() int {
@@ -73,14 +73,14 @@ func (n node) total() int {
 	if n.level() == 0 {
 		return l
 	}
-	return sumOf(n.kids()[:l])
+	return sumOf(n.children()[:l])
 }
 
 // childAt returns the child of an inner node with the element at a place, or the last child if the
 // place is total, and the number of elements before the child. total is the number of elements
 // below the node. It begins at the nearer end.
 func (n node) childAt(place, total int) (i, before int) {
-	kids := n.kids()
+	kids := n.children()
 	if place < total/2 {
 		for ; place >= before+int(kids[i].count); i++ {
 			before += int(kids[i].count)

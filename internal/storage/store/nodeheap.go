@@ -24,12 +24,12 @@ type nodeHeap struct {
 
 	lent atomic.Int32 // the users that belong to other tables
 
-	mu       sync.Mutex
-	heap              // guarded by mu, like all below
-	bytes    int64    // in use
-	unbooked int64    // part of bytes that is not yet added to mem
-	tidied   uint32   // the chunk that tidy has reached
-	dead     []uint32 // inner nodes without references; their children are still counted
+	mu         sync.Mutex
+	heap                // guarded by mu, like all below
+	bytes      int64    // in use
+	unreported int64    // part of bytes that is not yet added to mem
+	compacted  uint32   // the chunk that tidy has reached
+	dead       []uint32 // inner nodes without references; their children are still counted
 }
 
 func newNodeHeap(t *Table, src source) *nodeHeap {
@@ -79,10 +79,10 @@ func (h *nodeHeap) free(ref uint32) {
 
 func (h *nodeHeap) book(n int64) {
 	h.bytes += n
-	h.unbooked += n
-	if h.unbooked >= accountLot || h.unbooked <= -accountLot {
-		h.mem.add(h.unbooked)
-		h.unbooked = 0
+	h.unreported += n
+	if h.unreported >= reportBatchBytes || h.unreported <= -reportBatchBytes {
+		h.mem.add(h.unreported)
+		h.unreported = 0
 	}
 }
 
@@ -157,8 +157,8 @@ func (h *nodeHeap) addStats(r *Stats) {
 // leave removes one user of the heap.
 func (h *nodeHeap) leave() {
 	if h.holds.Add(-1) == 0 {
-		h.table.toGrave(h.close())
-		h.table.buryIfClosed()
+		h.table.queueForUnmap(h.close())
+		h.table.unmapIfClosed()
 	}
 }
 
@@ -175,8 +175,8 @@ func (h *nodeHeap) takeBack() {
 
 // close gives up the heap's memory, which nobody uses any more. It returns the chunks, for bury to unmap.
 func (h *nodeHeap) close() *heap {
-	h.mem.add(h.unbooked - h.bytes)
-	h.bytes, h.unbooked = 0, 0
+	h.mem.add(h.unreported - h.bytes)
+	h.bytes, h.unreported = 0, 0
 	if h.bases != nil {
 		h.src.free(unsafe.Pointer(h.bases), basesSize)
 		h.bases = nil

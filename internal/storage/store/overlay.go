@@ -94,7 +94,7 @@ func (o *overlay) close() {
 		s.Lock()
 		o.release()
 		s.Unlock()
-		s.table.buryIfClosed()
+		s.table.unmapIfClosed()
 	}
 }
 

@@ -37,17 +37,17 @@ const MaxScannedKeyBytes = 256 << 10
 
 // scanBudget is the work that one call of a scan may still do.
 type scanBudget struct {
-	entries, homes, keyBytes int
+	entries, ranges, keyBytes int
 }
 
-func (b *scanBudget) spent() bool { return b.entries <= 0 || b.homes <= 0 || b.keyBytes <= 0 }
+func (b *scanBudget) spent() bool { return b.entries <= 0 || b.ranges <= 0 || b.keyBytes <= 0 }
 
 // ScanOnly is Scan for the entries that pass a filter. Other entries do not count towards n, and
 // segments without an entry of the database are not read.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor &= 1<<cellBits - 1
 	n = max(n, 1)
-	left := scanBudget{entries: n, homes: 4*n + 64, keyBytes: MaxScannedKeyBytes}
+	left := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
 	var e Entry // once per call: fn makes it escape
 	for most := f.Skipped + MaxSkipped; !left.spent() && f.Skipped < most; {
@@ -67,7 +67,7 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
-	left := scanBudget{entries: math.MaxInt, homes: math.MaxInt, keyBytes: math.MaxInt}
+	left := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
 	var e Entry
 	for cursor < until {
 		s := t.Stripe(cursor << hashRest)
@@ -102,7 +102,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		}
 	}
 	if !ok || g.header().count == 0 {
-		left.homes--
+		left.ranges--
 		return at.end()
 	}
 	if g.header().databases&wanted == 0 {
@@ -113,27 +113,27 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	// A database with a few keys comes in one page, as in Redis: the homes of a segment that fits into
 	// the page are free. The work stays bounded, because each such segment has entries, which count.
 	fits := f.Database != database.All && int(g.header().count) <= left.entries
-	var refs [homeMost]uint32
-	for home := homeOf(cell, at.shift, s.homes); home < s.homes; home++ {
-		if at.homeStart(home, s.homes) >= until {
+	var refs [maxRangeEntries]uint32
+	for rangeIndex := rangeOf(cell, at.shift, s.ranges); rangeIndex < s.ranges; rangeIndex++ {
+		if at.rangeStart(rangeIndex, s.ranges) >= until {
 			return until
 		}
 		if left.spent() {
 			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a home that was not visited
-				home++
+				rangeIndex++
 			}
-			return max(cell, at.homeStart(home, s.homes))
+			return max(cell, at.rangeStart(rangeIndex, s.ranges))
 		}
 		if mixed {
 			f.Skipped++
 		} else if !fits {
-			left.homes--
+			left.ranges--
 		}
 		// The cursor points into the middle of a home if segments were merged since the last call. The
 		// first entries of this home were then visited already.
-		within := at.homeStart(home, s.homes) < cell
-		last := at.homeStart(home+1, s.homes) > until
-		for _, ref := range refs[:s.refsOfHome(g, at, home, &refs)] {
+		within := at.rangeStart(rangeIndex, s.ranges) < cell
+		last := at.rangeStart(rangeIndex+1, s.ranges) > until
+		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
 			if within && cellOf(s.hashOf(ref)) < cell || last && cellOf(s.hashOf(ref)) >= until {
 				continue
 			}

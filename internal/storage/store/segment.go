@@ -23,7 +23,7 @@ func (s *shard) freeSegment(g segment) {
 }
 
 // enter writes a segment into all its directory entries.
-func (s *shard) enter(g segment, at place) {
+func (s *shard) enter(g segment, at segmentPosition) {
 	depth := at.shift - s.bits
 	first := s.index(at.start)
 	for i := range uint64(1) << (s.depth - depth) {
@@ -39,9 +39,9 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 		if !ok {
 			g = s.newSegment()
 			s.enter(g, at)
-			g.bucket(homeOf(cellOf(h), at.shift, s.homes)).setImage(newest)
+			g.bucket(rangeOf(cellOf(h), at.shift, s.ranges)).setSavedForView(newest)
 		}
-		if !s.due(g, at) && s.settle(g, at, h, ref, expireAt) {
+		if !s.due(g, at) && s.placeEntry(g, at, h, ref, expireAt) {
 			g.header().databases |= database
 			return
 		}
@@ -55,22 +55,22 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 // full, their splits would come in a wave whenever the number of keys has doubled, and requests
 // would queue up behind them. So each segment has a limit of its own, which follows from its place:
 // for example 530 entries for one, and 700 for another.
-func (s *shard) due(g segment, at place) bool {
+func (s *shard) due(g segment, at segmentPosition) bool {
 	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly
 	number := at.start >> (cellBits - at.shift)
 	share := number * goldenRatio >> 48
 	return s.early > 0 && int(g.header().count) >= s.early+int(share*uint64(s.early/3)>>16)
 }
 
-// settle finds a slot for an entry: in the bucket of its home, in the next bucket, or in the stash. It
+// placeEntry finds a slot for an entry: in the bucket of its home, in the next bucket, or in the stash. It
 // returns false if the segment is full.
-func (s *shard) settle(g segment, at place, h uint64, ref uint32, expireAt int64) bool {
-	home := homeOf(cellOf(h), at.shift, s.homes)
-	b := g.bucket(home)
+func (s *shard) placeEntry(g segment, at segmentPosition, h uint64, ref uint32, expireAt int64) bool {
+	rangeIndex := rangeOf(cellOf(h), at.shift, s.ranges)
+	b := g.bucket(rangeIndex)
 	tag := tagOf(h)
 	if slot := b.vacant(); slot >= 0 {
 		b.set(slot, tag, ref)
-	} else if !s.settleAway(g, home, tag, ref) {
+	} else if !s.placeInOverflow(g, rangeIndex, tag, ref) {
 		return false
 	}
 	g.header().trees |= uint32(s.block(ref).u8(0) & flagTree)
@@ -78,10 +78,10 @@ func (s *shard) settle(g segment, at place, h uint64, ref uint32, expireAt int64
 	return true
 }
 
-func (s *shard) settleAway(g segment, home int, tag uint8, ref uint32) bool {
-	b := g.bucket(home)
-	if s.homes > 1 && b.inNext() < nextMask {
-		next := g.bucket(s.next(home))
+func (s *shard) placeInOverflow(g segment, rangeIndex int, tag uint8, ref uint32) bool {
+	b := g.bucket(rangeIndex)
+	if s.ranges > 1 && b.inNext() < nextMask {
+		next := g.bucket(s.next(rangeIndex))
 		if slot := next.vacant(); slot >= 0 {
 			next.set(slot, tag, ref)
 			b.meta += nextOne
@@ -91,7 +91,7 @@ func (s *shard) settleAway(g segment, home int, tag uint8, ref uint32) bool {
 	if b.inStash() == stashMask/stashOne {
 		return false
 	}
-	for i := s.homes; i < s.homes+s.stash; i++ {
+	for i := s.ranges; i < s.ranges+s.stash; i++ {
 		stash := g.bucket(i)
 		if slot := stash.vacant(); slot >= 0 {
 			stash.set(slot, tag, ref)
@@ -105,12 +105,12 @@ func (s *shard) settleAway(g segment, home int, tag uint8, ref uint32) bool {
 // remove empties the slot of an entry.
 func (s *shard) remove(f *found, expireAt int64) {
 	f.g.bucket(f.bucket).set(f.slot, 0, 0)
-	if f.bucket != f.home {
+	if f.bucket != f.rangeIndex {
 		one := uint32(nextOne)
-		if f.bucket >= s.homes {
+		if f.bucket >= s.ranges {
 			one = stashOne
 		}
-		f.g.bucket(f.home).meta -= one
+		f.g.bucket(f.rangeIndex).meta -= one
 	}
 	f.g.header().drop(expireAt)
 }
@@ -140,7 +140,7 @@ func (g *segmentHeader) expire(from, to int64) {
 
 // eachRef calls fn for all entries of a segment.
 func (s *shard) eachRef(g segment, fn func(ref uint32) bool) bool {
-	n := s.homes + s.stash
+	n := s.ranges + s.stash
 	for i := range n {
 		s.fetch(g, i+fetchAhead)
 		for _, ref := range g.bucket(i).refs {
@@ -154,7 +154,7 @@ func (s *shard) eachRef(g segment, fn func(ref uint32) bool) bool {
 
 // fetch loads the entries of a bucket into the processor's cache.
 func (s *shard) fetch(g segment, bucket int) {
-	if bucket < s.homes+s.stash {
+	if bucket < s.ranges+s.stash {
 		for _, ref := range g.bucket(bucket).refs {
 			if ref != 0 {
 				prefetch(s.addr(ref))
@@ -168,27 +168,27 @@ const fetchAhead = 2
 
 // split replaces a segment by two halves. It saves nothing for images: each home of a half lies within one
 // home of the whole, and inherits its image number.
-func (s *shard) split(g segment, at place) {
+func (s *shard) split(g segment, at segmentPosition) {
 	depth := at.shift - s.bits
 	if depth == s.depth {
 		s.double()
 	}
 	s.atDepth[depth]--
 	old := whole{g: g, at: at}
-	s.rebuild(&old, place{at.start, at.shift + 1})
-	s.rebuild(&old, place{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
+	s.rebuild(&old, segmentPosition{at.start, at.shift + 1})
+	s.rebuild(&old, segmentPosition{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
 	s.freeSegment(g)
 }
 
 // whole is a segment that is being split, with its place.
 type whole struct {
 	g  segment
-	at place
+	at segmentPosition
 }
 
 // rebuild makes the segment for one part of a segment that is being split. If all entries crowd into a few
 // homes, the part can also be too full; then it is split in turn.
-func (s *shard) rebuild(old *whole, at place) {
+func (s *shard) rebuild(old *whole, at segmentPosition) {
 	if at.shift > maxShift {
 		panic(fmt.Sprintf("store: more than %d keys share %d bits of their hash", bucketSlots, at.shift))
 	}
@@ -200,11 +200,11 @@ func (s *shard) rebuild(old *whole, at place) {
 			return true
 		}
 		g.header().databases |= s.databaseIn(old.g, ref)
-		return s.settle(g, at, h, ref, s.block(ref).expireAt())
+		return s.placeEntry(g, at, h, ref, s.block(ref).expireAt())
 	}) {
-		for i := range s.homes {
-			from := homeOf(at.homeStart(i, s.homes), old.at.shift, s.homes)
-			g.bucket(i).setImage(old.g.bucket(from).image())
+		for i := range s.ranges {
+			from := rangeOf(at.rangeStart(i, s.ranges), old.at.shift, s.ranges)
+			g.bucket(i).setSavedForView(old.g.bucket(from).savedForView())
 		}
 		s.enter(g, at)
 		return
@@ -213,8 +213,8 @@ func (s *shard) rebuild(old *whole, at place) {
 	if at.shift-s.bits == s.depth {
 		s.double()
 	}
-	s.rebuild(old, place{at.start, at.shift + 1})
-	s.rebuild(old, place{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
+	s.rebuild(old, segmentPosition{at.start, at.shift + 1})
+	s.rebuild(old, segmentPosition{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
 }
 
 // maxShift ensures that a segment always has far more cells than homes.
@@ -243,7 +243,7 @@ func (s *shard) merge(cell uint64) {
 		if !ok || at.shift == s.bits || int(g.header().count) > s.slots()/8 {
 			return
 		}
-		up := place{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
+		up := segmentPosition{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
 		start := up.start // start of the other half
 		if start == at.start {
 			start += 1 << (cellBits - at.shift)
@@ -259,11 +259,11 @@ func (s *shard) merge(cell uint64) {
 }
 
 // join makes one segment of two halves. The second half may be missing.
-func (s *shard) join(g, other segment, up place) bool {
+func (s *shard) join(g, other segment, up segmentPosition) bool {
 	joined := s.newSegment()
 	move := func(ref uint32) bool {
 		joined.header().databases |= databaseBit(s.block(ref).key())
-		return s.settle(joined, up, s.hashOf(ref), ref, s.block(ref).expireAt())
+		return s.placeEntry(joined, up, s.hashOf(ref), ref, s.block(ref).expireAt())
 	}
 	if !s.eachRef(g, move) || other.p != nil && !s.eachRef(other, move) {
 		s.freeSegment(joined)

@@ -37,42 +37,42 @@ type shard struct {
 	borrowed  *atomic.Int32 // the table's
 	nodesStay bool          // Clear has replaced the shard, but not the node heap
 
-	atDepth  [cellBits + 1]uint32 // segments by depth
-	count    int
-	expiring int
-	kinds    [kindMask + 1]int // entries by kind
-	others   [prefixes]Count   // entries of the databases above 0, and staging keys
-	bytes    int64             // in use
-	unbooked int64             // part of bytes that is not yet added to mem
+	atDepth    [cellBits + 1]uint32 // segments by depth
+	count      int
+	expiring   int
+	kinds      [kindMask + 1]int // entries by kind
+	others     [prefixes]Count   // entries of the databases above 0, and staging keys
+	bytes      int64             // in use
+	unreported int64             // part of bytes that is not yet added to mem
 	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only images keep.
-	extra         int64
-	unbookedExtra int64
-	cleared       bool   // the shard is no data: it was replaced, or a Mirror fills it
-	uses          int64  // not yet added to mem; see countUses
-	holds         int    // number of users: the stripe, and each image that reads the shard
-	shrunk        bool   // entries were deleted: segments may be worth merging
-	moves         uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
-	found         block  // of the last collection that Find has returned; see Collection.inPlace
+	extra           int64
+	unreportedExtra int64
+	cleared         bool   // the shard is no data: it was replaced, or a Mirror fills it
+	uses            int64  // not yet added to mem; see countUses
+	holds           int    // number of users: the stripe, and each image that reads the shard
+	shrunk          bool   // entries were deleted: segments may be worth merging
+	moves           uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
+	found           block  // of the last collection that Find has returned; see Collection.inPlace
 }
 
 // shape is the size of segments. It is fixed in production, and tiny in tests that need many splits.
 type shape struct {
-	homes int
-	stash int
-	walk  int // homes that an image walks under one lock
-	early int // a segment splits with between this many entries and a third more, see due; 0: only when it is full
+	ranges int
+	stash  int
+	walk   int // homes that an image walks under one lock
+	early  int // a segment splits with between this many entries and a third more, see due; 0: only when it is full
 }
 
 // fullShape returns the shape that fills a page: 1 header + 59 + 4 lines.
-func fullShape() shape { return shape{homes: 59, stash: 4, walk: 256, early: 530} }
+func fullShape() shape { return shape{ranges: 59, stash: 4, walk: 256, early: 530} }
 
-func (p shape) slots() int { return (p.homes + p.stash) * bucketSlots }
+func (p shape) slots() int { return (p.ranges + p.stash) * bucketSlots }
 
 // next returns the bucket that takes the overflow of a home's own bucket.
-func (p shape) next(home int) int {
-	home++
-	if home < p.homes {
-		return home
+func (p shape) next(rangeIndex int) int {
+	rangeIndex++
+	if rangeIndex < p.ranges {
+		return rangeIndex
 	}
 	return 0
 }
@@ -80,21 +80,21 @@ func (p shape) next(home int) int {
 // book records that n more bytes are in use.
 func (s *shard) book(n int64) {
 	s.bytes += n
-	s.unbooked += n
-	if s.mem.isLot(s.unbooked) {
-		s.mem.add(s.unbooked)
-		s.addData(s.unbooked)
-		s.unbooked = 0
+	s.unreported += n
+	if s.mem.isLot(s.unreported) {
+		s.mem.add(s.unreported)
+		s.addData(s.unreported)
+		s.unreported = 0
 	}
 }
 
 // bookData records a change of Memory.Data without an allocation in this shard.
 func (s *shard) bookData(n int64) {
 	s.extra += n
-	s.unbookedExtra += n
-	if s.mem.isLot(s.unbookedExtra) {
-		s.addData(s.unbookedExtra)
-		s.unbookedExtra = 0
+	s.unreportedExtra += n
+	if s.mem.isLot(s.unreportedExtra) {
+		s.addData(s.unreportedExtra)
+		s.unreportedExtra = 0
 	}
 }
 
@@ -106,14 +106,14 @@ func (s *shard) addData(n int64) {
 
 // clearData removes the whole shard from Memory.Data.
 func (s *shard) clearData() {
-	s.addData(s.unbooked - s.bytes + s.unbookedExtra - s.extra)
+	s.addData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
 	s.cleared = true
 }
 
 // countData undoes clearData.
 func (s *shard) countData() {
 	s.cleared = false
-	s.addData(s.bytes - s.unbooked + s.extra - s.unbookedExtra)
+	s.addData(s.bytes - s.unreported + s.extra - s.unreportedExtra)
 }
 
 // index returns the directory entry of a cell.
@@ -123,7 +123,7 @@ func (s *shard) index(cell uint64) uint64 {
 
 // segmentAt returns the segment of a cell and its place. If there is no segment, ok is false and the place
 // is that of the directory entry.
-func (s *shard) segmentAt(cell uint64) (g segment, at place, ok bool) {
+func (s *shard) segmentAt(cell uint64) (g segment, at segmentPosition, ok bool) {
 	d := s.dir[s.index(cell)]
 	depth := s.depth
 	if d != 0 {
@@ -143,12 +143,12 @@ func segmentOf(d uintptr) segment {
 
 // found is the position of an entry.
 type found struct {
-	g      segment
-	at     place
-	home   int
-	bucket int
-	slot   int
-	ref    uint32
+	g          segment
+	at         segmentPosition
+	rangeIndex int
+	bucket     int
+	slot       int
+	ref        uint32
 }
 
 // find looks up a key. If the key is absent but has a segment, g, at.shift and home are set. touch sets
@@ -168,29 +168,29 @@ func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	}
 	f.at.shift = s.bits + uint(d&(pageSize-1))
 	f.g = segmentOf(d)
-	f.home = homeOf(cellOf(h), f.at.shift, s.homes)
+	f.rangeIndex = rangeOf(cellOf(h), f.at.shift, s.ranges)
 	tag := tagOf(h)
-	b := f.g.bucket(f.home)
+	b := f.g.bucket(f.rangeIndex)
 	if s.findIn(b, tag, key, f) {
-		f.bucket = f.home
+		f.bucket = f.rangeIndex
 		return true
 	}
 	if b.meta&(nextMask|stashMask) == 0 {
 		return false
 	}
-	return s.findAway(b, tag, key, f)
+	return s.findInOverflow(b, tag, key, f)
 }
 
-// findAway searches outside the home's own bucket.
-func (s *shard) findAway(home *bucket, tag uint8, key []byte, f *found) bool {
-	if home.inNext() > 0 {
-		f.bucket = s.next(f.home)
+// findInOverflow searches outside the home's own bucket.
+func (s *shard) findInOverflow(own *bucket, tag uint8, key []byte, f *found) bool {
+	if own.inNext() > 0 {
+		f.bucket = s.next(f.rangeIndex)
 		if s.findIn(f.g.bucket(f.bucket), tag, key, f) {
 			return true
 		}
 	}
-	if home.inStash() > 0 {
-		for f.bucket = s.homes; f.bucket < s.homes+s.stash; f.bucket++ {
+	if own.inStash() > 0 {
+		for f.bucket = s.ranges; f.bucket < s.ranges+s.stash; f.bucket++ {
 			if s.findIn(f.g.bucket(f.bucket), tag, key, f) {
 				return true
 			}
@@ -237,33 +237,35 @@ func (s *shard) hashOf(ref uint32) uint64 {
 	return hashKey(s.seed, s.hash, s.block(ref).key())
 }
 
-// refsOfHome collects the entries of one home from wherever they are in the segment. dst has room for the
+// refsOfRange collects the entries of one home from wherever they are in the segment. dst has room for the
 // maximum.
-func (s *shard) refsOfHome(g segment, at place, home int, dst *[homeMost]uint32) (n int) {
-	b := g.bucket(home)
-	prev := home - 1
+func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *[maxRangeEntries]uint32) (n int) {
+	b := g.bucket(rangeIndex)
+	prev := rangeIndex - 1
 	if prev < 0 {
-		prev = s.homes - 1
+		prev = s.ranges - 1
 	}
-	strangers := s.homes > 1 && g.bucket(prev).inNext() > 0
-	n = s.gather(b, at, home, strangers, dst, 0)
+	hasOtherRanges := s.ranges > 1 && g.bucket(prev).inNext() > 0
+	n = s.collectBucket(b, at, rangeIndex, hasOtherRanges, dst, 0)
 	if b.inNext() > 0 {
-		n = s.gather(g.bucket(s.next(home)), at, home, true, dst, n)
+		n = s.collectBucket(g.bucket(s.next(rangeIndex)), at, rangeIndex, true, dst, n)
 	}
 	if b.inStash() > 0 {
-		for i := s.homes; i < s.homes+s.stash; i++ {
-			n = s.gather(g.bucket(i), at, home, true, dst, n)
+		for i := s.ranges; i < s.ranges+s.stash; i++ {
+			n = s.collectBucket(g.bucket(i), at, rangeIndex, true, dst, n)
 		}
 	}
 	return n
 }
 
-// homeMost is the maximum number of entries of a home: its bucket, plus two counters of 4 bits.
-const homeMost = bucketSlots + 15 + 15
+// maxRangeEntries is the maximum number of entries of a home: its bucket, plus two counters of 4 bits.
+const maxRangeEntries = bucketSlots + 15 + 15
 
-func (s *shard) gather(b *bucket, at place, home int, check bool, dst *[homeMost]uint32, n int) int {
+func (s *shard) collectBucket(
+	b *bucket, at segmentPosition, rangeIndex int, check bool, dst *[maxRangeEntries]uint32, n int,
+) int {
 	for _, ref := range b.refs {
-		if ref == 0 || check && homeOf(cellOf(s.hashOf(ref)), at.shift, s.homes) != home {
+		if ref == 0 || check && rangeOf(cellOf(s.hashOf(ref)), at.shift, s.ranges) != rangeIndex {
 			continue
 		}
 		dst[n] = ref

@@ -111,7 +111,7 @@ func (c *Collection) cutMembers(from, to int) {
 		return
 	}
 	c.main.seek(from, &c.p)
-	for ; from < to && c.main.settle(&c.p); from++ {
+	for ; from < to && c.main.stepToNextLeaf(&c.p); from++ {
 		x := byField.targetOf(c.main.elem(&c.p)[8:], 0)
 		c.members.find(&x, &c.q, false)
 		c.members.remove(&c.q)

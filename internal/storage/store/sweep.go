@@ -21,10 +21,10 @@ const maxKept = 64
 
 // sweeper is the position at which the last Sweep stopped.
 type sweeper struct {
-	cell  uint64
-	tidy  int      // next stripe for housekeeping
-	spots [64]spot // by stripe
-	trees treeSpot // of moving nodes
+	cell              uint64
+	compact           int                  // next stripe for housekeeping
+	compactionCursors [64]compactionCursor // by stripe
+	trees             treeCursor           // of moving nodes
 }
 
 // SetTime sets the time of the replicated log, in unix ms. Find and Scan do not return entries that
@@ -80,45 +80,45 @@ type SweepLimit struct {
 func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepResult) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
-	stamp := t.time.Load()
+	logTime := t.time.Load()
 	if mutant.On(mutant.LocalExpiry) {
-		stamp, limit.Time = wall, wall // bug: entries expire by the wall clock
+		logTime, limit.Time = wall, wall // bug: entries expire by the wall clock
 	}
 	t.emptyRetired()
-	t.bury(buryChunks)
+	t.unmapQueued(unmapChunks)
 	t.useNodes(func(h *nodeHeap) {
 		for left := sweepNodes; left > 0 && h.sweep(sweepSlice); left -= sweepSlice {
 			scheduler.Yield() // to requests that wait for this processor
 		}
-		if h.tidy() || t.borrowed.Load() > 0 {
+		if h.compact() || t.borrowed.Load() > 0 {
 			t.Stripe(t.sweep.trees.cell << hashRest).leaveSpans(&t.sweep.trees)
 		}
 	})
 	for left := budget; left > 0 && !r.Wrapped; {
 		s := t.Stripe(t.sweep.cell << hashRest)
 		s.Lock()
-		t.sweep.cell = s.sweep(t.sweep.cell, limit, stamp, wall, &left, &r)
+		t.sweep.cell = s.sweep(t.sweep.cell, limit, logTime, wall, &left, &r)
 		s.Unlock()
 		if t.sweep.cell >= 1<<cellBits {
 			t.sweep.cell = 0
 			r.Wrapped = true
 		}
 	}
-	n := t.sweep.tidy
-	t.sweep.tidy = (n + 1) % len(t.stripes)
-	t.stripes[n].tidy(n, &t.sweep.spots[n], budget)
+	n := t.sweep.compact
+	t.sweep.compact = (n + 1) % len(t.stripes)
+	t.stripes[n].compact(n, &t.sweep.compactionCursors[n], budget)
 	return r
 }
 
 const (
-	buryChunks = 16   // chunks unmapped per Sweep: takes about a millisecond
-	skipMost   = 64   // segments skipped under one lock
-	sweepNodes = 4096 // nodes freed per Sweep: takes about a millisecond, without a stripe's lock
-	sweepSlice = 1024 // of them without a yield
+	unmapChunks = 16   // chunks unmapped per Sweep: takes about a millisecond
+	skipMost    = 64   // segments skipped under one lock
+	sweepNodes  = 4096 // nodes freed per Sweep: takes about a millisecond, without a stripe's lock
+	sweepSlice  = 1024 // of them without a yield
 )
 
 // sweep walks segments from a cell on, and stops after the first segment that it had to search.
-func (s *Stripe) sweep(cell uint64, limit SweepLimit, stamp, wall int64, left *int, r *SweepResult) uint64 {
+func (s *Stripe) sweep(cell uint64, limit SweepLimit, logTime, wall int64, left *int, r *SweepResult) uint64 {
 	d := s.shard
 	_, end := d.stripeRange(int(s.table.StripeIndex(cell << hashRest)))
 	if d.expiring == 0 {
@@ -129,11 +129,11 @@ func (s *Stripe) sweep(cell uint64, limit SweepLimit, stamp, wall int64, left *i
 		g, at, ok := d.segmentAt(cell)
 		cell = at.end()
 		*left--
-		if !ok || g.header().expiring == 0 || g.header().minExpire >= max(stamp, wall) {
+		if !ok || g.header().expiring == 0 || g.header().minExpire >= max(logTime, wall) {
 			continue
 		}
 		*left -= int(g.header().count)
-		if s.sweepSegment(g, at, limit, stamp, wall, r) && len(s.views) == 0 {
+		if s.sweepSegment(g, at, limit, logTime, wall, r) && len(s.views) == 0 {
 			d.merge(at.start)
 		}
 		break
@@ -142,16 +142,18 @@ func (s *Stripe) sweep(cell uint64, limit SweepLimit, stamp, wall int64, left *i
 }
 
 // sweepSegment removes the expired entries of one segment.
-func (s *Stripe) sweepSegment(g segment, at place, limit SweepLimit, stamp, wall int64, r *SweepResult) (removed bool) {
+func (s *Stripe) sweepSegment(
+	g segment, at segmentPosition, limit SweepLimit, logTime, wall int64, r *SweepResult,
+) (removed bool) {
 	d := s.shard
 	earliest := int64(0)
-	for i := range d.homes + d.stash {
+	for i := range d.ranges + d.stash {
 		for slot, ref := range g.bucket(i).refs {
 			if ref == 0 {
 				continue
 			}
 			t := d.block(ref).expireAt()
-			expired := t != 0 && t < min(stamp, limit.Time) && d.version(ref) <= limit.Version
+			expired := t != 0 && t < min(logTime, limit.Time) && d.version(ref) <= limit.Version
 			kept := expired && limit.Keep != nil && limit.Keep(d.layout.shown(d.block(ref).key()))
 			if kept && len(r.Kept) < maxKept {
 				r.Kept = append(r.Kept, bytes.Clone(d.layout.shown(d.block(ref).key())))
@@ -160,15 +162,15 @@ func (s *Stripe) sweepSegment(g segment, at place, limit SweepLimit, stamp, wall
 			case t == 0:
 			case expired && !kept:
 				f := found{
-					g:      g,
-					at:     at,
-					home:   homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes),
-					bucket: i,
-					slot:   slot,
-					ref:    ref,
+					g:          g,
+					at:         at,
+					rangeIndex: rangeOf(cellOf(d.hashOf(ref)), at.shift, d.ranges),
+					bucket:     i,
+					slot:       slot,
+					ref:        ref,
 				}
 				if s.newest != 0 {
-					s.save(g, at, f.home)
+					s.save(g, at, f.rangeIndex)
 				}
 				if s.mirror != nil {
 					s.mirror.record(d.layout.shown(d.block(ref).key()))
@@ -188,7 +190,7 @@ func (s *Stripe) sweepSegment(g segment, at place, limit SweepLimit, stamp, wall
 				if earliest == 0 || t < earliest {
 					earliest = t
 				}
-				r.Due = r.Due || t < wall && t >= stamp
+				r.Due = r.Due || t < wall && t >= logTime
 			}
 		}
 	}

@@ -28,8 +28,8 @@ var (
 	innerMost = 256  // children of an inner node
 )
 
-// roomy returns the size of a new block for a leaf that needs size bytes and will probably grow.
-func roomy(size int) int { return min(size+size/16, max(leafMost, size)) }
+// grownLeafSize returns the size of a new block for a leaf that needs size bytes and will probably grow.
+func grownLeafSize(size int) int { return min(size+size/16, max(leafMost, size)) }
 
 // path leads from the root to an element, or to the place where one belongs.
 type path struct {
@@ -74,10 +74,10 @@ func (t *tree) descend(x *target, p *path) {
 	for range n.level() { // without a look at the leaf, which is not in the cache yet
 		i, l := t.childFor(n, x, p), n.len()
 		if i > 0 {
-			p.lo = n.kids()[i].key
+			p.lo = n.children()[i].key
 		}
 		if i+1 < l {
-			p.hi = n.kids()[i+1].key
+			p.hi = n.children()[i+1].key
 		}
 		p.add(p.leaf, i)
 		p.leaf = n.child(i)
@@ -117,7 +117,7 @@ func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 
 // childFor returns the child of an inner node below which the target belongs.
 func (t *tree) childFor(n node, x *target, p *path) (i int) {
-	kids, l := n.kids(), n.len()
+	kids, l := n.children(), n.len()
 	if t.order.hashed() {
 		i = n.childNear(x.key, p.lo, p.hi)
 	} else {
@@ -131,7 +131,7 @@ func (t *tree) childFor(n node, x *target, p *path) (i int) {
 
 // childNear is lastUpTo for an inner node whose keys are spread evenly from lo to hi.
 func (n node) childNear(key, lo, hi uint64) int {
-	kids, l := n.kids(), n.len()
+	kids, l := n.children(), n.len()
 	i := guess(key, lo, hi, l)
 	for i > 0 && kids[i].key > key {
 		i--
@@ -181,7 +181,7 @@ func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 // elements. i is the last of these children. Even if many keys are chosen to be equal, a search
 // stays short.
 func (t *tree) childAmongEquals(n node, i int, x *target) int {
-	kids := n.kids()
+	kids := n.children()
 	lo, hi := i, i+1
 	for lo > 1 && kids[lo-1].key == x.key {
 		lo--
@@ -220,7 +220,7 @@ func (t *tree) seek(place int, p *path) {
 	for n.level() > 0 {
 		i, before := n.childAt(place, total)
 		place -= before
-		total = int(n.kids()[i].count)
+		total = int(n.children()[i].count)
 		p.add(p.leaf, i)
 		p.leaf = n.child(i)
 		n = t.nodes.node(p.leaf)
@@ -233,7 +233,7 @@ func (t *tree) place(p *path) int {
 	r, total := p.pos, int(t.count)
 	for _, s := range p.inner[:p.depth] {
 		n := t.nodes.node(s.ref)
-		kids := n.kids()[:n.len()]
+		kids := n.children()[:n.len()]
 		if int(s.i) < len(kids)/2 {
 			r += sumOf(kids[:s.i])
 		} else {
@@ -247,9 +247,9 @@ func (t *tree) place(p *path) int {
 // elem returns the element at p, which must not be behind the last one of its leaf.
 func (t *tree) elem(p *path) []byte { return t.nodes.node(p.leaf).elem(t.order, p.pos) }
 
-// settle moves a path that is behind the last element of a leaf to the next leaf. It returns false
+// stepToNextLeaf moves a path that is behind the last element of a leaf to the next leaf. It returns false
 // at the end of the tree.
-func (t *tree) settle(p *path) bool {
+func (t *tree) stepToNextLeaf(p *path) bool {
 	if p.leaf == 0 {
 		return false
 	}

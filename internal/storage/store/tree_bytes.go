@@ -30,8 +30,8 @@ func (t *tree) dropSubtree(ref uint32) {
 
 // nodeBytes returns the size of a node's block.
 func (h *nodeHeap) nodeBytes(ref uint32) int64 {
-	if room := h.node(ref).room(); room > 0 {
-		return int64(room)
+	if capacity := h.node(ref).blockBytes(); capacity > 0 {
+		return int64(capacity)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

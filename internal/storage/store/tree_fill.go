@@ -58,7 +58,7 @@ func (f *filler) end() {
 		for i := range parents {
 			some := kids[i*len(kids)/parents : (i+1)*len(kids)/parents]
 			ref, n := f.newInner(len(some)+1, level)
-			copy(n.kids()[:len(some)], some)
+			copy(n.children()[:len(some)], some)
 			n.setLen(len(some))
 			f.row = append(f.row, child{some[0].key, ref, uint32(sumOf(some))})
 		}

@@ -56,13 +56,13 @@ func (t *tree) point(p *path, depth int, ref uint32) {
 		return
 	}
 	s := p.inner[depth-1]
-	t.nodes.node(s.ref).kids()[s.i].ref = ref
+	t.nodes.node(s.ref).children()[s.i].ref = ref
 }
 
 // add changes the counts along a path.
 func (t *tree) add(p *path, by int) {
 	for _, s := range p.inner[:p.depth] {
-		t.nodes.node(s.ref).kids()[s.i].count += uint32(by)
+		t.nodes.node(s.ref).children()[s.i].count += uint32(by)
 	}
 	t.count += uint32(by)
 }
@@ -82,17 +82,17 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	switch size := t.order.leafSize(n.len()+1, n.used()+t.order.sizeOf(e)); {
 	case size > leafMost:
 		t.split(p, e, tag)
-	case size <= n.room():
+	case size <= n.blockBytes():
 		n.insertInto(n, t.order, p.pos, e, tag)
 	default:
-		room := roomy(size)
+		capacity := grownLeafSize(size)
 		if t.order == byPlace { // elements come mostly at the ends: the leaf will be filled
-			room = min(2*size, leafMost)
+			capacity = min(2*size, leafMost)
 		}
 		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) { // little waste in a tree of this size
-			room = leafMost
+			capacity = leafMost
 		}
-		ref, to := t.newNode(room)
+		ref, to := t.newNode(capacity)
 		n.insertInto(to, t.order, p.pos, e, tag)
 		t.free(p.leaf)
 		t.point(p, p.depth, ref)
@@ -114,8 +114,8 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 			from, to = m, l
 		}
 	}
-	var room [3]uint32
-	parts := room[:0]
+	var scratch [3]uint32
+	parts := scratch[:0]
 	if from > 0 {
 		parts = append(parts, t.newLeaf(n, 0, from, 0, 0, !alone))
 	}
@@ -136,7 +136,7 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 	a, b := n.bounds(t.order, from, to)
 	size := t.order.leafSize(to-from+more, b-a+moreBytes)
 	if grows {
-		size = roomy(size)
+		size = grownLeafSize(size)
 	}
 	ref, o := t.newNode(size)
 	n.copyTo(o, t.order, from, to)
@@ -198,11 +198,11 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 	l := n.len()
 	n.take(at+1+more, n, at+1, l-at-1)
 	for i, part := range parts {
-		key := n.kids()[at].key
+		key := n.children()[at].key
 		if i > 0 {
 			key = t.firstNumber(part)
 		}
-		n.kids()[at+i] = child{key, part, uint32(t.nodes.node(part).total())}
+		n.children()[at+i] = child{key, part, uint32(t.nodes.node(part).total())}
 	}
 	n.setLen(l + more)
 	if l+more > innerMost {
@@ -218,7 +218,7 @@ func (t *tree) setRoot(parts []uint32) {
 	}
 	ref, root := t.newInner(len(parts)+1, t.nodes.node(parts[0]).level()+1)
 	for i, part := range parts {
-		root.kids()[i] = child{t.firstNumber(part), part, uint32(t.nodes.node(part).total())}
+		root.children()[i] = child{t.firstNumber(part), part, uint32(t.nodes.node(part).total())}
 	}
 	root.setLen(len(parts))
 	t.root = ref
@@ -260,7 +260,7 @@ func (t *tree) splitInner(p *path, depth int) {
 func (t *tree) firstNumber(ref uint32) uint64 {
 	n := t.nodes.node(ref)
 	if n.level() > 0 {
-		return n.kids()[0].key
+		return n.children()[0].key
 	}
 	return t.order.numberOf(n.elem(t.order, 0))
 }

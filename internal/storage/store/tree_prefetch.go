@@ -52,15 +52,15 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	if r.count < prefetchFrom || !o.hashed() {
 		return
 	}
-	var room [PrefetchAtOnce]descent
-	all := room[:min(len(elements)/step, len(room))]
+	var scratch [PrefetchAtOnce]descent
+	all := scratch[:min(len(elements)/step, len(scratch))]
 	for i := range all {
 		all[i] = descent{at: h.node(r.main), hash: elementHash(elements[i*step]), hi: ^uint64(0)}
 	}
 	for range h.node(r.main).level() {
 		for i := range all {
 			d := &all[i]
-			prefetchLines(unsafe.Pointer(&d.at.kids()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
+			prefetchLines(unsafe.Pointer(&d.at.children()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
 		}
 		for i := range all {
 			all[i].down(h)
@@ -84,7 +84,7 @@ func (d *descent) inLeaf(o order) {
 
 // down goes to the child that probably has the element.
 func (d *descent) down(nodes *nodeHeap) {
-	kids, i := d.at.kids(), d.at.childNear(d.hash, d.lo, d.hi)
+	kids, i := d.at.children(), d.at.childNear(d.hash, d.lo, d.hi)
 	if i > 0 {
 		d.lo = kids[i].key
 	}

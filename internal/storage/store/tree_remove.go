@@ -22,10 +22,10 @@ func (t *tree) fit(p *path) {
 	if size < leafMost/4 && t.merge(p) {
 		return
 	}
-	if size >= n.room()*3/4 || classOf(uint64(roomy(size))) == n.class() {
+	if size >= n.blockBytes()*3/4 || classOf(uint64(grownLeafSize(size))) == n.class() {
 		return
 	}
-	ref, o := t.newNode(roomy(size))
+	ref, o := t.newNode(grownLeafSize(size))
 	n.copyTo(o, t.order, 0, n.len())
 	t.free(p.leaf)
 	t.point(p, p.depth, ref)
@@ -48,7 +48,7 @@ func (t *tree) merge(p *path) bool {
 		if size > leafMost*3/4 {
 			continue
 		}
-		ref, o := t.newNode(roomy(size))
+		ref, o := t.newNode(grownLeafSize(size))
 		a.copyTo(o, t.order, 0, a.len())
 		o.join(b, t.order)
 		t.drop(parent.child(i))
@@ -62,7 +62,7 @@ func (t *tree) merge(p *path) bool {
 // replaceTwo puts one node in the place of two, the children i and i+1 of the path's inner node above a depth.
 func (t *tree) replaceTwo(p *path, depth, i int, ref uint32) {
 	s := &p.inner[depth-1]
-	kids := t.nodes.node(s.ref).kids()
+	kids := t.nodes.node(s.ref).children()
 	kids[i].ref = ref
 	kids[i].count += kids[i+1].count
 	s.i = int32(i + 1)
@@ -109,7 +109,7 @@ func (t *tree) mergeInner(p *path, depth int) {
 		ref, o := t.newInner(l+m+1, a.level())
 		o.take(0, a, 0, l)
 		o.take(l, b, 0, m)
-		o.kids()[l].key = parent.kids()[i+1].key // the first key of b means nothing
+		o.children()[l].key = parent.children()[i+1].key // the first key of b means nothing
 		o.setLen(l + m)
 		t.leave(left)
 		t.leave(right)
@@ -200,7 +200,7 @@ func (t *tree) prune(ref uint32, from, to int) uint32 {
 	}
 	kept, at := 0, 0
 	for i := range n.len() {
-		c := n.kids()[i]
+		c := n.children()[i]
 		a, b := max(from-at, 0), min(to-at, int(c.count))
 		at += int(c.count)
 		if a < b {
@@ -208,7 +208,7 @@ func (t *tree) prune(ref uint32, from, to int) uint32 {
 			c.ref = t.prune(c.ref, a, b)
 		}
 		if c.ref != 0 {
-			n.kids()[kept] = c
+			n.children()[kept] = c
 			kept++
 		}
 	}

@@ -58,7 +58,7 @@ func (l *nodeLog) save(name nodeName) bool {
 		return true
 	}
 	n := name.nodes.node(name.ref)
-	size := n.room()
+	size := n.blockBytes()
 	if size == 0 || size > maxSavedNode || len(l.bytes) > maxSavedBytes {
 		return false
 	}

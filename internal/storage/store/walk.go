@@ -94,7 +94,7 @@ func (c *Collection) Scan(cursor uint64, count int, fn func(Element)) (next uint
 	}
 	t.find(&target{key: cursor << cursorRest}, &c.p, true)
 	last := uint64(math.MaxUint64)
-	for ; t.settle(&c.p); c.p.pos++ {
+	for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
 		e := t.elem(&c.p)
 		at := t.order.numberOf(e) >> cursorRest
 		if count <= 0 && at != last {

@@ -13,27 +13,27 @@ import (
 
 // model is what a log promises, kept beside it: the calls of Append in order, and how far they are durable.
 type model struct {
-	mu     sync.Mutex // held around Append, so that a crash never falls between it and its entry here
-	calls  []call
-	base   int // calls made before the log was opened last
-	floors map[uint32]uint64
+	mu            sync.Mutex // held around Append, so that a crash never falls between it and its entry here
+	calls         []call
+	base          int // calls made before the log was opened last
+	lowWatermarks map[uint32]uint64
 }
 
 type call struct{ recs []Record }
 
 // promise is what must be found after a crash at some moment.
 type promise struct {
-	durable int               // calls that must be there
-	calls   []call            // calls that may be there, in order
-	floors  map[uint32]uint64 // what truncation may have taken
+	durable       int               // calls that must be there
+	calls         []call            // calls that may be there, in order
+	lowWatermarks map[uint32]uint64 // what truncation may have taken
 }
 
 func (m *model) promise(durablePos uint64) promise {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := promise{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], floors: map[uint32]uint64{}}
-	for g, i := range m.floors {
-		p.floors[g] = i
+	p := promise{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], lowWatermarks: map[uint32]uint64{}}
+	for g, i := range m.lowWatermarks {
+		p.lowWatermarks[g] = i
 	}
 	return p
 }
@@ -75,7 +75,7 @@ func (p promise) check(got []Record) (int, error) {
 func (p promise) needed(from, to int) bool {
 	for _, c := range p.calls[from:to] {
 		for _, r := range c.recs {
-			if r.Index > p.floors[r.Group] {
+			if r.Index > p.lowWatermarks[r.Group] {
 				return true
 			}
 		}
@@ -135,7 +135,7 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 		fail(err)
 	}
 	// What a restart has shown must stay, even if the next crash comes at once.
-	p = promise{durable: last, calls: p.calls[:last:last], floors: p.floors}
+	p = promise{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
 	extra := rec(77, 1, 100)
 	if _, err := l.Append(extra); err == nil {
 		p.calls = append(p.calls, call{[]Record{*extra}})
@@ -250,7 +250,7 @@ func (r *crashRun) snapshot() {
 	r.model.mu.Lock()
 	for g, index := range r.next {
 		if r.rng.Intn(3) > 0 {
-			r.model.floors[g] = index
+			r.model.lowWatermarks[g] = index
 			r.log.SetLowWatermark(g, index)
 		}
 	}
@@ -269,7 +269,7 @@ func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
 			for seed := range int64(seeds) {
 				r := &crashRun{
 					t: t, policy: p, rng: rand.New(rand.NewSource(seed)), crash: rand.New(rand.NewSource(seed + 1000)),
-					disk: vfs.NewMem(), next: map[uint32]uint64{}, model: model{floors: map[uint32]uint64{}},
+					disk: vfs.NewMem(), next: map[uint32]uint64{}, model: model{lowWatermarks: map[uint32]uint64{}},
 				}
 				r.open()
 				pos := uint64(0)

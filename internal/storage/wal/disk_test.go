@@ -208,7 +208,7 @@ func TestDisk_NewLogOnAFullDiskSaysSo(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestDisk_WithoutAllocationZerosReserveTheRoom(t *testing.T) {
+func TestDisk_WithoutAllocationZerosReserveTheSpace(t *testing.T) {
 	m := vfs.NewMem()
 	fs := vfs.Inject(m, func(op vfs.Op) error {
 		if op.Kind == vfs.OpAllocate {

@@ -50,12 +50,12 @@ type Log struct {
 	wantSync   bool       // a caller waits for a sync
 
 	// Preparation; see prepare.go. Guarded by mu.
-	wantBytes int64      // size of the segment that a refused append needs; 0: none was refused for lack of room
-	wantMore  bool       // Prepare needs another segment, however many there are
-	noSpace   bool       // the last attempt to prepare a needed segment failed because the disk is full
-	modest    bool       // the disk has no room for segments beyond the needed ones
-	zeroing   zeroRange  // being overwritten with zeros right now
-	zeroed    *sync.Cond // signalled when zeroing ends; uses mu
+	wantBytes   int64      // size of the segment that a refused append needs; 0: none was refused for lack of room
+	wantMore    bool       // Prepare needs another segment, however many there are
+	noSpace     bool       // the last attempt to prepare a needed segment failed because the disk is full
+	diskIsTight bool       // the disk has no room for segments beyond the needed ones
+	zeroing     zeroRange  // being overwritten with zeros right now
+	zeroed      *sync.Cond // signalled when zeroing ends; uses mu
 
 	// Shutdown. Guarded by mu.
 	closing bool
@@ -68,18 +68,18 @@ type Log struct {
 	writeMu sync.Mutex // held while batches are taken and written; keeps them in order
 	batches []*batch   // guarded by writeMu: those being written
 
-	truncateMu sync.Mutex // one truncation at a time
-	indexMu    sync.Mutex // guards floors and every segment's indexes
-	floors     groupIndexes
+	truncateMu    sync.Mutex // one truncation at a time
+	indexMu       sync.Mutex // guards floors and every segment's indexes
+	lowWatermarks groupIndexes
 
-	appended atomic.Uint64 // mirrors pos
-	written  atomic.Uint64 // everything up to this position has been passed to the operating system
-	durable  atomic.Uint64 // everything up to this position is durable
-	took     atomic.Int64  // see SyncTime; in ns, changed only with syncMu held
-	count    counters
-	gather   gather     // guarded by syncMu
-	zeros    []byte     // used by prepare only
-	syncing  []*segment // guarded by syncMu: those being synced
+	appended    atomic.Uint64 // mirrors pos
+	written     atomic.Uint64 // everything up to this position has been passed to the operating system
+	durable     atomic.Uint64 // everything up to this position is durable
+	took        atomic.Int64  // see SyncTime; in ns, changed only with syncMu held
+	count       counters
+	groupCommit groupCommit // guarded by syncMu
+	zeros       []byte      // used by prepare only
+	syncing     []*segment  // guarded by syncMu: those being synced
 
 	wake        chan struct{} // to run; capacity 1
 	prepareWake chan struct{} // to prepare; capacity 1

@@ -112,7 +112,7 @@ func (l *Log) needsSegment() bool {
 	switch {
 	case l.wantMore, l.wantBytes > l.o.SegmentBytes: // no prepared segment is large enough
 		return true
-	case l.modest:
+	case l.diskIsTight:
 		return l.mustHaveSegment()
 	case l.wantBytes > 0:
 		want = most
@@ -145,7 +145,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	}
 	l.mu.Lock()
 	if full && !l.mustHaveSegment() {
-		l.modest = true
+		l.diskIsTight = true
 		l.mu.Unlock()
 		return false, nil
 	}
@@ -154,7 +154,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	if !full {
 		l.wantBytes = 0
 		l.wantMore = false
-		l.modest = false
+		l.diskIsTight = false
 		l.segments = append(l.segments, s)
 	}
 	l.mu.Unlock()

@@ -89,7 +89,7 @@ func (l *Log) EndSegment() (next uint64, err error) {
 	l.mu.Lock()
 	if l.tailEnd > headerBytes && !l.roll(0) {
 		l.wantMore = true
-		err = l.refuseForRoom(0)
+		err = l.refuseForSpace(0)
 	}
 	next = l.tail().number
 	l.mu.Unlock()
@@ -134,8 +134,8 @@ func (l *Log) admit(size, reserve, queue int64) error {
 		need += commitBytes
 	}
 	left := l.tail().capacity - l.tailEnd
-	if left < need+reserve && l.room() < need+reserve || left < need && !l.roll(size) {
-		return l.refuseForRoom(size)
+	if left < need+reserve && l.freeInSegments() < need+reserve || left < need && !l.roll(size) {
+		return l.refuseForSpace(size)
 	}
 	if l.open == nil {
 		l.openBatch()
@@ -170,13 +170,13 @@ func (l *Log) seal() {
 	}
 }
 
-// room returns how many bytes the existing segments have left. Requires mu.
-func (l *Log) room() int64 {
-	room := l.tail().capacity - l.tailEnd
+// freeInSegments returns how many bytes the existing segments have left. Requires mu.
+func (l *Log) freeInSegments() int64 {
+	free := l.tail().capacity - l.tailEnd
 	for _, s := range l.segments[l.tailAt+1:] {
-		room += s.capacity - headerBytes
+		free += s.capacity - headerBytes
 	}
-	return room
+	return free
 }
 
 // FreeBytes returns how many bytes of records fit into the existing segments: free by Append, and
@@ -185,8 +185,8 @@ func (l *Log) room() int64 {
 func (l *Log) FreeBytes() (free, reserve int64, limited bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	room := l.room()
-	return max(0, room-l.o.ReserveBytes), min(room, l.o.ReserveBytes), l.noSpace
+	left := l.freeInSegments()
+	return max(0, left-l.o.ReserveBytes), min(left, l.o.ReserveBytes), l.noSpace
 }
 
 // Prepare makes sure that AppendReserved has room for records of size bytes, of which the largest has largest
@@ -205,12 +205,12 @@ func (l *Log) Prepare(size, largest int64) error {
 		return nil
 	}
 	l.wantMore = true
-	return l.refuseForRoom(largest)
+	return l.refuseForSpace(largest)
 }
 
 // holds reports whether the existing segments have room for the records of Prepare. Requires mu.
 func (l *Log) holds(size, largest int64) bool {
-	room, found := int64(0), false
+	free, found := int64(0), false
 	for i, s := range l.segments[l.tailAt:] {
 		left := s.capacity - headerBytes
 		if i == 0 {
@@ -218,10 +218,10 @@ func (l *Log) holds(size, largest int64) bool {
 		}
 		if found = found || left >= largest+commitBytes; found {
 			// a record that does not fit leaves the end of a segment unused
-			room += left
+			free += left
 		}
 	}
-	return room >= size
+	return free >= size
 }
 
 // segmentFor returns the size of a segment that holds size bytes of records in one batch.
@@ -249,9 +249,9 @@ func (l *Log) roll(size int64) bool {
 	return true
 }
 
-// refuseForRoom requests a segment with room for size bytes and returns the reason why there is none yet.
+// refuseForSpace requests a segment with room for size bytes and returns the reason why there is none yet.
 // Requires mu.
-func (l *Log) refuseForRoom(size int64) error {
+func (l *Log) refuseForSpace(size int64) error {
 	l.wantBytes = max(l.wantBytes, segmentFor(size))
 	l.wakePreparer()
 	if l.noSpace {

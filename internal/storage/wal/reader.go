@@ -143,14 +143,14 @@ func nonZero(b []byte) (first, last int64) {
 }
 
 // commitsIn verifies everything that looks like a commit record within the block at off.
-func (r *reader) commitsIn(id identity, floor, off int64, out *rest) error {
+func (r *reader) commitsIn(id identity, watermark, off int64, out *rest) error {
 	for at := off; at < min(off+headerBytes, r.size); at += recordAlign {
 		h, err := r.view(at, at, commitBytes)
 		if err != nil {
 			return err
 		}
 		c, ok := decodeCommit(h, id, at)
-		if !ok || int64(c.bytes) > at-floor {
+		if !ok || int64(c.bytes) > at-watermark {
 			continue
 		}
 		whole := make([]byte, int64(c.bytes)+commitBytes)

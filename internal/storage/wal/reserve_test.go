@@ -11,9 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn fills a log on a full disk: what may be refused is refused while
-// the reserve is left, what must go on goes on to the very end, and space that returns ends both.
-func TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
+// TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn fills a log on a full disk: what may be refused is
+// refused while the reserve is left, what must go on goes on to the very end, and space that returns ends both.
+func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
 		disk := vfs.NewMem()
@@ -84,9 +84,9 @@ func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 	})
 }
 
-// TestReserve_RoomIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as long as the disk has
-// space, one that is large enough among them, and then all the records find room.
-func TestReserve_RoomIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
+// TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as
+// long as the disk has space, one that is large enough among them, and then all the records find room.
+func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		o := small(disk, Always)

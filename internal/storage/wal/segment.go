@@ -163,16 +163,16 @@ func (g *groupIndexes) get(group uint32) uint64 {
 }
 
 // above returns the groups, ascending, whose index here is higher than in floor.
-func (g *groupIndexes) above(floor *groupIndexes) []uint32 {
+func (g *groupIndexes) above(watermark *groupIndexes) []uint32 {
 	var groups []uint32
 	for group, index := range g.dense {
-		if index > floor.get(uint32(group)) {
+		if index > watermark.get(uint32(group)) {
 			groups = append(groups, uint32(group))
 		}
 	}
 	large := len(groups)
 	for group, index := range g.sparse {
-		if index > floor.get(group) {
+		if index > watermark.get(group) {
 			groups = append(groups, group)
 		}
 	}

@@ -104,7 +104,7 @@ func (l *Log) publish(pos, seq uint64, took time.Duration) {
 	l.durable.Store(pos)
 	arrived := l.pos - pos
 	l.mu.Unlock()
-	l.gather.synced(int(pos-before), int(arrived), took)
+	l.groupCommit.synced(int(pos-before), int(arrived), took)
 	if pos > before {
 		l.o.OnDurable(pos)
 	}

@@ -15,7 +15,7 @@ import (
 func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	l.floors.set(group, max(l.floors.get(group), index))
+	l.lowWatermarks.set(group, max(l.lowWatermarks.get(group), index))
 }
 
 // Forget removes the indexes and the floor of a group whose replica has been removed from this node, so
@@ -30,7 +30,7 @@ func (l *Log) Forget(group uint32) {
 		s.indexes.last.set(group, 0)
 		s.indexes.lowest.set(group, 0)
 	}
-	l.floors.set(group, 0)
+	l.lowWatermarks.set(group, 0)
 }
 
 // GroupsBlockingTruncation returns the groups, ascending, that prevent the removal of the oldest segment: their last
@@ -48,12 +48,12 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 	l.mu.Unlock()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	return slices.DeleteFunc(s.indexes.last.above(&l.floors), func(group uint32) bool {
+	return slices.DeleteFunc(s.indexes.last.above(&l.lowWatermarks), func(group uint32) bool {
 		// Only a durable replacement counts. Other replaced records may stay in the next segment, and
 		// recovery must find the reason why they do not follow the snapshot.
 		return slices.ContainsFunc(later, func(next *segment) bool {
 			lowest := next.indexes.lowest.get(group)
-			return lowest > 0 && lowest <= l.floors.get(group) && next.indexes.lowestSeq <= synced
+			return lowest > 0 && lowest <= l.lowWatermarks.get(group) && next.indexes.lowestSeq <= synced
 		})
 	})
 }
@@ -130,5 +130,5 @@ func (l *Log) forget(s *segment) {
 	}
 	l.segments = append([]*segment(nil), l.segments[1:]...)
 	l.tailAt--
-	l.modest = false
+	l.diskIsTight = false
 }

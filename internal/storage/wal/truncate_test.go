@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/property"
 )
 
-func TestTruncate_FollowsTheFloors(t *testing.T) {
+func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	for i := range 60 {
@@ -162,13 +162,13 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 
 func TestGroupIndexes_AreAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		var g, floors groupIndexes
+		var g, lowWatermarks groupIndexes
 		model, floorModel := map[uint32]uint64{}, map[uint32]uint64{}
 		group := rapid.OneOf(rapid.Uint32Range(0, 20), rapid.Uint32Range(denseGroups-2, denseGroups+2))
 		for range rapid.IntRange(0, 40).Draw(t, "n") {
 			n, i := group.Draw(t, "group"), rapid.Uint64Range(1, 9).Draw(t, "index")
 			if rapid.Bool().Draw(t, "floor") {
-				floors.set(n, i)
+				lowWatermarks.set(n, i)
 				floorModel[n] = i
 			} else {
 				g.set(n, i)
@@ -185,7 +185,7 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 			}
 		}
 		slices.Sort(want)
-		if got := g.above(&floors); !slices.Equal(got, want) {
+		if got := g.above(&lowWatermarks); !slices.Equal(got, want) {
 			t.Fatalf("above the floors: %v, want %v", got, want)
 		}
 	})

@@ -23,7 +23,7 @@ func (l *Log) run() {
 		case <-l.failed:
 			return
 		}
-		if l.turn(ticked) {
+		if l.runRound(ticked) {
 			return
 		}
 	}
@@ -31,15 +31,15 @@ func (l *Log) run() {
 
 // round is the plan for one iteration of the writer.
 type round struct {
-	everything bool // write all appended records and sync all written ones
-	gathers    bool // may wait for more appends
-	closing    bool // last round
+	everything    bool // write all appended records and sync all written ones
+	waitsForGroup bool // may wait for more appends
+	closing       bool // last round
 }
 
-// turn does one round and reports whether it was the last.
-func (l *Log) turn(ticked bool) (last bool) {
+// runRound does one round and reports whether it was the last.
+func (l *Log) runRound(ticked bool) (last bool) {
 	r := l.beginRound(ticked)
-	if r.gathers {
+	if r.waitsForGroup {
 		l.collect()
 	}
 	l.syncMu.Lock()
@@ -91,9 +91,9 @@ func (l *Log) beginRound(ticked bool) round {
 	l.mu.Unlock()
 	always := l.o.Policy == Always
 	return round{
-		everything: always || ticked || wanted || closing,
-		gathers:    always && !closing && !wanted,
-		closing:    closing,
+		everything:    always || ticked || wanted || closing,
+		waitsForGroup: always && !closing && !wanted,
+		closing:       closing,
 	}
 }
 
@@ -118,7 +118,7 @@ func (l *Log) ticker() (<-chan time.Time, func()) {
 // sleeping, because the resolution of a timer is coarser than the whole wait.
 func (l *Log) collect() {
 	l.syncMu.Lock() // SyncHere may change gather
-	g := l.gather
+	g := l.groupCommit
 	l.syncMu.Unlock()
 	done := l.durable.Load()
 	pending := int(l.appended.Load() - done)
@@ -131,7 +131,7 @@ func (l *Log) collect() {
 	}
 	first := time.Now()
 	last := first
-	for range gatherYields {
+	for range groupCommitYields {
 		scheduler.Yield() // the awaited client may run on this machine
 		now := time.Now()
 		if n := int(l.appended.Load() - done); n != pending {

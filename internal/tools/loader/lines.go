@@ -55,8 +55,8 @@ func (l *lineReader) gather(part []byte) ([]byte, error) {
 	l.long = append(l.long[:0], part...)
 	for {
 		part, err := l.r.ReadSlice('\n')
-		if room := l.max + 3 - len(l.long); room > 0 {
-			l.long = append(l.long, part[:min(room, len(part))]...)
+		if remaining := l.max + 3 - len(l.long); remaining > 0 {
+			l.long = append(l.long, part[:min(remaining, len(part))]...)
 		}
 		if err == bufio.ErrBufferFull {
 			continue

@@ -126,7 +126,7 @@ func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
 	}
 }
 
-func TestBFAdd_IsInvisibleToAnEarlierImage(t *testing.T) {
+func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 	x := start(t)
 	x.Line("BF.RESERVE k 0.01 1000000")
 	before := x.dump("k")

@@ -140,8 +140,8 @@ func (f filter) increment(at int) {
 // end returns the place after the bits of the layer.
 func (l *layer) end() int { return l.start + int(l.bytes) }
 
-// room returns how many more items the layer takes.
-func (l *layer) room() uint64 { return l.capacity - min(l.items, l.capacity) }
+// remainingItems returns how many more items the layer takes.
+func (l *layer) remainingItems() uint64 { return l.capacity - min(l.items, l.capacity) }
 
 // position returns the place in the filter and the mask of an item's bit number i.
 func (l *layer) position(h hash, i uint64) (at int, bit byte) {

@@ -34,8 +34,8 @@ func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 	if f.Len() > 0 {
 		h = f.header()
 	}
-	last, room := sum.last.descriptor, sum.last.room()
-	for layers := h.layers; layers == 0 || room < items; layers++ {
+	last, remaining := sum.last.descriptor, sum.last.remainingItems()
+	for layers := h.layers; layers == 0 || remaining < items; layers++ {
 		switch {
 		case layers == 0:
 			last, p.end = s.firstLayer()
@@ -55,7 +55,7 @@ func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 		p.layers = append(p.layers, last)
 		p.bytes += last.size()
 		p.hashes += int(last.hashes)
-		room += last.capacity
+		remaining += last.capacity
 	}
 	return p
 }
@@ -162,7 +162,7 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 		if !mayProbe(c, in.items, sum.hashes) {
 			return a, false
 		}
-		if absent <= a.last.room() { // no new layer is needed
+		if absent <= a.last.remainingItems() { // no new layer is needed
 			return a, true
 		}
 		absent = countAbsent(a.f, in.items)
@@ -206,10 +206,10 @@ func (a *adder) add(item []byte) bool {
 	case a.f.has(h): // the key keeps its version
 		a.c.W.Bool(false)
 		return true
-	case a.last.room() == 0 && len(a.layers) == 0:
+	case a.last.remainingItems() == 0 && len(a.layers) == 0:
 		a.c.W.Error(a.end)
 		return false
-	case a.last.room() == 0:
+	case a.last.remainingItems() == 0:
 		a.addLayer()
 	case !a.editable:
 		mostBits := len(a.c.Args) * int(a.last.hashes)

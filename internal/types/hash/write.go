@@ -96,8 +96,8 @@ func doHIncrBy(c *command.Call) {
 		c.W.Error(command.ErrOverflow)
 		return
 	}
-	var room [20]byte
-	replaceValue(c, h, strconv.AppendInt(room[:0], v+by, 10), e.ExpireAt)
+	var scratch [20]byte
+	replaceValue(c, h, strconv.AppendInt(scratch[:0], v+by, 10), e.ExpireAt)
 	c.W.Int(v + by)
 }
 

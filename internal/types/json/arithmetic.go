@@ -21,13 +21,13 @@ const (
 // result fits into 64 bits, with or without a sign. Example: 2^63-1 plus 1 is the integer 2^63, and
 // 2^63 plus 1 is a float64.
 func (op operation) apply(dst []byte, a, b value) ([]byte, *resp.Error) {
-	var room [maxNumberBytes]byte
+	var scratch [maxNumberBytes]byte
 	x, xFits := intOf(a)
 	y, yFits := intOf(b)
 	switch sum := x + y; {
 	case !xFits || !yFits:
 	case op == add && (sum > x) == (y > 0):
-		return appendValue(dst, tagLiteral, strconv.AppendInt(room[:0], sum, 10)), nil
+		return appendValue(dst, tagLiteral, strconv.AppendInt(scratch[:0], sum, 10)), nil
 	case op == raise && y < 0:
 		return nil, errOverflow
 	default:

@@ -117,8 +117,8 @@ func (r *cborReader) container(isMap bool, n uint64, depth int) {
 func (r *cborReader) float(f float64) {
 	r.bad = r.bad || math.IsNaN(f) || math.IsInf(f, 0)
 	if !r.bad {
-		var room [maxNumberBytes]byte
-		r.text = append(r.text, value(appendFloat(room[:0], f)).body()...)
+		var scratch [maxNumberBytes]byte
+		r.text = append(r.text, value(appendFloat(scratch[:0], f)).body()...)
 	}
 }
 

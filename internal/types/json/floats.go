@@ -51,9 +51,9 @@ func (f *floatFormat) shorten(x float64) float64 {
 		return x
 	}
 	x = f.round(x)
-	var room [maxNumberBytes]byte
+	var scratch [maxNumberBytes]byte
 	for digits := range maxDigits {
-		short, _ := strconv.ParseFloat(string(strconv.AppendFloat(room[:0], x, 'e', digits, 64)), 64)
+		short, _ := strconv.ParseFloat(string(strconv.AppendFloat(scratch[:0], x, 'e', digits, 64)), 64)
 		if f.round(short) == x {
 			return short
 		}

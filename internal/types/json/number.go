@@ -95,15 +95,15 @@ const maxNumberBytes = 32
 // appendFloat appends the value for a finite number, with the fewest digits that identify it. The
 // forms are those of Redis: 1.0, 0.00001, 1e-6, 1.5e16.
 func appendFloat(dst []byte, f float64) []byte {
-	var room [maxNumberBytes]byte
+	var scratch [maxNumberBytes]byte
 	if size := math.Abs(f); size == 0 || 1e-5 <= size && size < 1e16 {
-		text := strconv.AppendFloat(room[:0], f, 'f', -1, 64)
+		text := strconv.AppendFloat(scratch[:0], f, 'f', -1, 64)
 		if !isFloat(text) {
 			text = append(text, ".0"...)
 		}
 		return appendValue(dst, tagLiteral, text)
 	}
-	text := strconv.AppendFloat(room[:0], f, 'e', -1, 64)
+	text := strconv.AppendFloat(scratch[:0], f, 'e', -1, 64)
 	at := bytes.IndexByte(text, 'e') + 1
 	exponent, _ := strconv.Atoi(string(text[at:]))
 	return appendValue(dst, tagLiteral, strconv.AppendInt(text[:at], int64(exponent), 10))

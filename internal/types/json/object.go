@@ -195,8 +195,8 @@ func (d *document) addMember(o *longObject, name []byte, v value) {
 }
 
 func (d *document) putMember(id, order uint64, name []byte, v value) {
-	var room [binary.MaxVarintLen64]byte
-	record := d.scratch.concat(binary.AppendUvarint(room[:0], order), v, nil)
+	var scratch [binary.MaxVarintLen64]byte
+	record := d.scratch.concat(binary.AppendUvarint(scratch[:0], order), v, nil)
 	d.write(putRecord, d.keyOf(recordOfMember, id, name), record)
 }
 

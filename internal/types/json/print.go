@@ -6,9 +6,9 @@ import "github.com/prakashpandey/vegadb/internal/command"
 type printer struct {
 	doc *document
 	layout
-	text  []byte
-	room  int // the length of text that the budget has paid for
-	level int
+	text     []byte
+	capacity int // the length of text that the budget has paid for
+	level    int
 	replySize
 }
 
@@ -32,8 +32,8 @@ type layout struct {
 // reset empties the text.
 func (p *printer) reset() {
 	p.text = reuse(p.text)
-	p.doc.release(p.room)
-	p.room = 0
+	p.doc.release(p.capacity)
+	p.capacity = 0
 	p.level = 0
 	p.replySize = replySize{}
 }
@@ -52,7 +52,7 @@ func (p *printer) printReply(print func()) {
 	longest := p.longest
 	w.Buf = w.Buf[:start]
 	p.reset()
-	p.room = longest
+	p.capacity = longest
 	if p.doc.borrow(longest) {
 		p.text = make([]byte, 0, longest)
 		print()
@@ -78,7 +78,7 @@ func (p *printer) sendText() {
 // write appends to the text, unless that exceeds a limit. Punctuation is appended without a check:
 // it is short, and a value follows.
 func (p *printer) write(b []byte) bool {
-	if need := len(p.text) + len(b); need > p.room {
+	if need := len(p.text) + len(b); need > p.capacity {
 		if !p.fits(need) {
 			return false
 		}
@@ -101,8 +101,8 @@ func (p *printer) fits(length int) bool {
 	}
 	if p.mayCount && !p.counting && int64(size) > countAboveBytes+p.doc.size {
 		p.counting = true
-		p.doc.release(p.room)
-		p.room = 0
+		p.doc.release(p.capacity)
+		p.capacity = 0
 	}
 	return p.doc.ok()
 }
@@ -115,8 +115,8 @@ func (p *printer) drop(n int) bool {
 }
 
 func (p *printer) grow(need int) bool {
-	more := need + need/4 + 256 - p.room
-	p.room += more
+	more := need + need/4 + 256 - p.capacity
+	p.capacity += more
 	return p.doc.borrow(more) && p.doc.work(more/command.BytesPerStep)
 }
 

@@ -91,8 +91,8 @@ func doXAdd(c *command.Call) {
 
 // recordAddition lets the history have the ID that the entry has got. It is the argument at a place.
 func recordAddition(c *command.Call, id streamID, place int) {
-	var room [41]byte
-	text := strconv.AppendUint(append(strconv.AppendUint(room[:0], id.ms, 10), '-'), id.seq, 10)
+	var scratch [41]byte
+	text := strconv.AppendUint(append(strconv.AppendUint(scratch[:0], id.ms, 10), '-'), id.seq, 10)
 	command.EffectIsCommand(c, "xadd", c.Args[1], len(c.Args)-2)
 	for i := 2; i < len(c.Args); i++ {
 		if i == place {

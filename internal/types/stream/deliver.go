@@ -22,8 +22,8 @@ var noQuota = quota{entries: math.MaxInt64, bytes: math.MaxInt64}
 
 func (q *quota) spent() bool { return q.entries <= 0 || q.bytes <= 0 }
 
-// survey counts the entries that a request will get, and changes nothing.
-type survey struct {
+// countEntries counts the entries that a request will get, and changes nothing.
+type countEntries struct {
 	c     *command.Call
 	quota quota
 	left  int64 // what COUNT allows for the present stream; negative: all
@@ -31,10 +31,10 @@ type survey struct {
 	charges bool
 }
 
-func (v *survey) wantsMore() bool { return v.left != 0 && !v.quota.spent() && !v.c.Refused() }
+func (v *countEntries) wantsMore() bool { return v.left != 0 && !v.quota.spent() && !v.c.Refused() }
 
 // add counts an entry with so many bytes in the reply.
-func (v *survey) add(bytes int) {
+func (v *countEntries) add(bytes int) {
 	v.left--
 	v.quota.entries--
 	v.quota.bytes -= int64(bytes)
@@ -51,7 +51,7 @@ const claimBytes = 2 * len(":9223372036854775807\r\n")
 
 // visit counts the entries of one stream. Earlier parts of the request get skip of its new entries.
 // visit returns how many of them this part gets.
-func (v *survey) visit(r *streamRead, x *streamSource, skip int) (fresh int) {
+func (v *countEntries) visit(r *streamRead, x *streamSource, skip int) (fresh int) {
 	v.left = r.count
 	first, _ := x.after.next()
 	if x.group != nil && !x.new {
@@ -82,7 +82,7 @@ func (v *survey) visit(r *streamRead, x *streamSource, skip int) (fresh int) {
 }
 
 // visitHistory counts the pending entries of a consumer from first on. owner is nil if it is new.
-func (v *survey) visitHistory(owner *consumer, first streamID) {
+func (v *countEntries) visitHistory(owner *consumer, first streamID) {
 	if owner == nil {
 		return
 	}
@@ -93,7 +93,7 @@ func (v *survey) visitHistory(owner *consumer, first streamID) {
 }
 
 // visitIdle counts the entries that CLAIM finds.
-func (v *survey) visitIdle(g *group, idle int64) {
+func (v *countEntries) visitIdle(g *group, idle int64) {
 	for p := range g.longestIdle(v.c) {
 		if !v.wantsMore() || !p.idleFor(idle, v.c.Now) {
 			return
@@ -113,7 +113,7 @@ func (r *streamRead) mayDeliver(c *command.Call, sources []streamSource) bool {
 	if len(sources) > 1 {
 		skip = map[*stream]int{}
 	}
-	v := survey{c: c, quota: r.quota, charges: true}
+	v := countEntries{c: c, quota: r.quota, charges: true}
 	for i := 0; i < len(sources) && !v.quota.spent() && !c.Refused(); i++ {
 		x := &sources[i]
 		if fresh := v.visit(r, x, skip[x.stream]); skip != nil {
@@ -129,7 +129,7 @@ func (r *streamRead) countFor(c *command.Call, x *streamSource) int64 {
 	if !r.quota.given {
 		return r.count
 	}
-	v := survey{c: c, quota: r.quota}
+	v := countEntries{c: c, quota: r.quota}
 	v.visit(r, x, 0)
 	count := r.quota.entries - v.quota.entries
 	r.quota = v.quota

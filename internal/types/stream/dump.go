@@ -79,8 +79,8 @@ func (p *producers) dump() *rdb.Producers {
 }
 
 // restore fills an empty stream. room is for its elements.
-func (s *stream) restore(from *rdb.Stream, room *store.StreamElements) {
-	s.restored = room
+func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
+	s.restored = scratch
 	for _, e := range from.Entries {
 		s.add(idOfDump(e.ID), e.Fields)
 	}
@@ -105,9 +105,9 @@ func (s *stream) restore(from *rdb.Stream, room *store.StreamElements) {
 			g.assign(pending{id: idOfDump(p.ID), consumer: owner, at: p.Delivered, times: int64(p.Count)}, 0)
 		}
 	}
-	s.FillStream(room)
+	s.FillStream(scratch)
 	s.restored = nil
-	room.Reset()
+	scratch.Reset()
 }
 
 // restoreRecent adds the state of Redis 8.6 and later to a restored stream. now is in unix ms.

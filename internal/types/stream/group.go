@@ -83,8 +83,8 @@ func (s *stream) create(name []byte, last streamID, read int64) *group {
 }
 
 func (g *group) save() {
-	var room [40]byte
-	v := g.last.append(binary.BigEndian.AppendUint32(room[:0], g.number))
+	var scratch [40]byte
+	v := g.last.append(binary.BigEndian.AppendUint32(scratch[:0], g.number))
 	v = binary.BigEndian.AppendUint64(v, uint64(g.read))
 	v = binary.BigEndian.AppendUint32(v, g.newest)
 	if g.indexed {
@@ -159,8 +159,8 @@ func (g *group) addConsumer(name []byte) *consumer {
 }
 
 func (r *consumer) save() {
-	var room [20]byte
-	v := binary.BigEndian.AppendUint32(room[:0], r.number)
+	var scratch [20]byte
+	v := binary.BigEndian.AppendUint32(scratch[:0], r.number)
 	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(r.seen)), uint64(r.active))
 	g := r.group
 	g.put(append(g.key(sideConsumer, g.number), r.name...), v)
@@ -238,8 +238,8 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 
 // assign makes p a pending entry of its consumer. before is the consumer that it had, or 0.
 func (g *group) assign(p pending, before uint32) {
-	var room [20]byte
-	v := binary.BigEndian.AppendUint32(room[:0], p.consumer)
+	var scratch [20]byte
+	v := binary.BigEndian.AppendUint32(scratch[:0], p.consumer)
 	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(p.at)), uint64(p.times))
 	if g.indexed {
 		g.unindex(p.id)

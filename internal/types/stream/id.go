@@ -53,8 +53,8 @@ func streamIDOf(key []byte) streamID {
 }
 
 func writeStreamID(w *resp.Writer, a streamID) {
-	var room [41]byte
-	w.Bulk(a.text(room[:0]))
+	var scratch [41]byte
+	w.Bulk(a.text(scratch[:0]))
 }
 
 // text appends the ID as clients see it.

@@ -66,11 +66,11 @@ func (p *producers) numbers() [4]*uint64 {
 }
 
 func (p *producers) save() {
-	var room [32]byte
+	var scratch [32]byte
 	for i, field := range p.numbers() {
-		binary.BigEndian.PutUint64(room[8*i:], *field)
+		binary.BigEndian.PutUint64(scratch[8*i:], *field)
 	}
-	p.put(p.key(sideProducers), room[:])
+	p.put(p.key(sideProducers), scratch[:])
 }
 
 func (p *producers) producerKey(producer []byte) []byte {
@@ -95,8 +95,8 @@ func (p *producers) find(r request) (id streamID, ok bool) {
 // remember records the entry of a request. The caller calls save.
 func (p *producers) remember(r request, id streamID) {
 	p.forget(r)
-	var room [16]byte
-	p.put(r.append(p.key(sideRequest)), id.append(room[:0]))
+	var scratch [16]byte
+	p.put(r.append(p.key(sideRequest)), id.append(scratch[:0]))
 	p.put(append(id.append(p.producerKey(r.producer)), r.key...), nil)
 	p.put(r.append(id.append(p.key(sideExpiring))), nil)
 	prefix := p.producerKey(r.producer)

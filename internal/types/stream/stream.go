@@ -48,17 +48,17 @@ const streamBytes = 44
 
 type stream struct {
 	*store.Collection
-	side      *store.Collection
-	call      *command.Call // nil outside of a command
-	exists    bool
-	last      streamID              // generated or set last
-	deleted   streamID              // the greatest one that XDEL has deleted
-	added     int64                 // entries ever added
-	newest    uint32                // number of the newest group
-	room      []byte                // for keys; at first keyRoom
-	restored  *store.StreamElements // collects all elements of a new stream; nil: they are stored at once
-	keyRoom   [32]byte
-	valueRoom [streamBytes + 8 + maxShapeBytes]byte
+	side         *store.Collection
+	call         *command.Call // nil outside of a command
+	exists       bool
+	last         streamID              // generated or set last
+	deleted      streamID              // the greatest one that XDEL has deleted
+	added        int64                 // entries ever added
+	newest       uint32                // number of the newest group
+	scratch      []byte                // for keys; at first keyScratch
+	restored     *store.StreamElements // collects all elements of a new stream; nil: they are stored at once
+	keyScratch   [32]byte
+	valueScratch [streamBytes + 8 + maxShapeBytes]byte
 	entryFormat
 
 	// counter only counts the bytes of a reply, because its limit is 0.
@@ -103,7 +103,7 @@ func (s *stream) open(col *store.Collection) *stream {
 	s.Collection = col
 	s.side = col.Side()
 	s.shapes = shapes
-	s.room = s.keyRoom[:0]
+	s.scratch = s.keyScratch[:0]
 	if e, ok := s.side.Get([]byte{sideStream}); ok {
 		v := e.Value
 		s.exists = true
@@ -121,7 +121,7 @@ func (s *stream) open(col *store.Collection) *stream {
 
 // save stores the stream's own numbers. It creates the stream if it is absent.
 func (s *stream) save() {
-	v := s.deleted.append(s.last.append(s.valueRoom[:0]))
+	v := s.deleted.append(s.last.append(s.valueScratch[:0]))
 	v = binary.BigEndian.AppendUint64(v, uint64(s.added))
 	if v = binary.BigEndian.AppendUint32(v, s.newest); s.hasBase {
 		v = append(binary.BigEndian.AppendUint64(v, s.base), s.shapes...)
@@ -141,11 +141,11 @@ func (s *stream) put(key, value []byte) {
 
 // key returns a key of the Side, which is valid until the next call.
 func (s *stream) key(kind byte, numbers ...uint32) []byte {
-	s.room = append(s.room[:0], kind)
+	s.scratch = append(s.scratch[:0], kind)
 	for _, n := range numbers {
-		s.room = binary.BigEndian.AppendUint32(s.room, n)
+		s.scratch = binary.BigEndian.AppendUint32(s.scratch, n)
 	}
-	return s.room
+	return s.scratch
 }
 
 // newNumber returns the number after newest that no group, or no consumer of a group, has.
@@ -204,7 +204,7 @@ func (s *stream) add(id streamID, fields [][]byte) {
 	if !s.hasBase {
 		s.hasBase, s.base = true, max(id.ms, 1)-1
 	}
-	value := s.appendEntry(s.valueRoom[:0], fields)
+	value := s.appendEntry(s.valueScratch[:0], fields)
 	if key := s.entryKey(id); s.restored != nil {
 		s.restored.Add(false, key, value)
 	} else {

@@ -32,13 +32,13 @@ func parseReferences(word []byte) (r references, ok bool) {
 
 // trimming are the options of XTRIM, and of XADD before the ID.
 type trimming struct {
-	by         byte // 'l': MAXLEN, 'i': MINID, 0: nothing
-	rough      bool // ~
-	length     int64
-	lowest     streamID
-	limit      int64 // entries; 0: no limit
-	limited    bool
-	references references
+	by          byte // 'l': MAXLEN, 'i': MINID, 0: nothing
+	approximate bool // ~
+	length      int64
+	lowest      streamID
+	limit       int64 // entries; 0: no limit
+	limited     bool
+	references  references
 
 	// XADD only:
 	noCreation bool
@@ -48,8 +48,8 @@ type trimming struct {
 // Redis packs this many entries into a node. With ~, it removes whole nodes, and at most a hundred
 // of them without LIMIT.
 const (
-	entriesPerNode = 100
-	roughLimit     = 100 * entriesPerNode
+	entriesPerNode   = 100
+	approximateLimit = 100 * entriesPerNode
 )
 
 // parseTrimming parses options from args[2] on, up to the ID of XADD. It returns the place of what follows.
@@ -104,7 +104,7 @@ func (t *trimming) parseBound(args [][]byte, i int) (last int, err *resp.Error) 
 	}
 	i++
 	if i+1 < len(args) && (string(args[i]) == "~" || string(args[i]) == "=") {
-		t.rough = args[i][0] == '~'
+		t.approximate = args[i][0] == '~'
 		i++
 	}
 	if t.by == 'i' {
@@ -124,10 +124,10 @@ func (t *trimming) check(add bool) *resp.Error {
 		return resp.Err("syntax error, LIMIT cannot be used without specifying a trimming strategy")
 	case !add && t.by == 0:
 		return resp.Err("syntax error, XTRIM must be called with a trimming strategy")
-	case t.limited && !t.rough:
+	case t.limited && !t.approximate:
 		return resp.Err("syntax error, LIMIT cannot be used without the special ~ option")
-	case !t.limited && t.rough:
-		t.limit = roughLimit
+	case !t.limited && t.approximate:
+		t.limit = approximateLimit
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (t *trimming) surplus(s *stream) int {
 	case 'i':
 		n = int64(s.BelowKey(s.entryKey(t.lowest), false))
 	}
-	if !t.rough {
+	if !t.approximate {
 		return int(n)
 	}
 	// The entries that are left of the first node, if all earlier ones were removed from the beginning.

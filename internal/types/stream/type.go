@@ -34,9 +34,9 @@ func dump(e *store.Entry) rdb.Value {
 	return rdb.Value{Type: rdb.StreamType, Stream: streamOf(collection.View(e)).dump()}
 }
 
-func restore(to *store.Collection, v *rdb.Value, now int64, room *store.StreamElements) {
+func restore(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements) {
 	s := streamOf(to)
-	s.restore(v.Stream, room)
+	s.restore(v.Stream, scratch)
 	if v.Stream.Producers != nil { // the payload has a recent format
 		s.restoreRecent(v.Stream, now)
 	}

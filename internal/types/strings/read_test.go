@@ -10,40 +10,40 @@ import (
 )
 
 // account has room for so many bytes.
-type account struct{ room int }
+type account struct{ remaining int }
 
 func (a *account) Take(n int) bool {
-	if n > a.room {
+	if n > a.remaining {
 		return false
 	}
-	a.room -= n
+	a.remaining -= n
 	return true
 }
 
-func (a *account) Give(n int) { a.room += n }
+func (a *account) Give(n int) { a.remaining += n }
 
 func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
 	const large = 1 << 20
 	for _, c := range []struct {
-		value, limit, room int
-		want               string
+		value, limit, remaining int
+		want                    string
 	}{
 		{value: 10, limit: 100, want: "$10\r\n"},
 		{value: 200, limit: 100, want: "-ERR " + command.ErrReplyLimit.Text},
-		{value: large, room: 4 * large, want: "$1048576\r\n"},
-		{value: large, limit: large / 2, room: 4 * large, want: "-ERR " + command.ErrReplyLimit.Text},
-		{value: large, room: large / 2, want: "-OOM " + command.ErrBufferLimit.Text},
+		{value: large, remaining: 4 * large, want: "$1048576\r\n"},
+		{value: large, limit: large / 2, remaining: 4 * large, want: "-ERR " + command.ErrReplyLimit.Text},
+		{value: large, remaining: large / 2, want: "-OOM " + command.ErrBufferLimit.Text},
 	} {
 		x := commandtest.New(t, types.Table(), 2)
 		x.Run([][]byte{[]byte("SET"), []byte("k"), make([]byte, c.value)})
 		x.W.Buf = nil
-		payer := &account{c.room}
+		payer := &account{c.remaining}
 		call := command.Call{Limits: command.Limits{Reply: int64(c.limit)}, Account: payer}
 		x.Data.LockMask(x.Data.AllStripes())
 		call.Read(x.Commands.Find("get"), bytes.Fields([]byte("GET k")), &x.W, x, x.Now, 1)
 		x.Data.UnlockMask(x.Data.AllStripes())
-		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.room != c.room {
-			t.Errorf("%+v: %.80q, and the account has %d bytes", c, x.W.Buf, payer.room)
+		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.remaining != c.remaining {
+			t.Errorf("%+v: %.80q, and the account has %d bytes", c, x.W.Buf, payer.remaining)
 		}
 	}
 }

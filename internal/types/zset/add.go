@@ -104,8 +104,8 @@ func doZAdd(c *command.Call, a addition) {
 		c.W.Error(err)
 		return
 	}
-	var room [8]float64
-	scores := room[:0]
+	var scratch [8]float64
+	scores := scratch[:0]
 	for i := 0; i < len(pairs); i += 2 {
 		score, ok := resp.ParseDouble(pairs[i])
 		if !ok {

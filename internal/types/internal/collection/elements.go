@@ -26,10 +26,10 @@ func ReplyCounted(w *resp.Writer, header func(n int), body func() (n int)) {
 	n := body()
 	end := len(w.Buf)
 	header(n)
-	var room [64]byte
-	size := copy(room[:], w.Buf[end:])
+	var scratch [64]byte
+	size := copy(scratch[:], w.Buf[end:])
 	copy(w.Buf[start+size:], w.Buf[start:end])
-	copy(w.Buf[start:], room[:size])
+	copy(w.Buf[start:], scratch[:size])
 }
 
 // RemoveNamed executes SREM, HDEL and ZREM. s is nil if the key holds another type.

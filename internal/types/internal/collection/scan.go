@@ -104,8 +104,8 @@ func (o *scanOptions) write(w *resp.Writer, e store.Element, kind uint8) int {
 		return 1
 	}
 	if kind == store.KindSorted {
-		var room [32]byte
-		w.Bulk(resp.AppendDouble(room[:0], e.Score)) // a string in RESP3, too
+		var scratch [32]byte
+		w.Bulk(resp.AppendDouble(scratch[:0], e.Score)) // a string in RESP3, too
 	} else {
 		w.Bulk(e.Value)
 	}

@@ -64,14 +64,14 @@ const AnyDatabase = -1
 // Authorize returns a *Denial if the user may not run a command. args have passed Resolve, and have stored
 // keys. db is the selected database. Permit allocates only for a Denial, or to find the keys.
 func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
-	if u != nil && u.permitsOneKey(spec, args) {
+	if u != nil && u.allowsOneKey(spec, args) {
 		return nil
 	}
-	return u.permitBySelectors(spec, args, db)
+	return u.authorizeBySelectors(spec, args, db)
 }
 
-// permitBySelectors is Permit for any command.
-func (u *User) permitBySelectors(spec *command.Spec, args [][]byte, db int) error {
+// authorizeBySelectors is Permit for any command.
+func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) error {
 	if u == nil {
 		u = &User{}
 	}

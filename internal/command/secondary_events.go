@@ -15,27 +15,29 @@ func IsSecondaryEvent(class byte) bool {
 	return class == ClassNew || class == ClassOverwritten || class == ClassTypeChanged
 }
 
-// remarks emits the remarks on a change of one key.
-type remarks struct {
+// secondaryEvents emits the remarks on a change of one key.
+type secondaryEvents struct {
 	to      ChangeObserver // may be nil
 	key     []byte
 	version uint64
 }
 
-func remarksOn(c *Call, key []byte) remarks { return remarks{c.observer, key, c.index} }
+func secondaryEventsOf(c *Call, key []byte) secondaryEvents {
+	return secondaryEvents{c.observer, key, c.index}
+}
 
-func (r remarks) emit(event string, class byte) {
+func (r secondaryEvents) emit(event string, class byte) {
 	r.to.KeyChanged(&store.Change{Key: r.key, Event: event, Class: class, Version: r.version})
 }
 
-func (r remarks) created(isNew bool) {
+func (r secondaryEvents) created(isNew bool) {
 	if r.to != nil && isNew {
 		r.emit("new", ClassNew)
 	}
 }
 
 // overwritten is for a value of this kind that replaces old.
-func (r remarks) overwritten(old oldValue, kind uint8) {
+func (r secondaryEvents) overwritten(old oldValue, kind uint8) {
 	if r.to == nil || !old.existed {
 		return
 	}
@@ -63,6 +65,6 @@ func oldValueOf(e *store.Entry) oldValue {
 // string with this expiry. Example: SET does that, and INCRBYFLOAT does not.
 func (c *Call) NotifyOverwrite(key []byte, expireAt int64) {
 	if c.observer != nil && !Expired(expireAt, c.Now) {
-		remarksOn(c, key).overwritten(oldValueOf(c.Peek(key)), KindString)
+		secondaryEventsOf(c, key).overwritten(oldValueOf(c.Peek(key)), KindString)
 	}
 }

@@ -8,40 +8,40 @@ package store
 // leaving is the value of span.refs in a span of small blocks from which nothing is allocated.
 const leaving = 1 << 31
 
-// tidy returns free pages of some chunks to the system and marks sparse spans. It reports whether
+// compact returns free pages of some chunks to the system and marks sparse spans. It reports whether
 // nodes should be moved.
-func (h *nodeHeap) tidy() (move bool) {
+func (h *nodeHeap) compact() (move bool) {
 	for range chunkLooks {
-		move = h.tidyChunk()
+		move = h.compactChunk()
 	}
 	return move
 }
 
-// tidyAll is tidy for all chunks. It reports whether so much is free that a walk of all trees pays.
-func (h *nodeHeap) tidyAll() (move bool) {
+// compactAll is tidy for all chunks. It reports whether so much is free that a walk of all trees pays.
+func (h *nodeHeap) compactAll() (move bool) {
 	h.mu.Lock()
 	chunks := len(h.chunks)
 	h.mu.Unlock()
 	for range chunks {
-		h.tidyChunk()
+		h.compactChunk()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.leaves > 0 && h.spanned-h.filled > max(sparseLeast, h.spanned/4)
 }
 
-// tidyChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk,
+// compactChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk,
 // so it takes the lock for only one.
-func (h *nodeHeap) tidyChunk() bool {
+func (h *nodeHeap) compactChunk() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.tidied++
-	if int(h.tidied) >= len(h.chunks) {
-		h.tidied = 1
+	h.compacted++
+	if int(h.compacted) >= len(h.chunks) {
+		h.compacted = 1
 	}
-	if int(h.tidied) < len(h.chunks) && h.chunks[h.tidied].meta != nil {
-		h.leaveSparse(h.tidied)
-		h.trim(h.tidied)
+	if int(h.compacted) < len(h.chunks) && h.chunks[h.compacted].meta != nil {
+		h.leaveSparse(h.compacted)
+		h.trim(h.compacted)
 	}
 	return h.leaves > 0
 }
@@ -101,7 +101,7 @@ func (t *tree) evacuate(place int) (next int) {
 	n := t.nodes.node(s.ref)
 	next = place - p.pos
 	for i, moved := int(s.i), 0; i < n.len() && moved < movesPerLock; i++ {
-		c := &n.kids()[i]
+		c := &n.children()[i]
 		next += int(c.count)
 		if ref := t.moveLeaf(c.ref); ref != c.ref {
 			c.ref = ref
@@ -122,22 +122,22 @@ func (t *tree) moveLeaf(ref uint32) uint32 {
 // move copies a node with one reference to another block of its class and frees it.
 func (t *tree) move(ref uint32) uint32 {
 	old := t.nodes.node(ref)
-	to, n := t.nodes.newNode(old.room())
-	copy(n.at(innerHead, n.room()-innerHead), old.at(innerHead, old.room()-innerHead))
+	to, n := t.nodes.newNode(old.blockBytes())
+	copy(n.at(innerHead, n.blockBytes()-innerHead), old.at(innerHead, old.blockBytes()-innerHead))
 	n.setLen(old.len())
 	n.setLevel(old.level())
 	t.nodes.free(ref)
 	return to
 }
 
-// treeSpot is where Sweep has stopped to move nodes.
-type treeSpot struct {
+// treeCursor is where Sweep has stopped to move nodes.
+type treeCursor struct {
 	cell  uint64 // of the entry
 	place int    // in the first tree of the entry, and then in the second
 }
 
 // leaveSpans moves some nodes of the next large collection out of spans that are left.
-func (s *Stripe) leaveSpans(at *treeSpot) {
+func (s *Stripe) leaveSpans(at *treeCursor) {
 	s.Lock()
 	defer s.Unlock()
 	d := s.shard
@@ -149,17 +149,17 @@ func (s *Stripe) leaveSpans(at *treeSpot) {
 			ref, cell = d.nextTree(g, at.cell, cell)
 		}
 		if cell != at.cell {
-			*at = treeSpot{cell: cell}
+			*at = treeCursor{cell: cell}
 		}
 		if ref != 0 {
 			if !d.moveNodes(ref, &at.place) {
-				*at = treeSpot{cell: cell + 1}
+				*at = treeCursor{cell: cell + 1}
 			}
 			break
 		}
 	}
 	if at.cell >= 1<<cellBits {
-		*at = treeSpot{}
+		*at = treeCursor{}
 	}
 }
 

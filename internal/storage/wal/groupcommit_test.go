@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-func TestGather_SingleCallerNeverWaits(t *testing.T) {
-	var g gather
+func TestGroupCommit_SingleCallerNeverWaits(t *testing.T) {
+	var g groupCommit
 	for range 100 {
 		if g.more(1, 0, 0) {
 			t.Fatal("waits for somebody who does not exist")
@@ -15,8 +15,8 @@ func TestGather_SingleCallerNeverWaits(t *testing.T) {
 	}
 }
 
-func TestGather_LockstepCrowdIsWaitedForUpToHalf(t *testing.T) {
-	var g gather
+func TestGroupCommit_LockstepCallersAreWaitedForUpToHalf(t *testing.T) {
+	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
 	for pending := 1; pending < 25; pending++ {
 		if !g.more(pending, 10*time.Microsecond, 5*time.Microsecond) {
@@ -28,23 +28,23 @@ func TestGather_LockstepCrowdIsWaitedForUpToHalf(t *testing.T) {
 	}
 }
 
-func TestGather_WaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
-	var g gather
+func TestGroupCommit_WaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
+	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
-	if g.more(3, 60*time.Microsecond, gatherQuiet) {
+	if g.more(3, 60*time.Microsecond, groupCommitQuiet) {
 		t.Error("waits although nobody has come for a while")
 	}
 	if g.more(3, 200*time.Microsecond, 0) {
 		t.Error("waits longer than a sync takes")
 	}
 	g.synced(50, 0, time.Hour)
-	if g.more(3, gatherLimit, 0) {
+	if g.more(3, groupCommitLimit, 0) {
 		t.Error("waits beyond the limit on a slow disk")
 	}
 }
 
-func TestGather_CrowdThatLeftIsForgottenSoon(t *testing.T) {
-	var g gather
+func TestGroupCommit_CallersThatLeftAreForgottenSoon(t *testing.T) {
+	var g groupCommit
 	g.synced(1000, 0, 100*time.Microsecond)
 	rounds := 0
 	for ; g.more(1, 0, 0); rounds++ {
@@ -59,7 +59,7 @@ func TestGather_CrowdThatLeftIsForgottenSoon(t *testing.T) {
 	}
 }
 
-func TestGather_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
+func TestGroupCommit_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 	for _, c := range []struct {
 		released, arrived int
 		took, want        time.Duration
@@ -69,7 +69,7 @@ func TestGather_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 		{50, 50, time.Millisecond, 0},
 		{2, 0, time.Second, longestPause},
 	} {
-		var g gather
+		var g groupCommit
 		g.synced(c.released, c.arrived, c.took)
 		if got := g.pause(); got != c.want {
 			t.Errorf("%+v: %v", c, got)

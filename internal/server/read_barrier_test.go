@@ -34,7 +34,7 @@ func (p *peer) wantPermits(t *testing.T, partitions ...int) {
 	}
 }
 
-func TestPermit_IsSharedByTheReadsOfAPipeline(t *testing.T) {
+func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 	for _, ballast := range []int{1, 2 * aheadFrom} {
 		h, p := clustered(t, harnessOptions{})
 		h.preload("ballast", ballast)
@@ -64,7 +64,7 @@ func TestPermit_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 	}
 }
 
-func TestPermit_IsSharedByTheFramesOfAnInput(t *testing.T) {
+func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	h.preload("ballast", 2*aheadFrom)
 	c := h.connectNative()
@@ -93,7 +93,7 @@ func TestPermit_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	}
 }
 
-func TestPermit_CoversNoReadThatArrivesLater(t *testing.T) {
+func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	get := pipelineOf("GET " + h.keyIn(0))
@@ -111,7 +111,7 @@ func TestPermit_CoversNoReadThatArrivesLater(t *testing.T) {
 	}
 }
 
-func TestPermit_CoversNoReadBehindAWrite(t *testing.T) {
+func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	a, b := h.keyIn(0), h.keyIn(1)
@@ -132,7 +132,7 @@ func TestPermit_CoversNoReadBehindAWrite(t *testing.T) {
 }
 
 // Otherwise a write between the permit and the subscription would be neither read nor announced.
-func TestPermit_CoversNoReadBehindASubscription(t *testing.T) {
+func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.input("HELLO 3\r\n")
@@ -144,7 +144,7 @@ func TestPermit_CoversNoReadBehindASubscription(t *testing.T) {
 	p.wantPermits(t, 0)
 }
 
-func TestPermit_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
+func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.input(pipelineOf("GET " + h.keyIn(0)))
@@ -155,7 +155,7 @@ func TestPermit_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 }
 
 // The client may have read a write at a follower that the leader has not applied yet.
-func TestPermit_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
+func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	h.connect().input("CONFIG SET read-consistency session\r\n")
 	c := h.connectNative()
@@ -166,7 +166,7 @@ func TestPermit_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) 
 	}
 }
 
-func TestPermit_FailureReachesEachReadOfItsPartition(t *testing.T) {
+func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 	elsewhere := &node.NotLeaderError{Addr: "10.0.0.2:7000"}
 	for name, fail := range map[string]func(p *peer){
 		"refused": func(p *peer) { p.grant(0, elsewhere) },
@@ -188,7 +188,7 @@ func TestPermit_FailureReachesEachReadOfItsPartition(t *testing.T) {
 }
 
 // The lease may have ended while the client has not taken its replies.
-func TestPermit_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
+func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	key := h.keyIn(0)

@@ -44,7 +44,7 @@ func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 	}
 }
 
-func TestPermit_DecidesAsRedis(t *testing.T) {
+func TestAuthorize_DecidesAsRedis(t *testing.T) {
 	for rules, verdicts := range map[string]map[string]string{
 		"": {"GET a": "command get", "PING": "command ping", "AUTH p": "ok", "RESET": "ok"},
 		"+@all %R~r* %W~w* ~b?": {
@@ -88,7 +88,7 @@ func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 					key[changed] = 'X'
 				}
 				args, want := [][]byte{nil, key}, strings.HasPrefix(string(key), prefix)
-				if u.permitsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
+				if u.allowsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
 					t.Fatalf("%q and %q", prefix, key)
 				}
 			}
@@ -123,8 +123,8 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 		}
 		for _, key := range [][]byte{[]byte("a1"), []byte("b1"), []byte("1"), database.AppendKey(nil, 3, []byte("c"))} {
 			eachCommand(key, func(spec *command.Spec, args [][]byte) {
-				quick := user.AllowsOnFastPath(spec, args) || user.permitsOneKey(spec, args)
-				if quick && user.permitBySelectors(spec, args, 0) != nil {
+				quick := user.AllowsOnFastPath(spec, args) || user.allowsOneKey(spec, args)
+				if quick && user.authorizeBySelectors(spec, args, 0) != nil {
 					t.Fatalf("%q: %q", rules, args)
 				}
 			})
@@ -220,7 +220,7 @@ func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
 	}
 }
 
-func TestPermit_DoesNotAllocate(t *testing.T) {
+func TestAuthorize_DoesNotAllocate(t *testing.T) {
 	u := userWith(t, "+get ~a* (+@all ~b? &c)")
 	for _, line := range []string{"GET a1", "MSET b1 1 b2 2", "PUBLISH c m"} {
 		spec, args := resolve(t, line)
@@ -234,7 +234,7 @@ func TestPermit_DoesNotAllocate(t *testing.T) {
 	}
 }
 
-func BenchmarkPermit(b *testing.B) {
+func BenchmarkAuthorize(b *testing.B) {
 	spec, args := resolve(b, "GET shop:1")
 	for name, rules := range map[string]string{
 		"prefix": "+@read ~shop:*", "glob": "+@read ~*:?", "selector": "+set ~a (+get ~shop:*)",

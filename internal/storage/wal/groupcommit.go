@@ -2,7 +2,7 @@ package wal
 
 import "time"
 
-// gather decides how long the writer of policy Always waits for more appends before it syncs (group
+// groupCommit decides how long the writer of policy Always waits for more appends before it syncs (group
 // commit).
 //
 // The problem: callers that wait for each reply before they send the next request return within
@@ -13,22 +13,22 @@ import "time"
 //
 //   - Half as many appends have arrived as a recent round had. The other half arrives while the disk
 //     works, and forms the next round: disk and processors are busy at the same time.
-//   - No append has arrived for gatherQuiet.
+//   - No append has arrived for groupCommitQuiet.
 //   - The wait has lasted as long as a sync takes. So in the worst case a round takes twice as long.
 //
 // Example: with 100 callers in lockstep, the writer syncs when about 50 appends have arrived. A single
 // caller never waits: the writer expects only one append.
-type gather struct {
+type groupCommit struct {
 	expected int           // appends of a round, including those that arrived during its sync: a peak that decays
 	sync     time.Duration // moving average of the time a sync takes
 }
 
 const (
-	gatherQuiet = 50 * time.Microsecond // a caller in lockstep returns within this time of the previous caller
-	gatherLimit = 500 * time.Microsecond
-	// gatherYields ends the wait whatever the clock shows: under a simulated clock no time passes here.
-	gatherYields = 5000
-	gatherFade   = 8 // each round, expected decays by this part of the excess
+	groupCommitQuiet = 50 * time.Microsecond // a caller in lockstep returns within this time of the previous caller
+	groupCommitLimit = 500 * time.Microsecond
+	// groupCommitYields ends the wait whatever the clock shows: under a simulated clock no time passes here.
+	groupCommitYields = 5000
+	groupCommitDecay  = 8 // each round, expected decays by this part of the excess
 
 	pausePart    = 8 // see pause
 	longestPause = 15 * time.Millisecond
@@ -36,11 +36,11 @@ const (
 
 // synced records the result of a round: how many appends it released, how many arrived meanwhile, and how
 // long the sync took.
-func (g *gather) synced(released, arrived int, took time.Duration) {
+func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 	if now := released + arrived; now >= g.expected {
 		g.expected = now
 	} else {
-		g.expected -= (g.expected - now + gatherFade - 1) / gatherFade
+		g.expected -= (g.expected - now + groupCommitDecay - 1) / groupCommitDecay
 	}
 	if g.sync == 0 {
 		g.sync = took
@@ -50,17 +50,17 @@ func (g *gather) synced(released, arrived int, took time.Duration) {
 
 // more reports whether to continue waiting. Its arguments are the number of appends that have arrived, and
 // the time since the first and the last of them.
-func (g *gather) more(pending int, sinceFirst, sinceLast time.Duration) bool {
+func (g *groupCommit) more(pending int, sinceFirst, sinceLast time.Duration) bool {
 	return pending*2 < g.expected &&
-		sinceLast < gatherQuiet &&
-		sinceFirst < min(g.sync, gatherLimit)
+		sinceLast < groupCommitQuiet &&
+		sinceFirst < min(g.sync, groupCommitLimit)
 }
 
 // pause returns how long a replicated log waits before it syncs a slow disk; 0: see more. The callers
 // that a sync has released are back only after a millisecond or two, and the number of appends says
 // little, because each can have many writes. If the callers just miss the next sync, each of their writes
 // takes two syncs. The pause costs a part of one. A single caller never waits.
-func (g *gather) pause() time.Duration {
+func (g *groupCommit) pause() time.Duration {
 	if g.sync < slowSync || g.expected < 2 {
 		return 0
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// spot is the position at which the housekeeping of a stripe stopped.
-type spot struct {
+// compactionCursor is the position at which the housekeeping of a stripe stopped.
+type compactionCursor struct {
 	cell  uint64 // for merging segments
 	chunk uint32 // for evacuating spans and trimming
 }
@@ -21,8 +21,8 @@ const (
 // sparseLeast is how many bytes may always be free within the spans of a heap. It is a variable only for tests.
 var sparseLeast int64 = 128 << 10
 
-// tidy does a bounded part of the housekeeping of a stripe: it moves about budget entries at most.
-func (s *Stripe) tidy(n int, at *spot, budget int) {
+// compact does a bounded part of the housekeeping of a stripe: it moves about budget entries at most.
+func (s *Stripe) compact(n int, at *compactionCursor, budget int) {
 	s.Lock()
 	if d := s.shard; d.shrunk && len(s.views) == 0 {
 		from, end := d.stripeRange(n)
@@ -42,14 +42,14 @@ func (s *Stripe) tidy(n int, at *spot, budget int) {
 		if int(at.chunk) >= len(s.shard.chunks) {
 			at.chunk = 1
 		}
-		budget -= s.shard.tidyChunk(at.chunk, min(budget, moveMost))
+		budget -= s.shard.compactChunk(at.chunk, min(budget, moveMost))
 		s.Unlock()
 	}
 }
 
-// tidyChunk empties sparse spans of a chunk if much is free within spans, and returns its free pages to
+// compactChunk empties sparse spans of a chunk if much is free within spans, and returns its free pages to
 // the system. It moves about budget entries at most and returns their number.
-func (s *shard) tidyChunk(c uint32, budget int) (moved int) {
+func (s *shard) compactChunk(c uint32, budget int) (moved int) {
 	if int(c) >= len(s.chunks) || s.chunks[c].meta == nil {
 		return 0
 	}
@@ -64,7 +64,7 @@ func (s *shard) tidyChunk(c uint32, budget int) (moved int) {
 func (t *Table) FreeGarbage() {
 	for more := true; more; {
 		t.sweepMu.Lock()
-		more = t.emptyRetired() || t.bury(buryChunks)
+		more = t.emptyRetired() || t.unmapQueued(unmapChunks)
 		t.useNodes(func(h *nodeHeap) { more = h.sweep(sweepSlice) || more })
 		t.sweepMu.Unlock()
 		if more {
@@ -73,13 +73,13 @@ func (t *Table) FreeGarbage() {
 	}
 }
 
-// tidyAll does at once for all chunks what Sweep does for a few.
-func (t *Table) tidyAll() {
+// compactAll does at once for all chunks what Sweep does for a few.
+func (t *Table) compactAll() {
 	for i := range t.stripes {
 		s := &t.stripes[i]
 		for c, more := uint32(1), true; more; {
 			s.Lock()
-			if s.shard.tidyChunk(c, moveMost) < moveMost {
+			if s.shard.compactChunk(c, moveMost) < moveMost {
 				c++
 			}
 			more = int(c) < len(s.shard.chunks)
@@ -87,14 +87,14 @@ func (t *Table) tidyAll() {
 		}
 	}
 	t.useNodes(func(h *nodeHeap) {
-		if !h.tidyAll() {
+		if !h.compactAll() {
 			return
 		}
-		var at treeSpot
-		for more := true; more; more = at != (treeSpot{}) {
+		var at treeCursor
+		for more := true; more; more = at != (treeCursor{}) {
 			t.Stripe(at.cell << hashRest).leaveSpans(&at)
 		}
-		h.tidyAll()
+		h.compactAll()
 	})
 }
 
@@ -160,14 +160,14 @@ func (s *shard) move(ref uint32, class uint8) {
 func (s *shard) slotOf(ref uint32) *uint32 {
 	cell := cellOf(s.hashOf(ref))
 	g, at, _ := s.segmentAt(cell)
-	home := homeOf(cell, at.shift, s.homes)
-	if p := slotIn(g.bucket(home), ref); p != nil {
+	rangeIndex := rangeOf(cell, at.shift, s.ranges)
+	if p := slotIn(g.bucket(rangeIndex), ref); p != nil {
 		return p
 	}
-	if p := slotIn(g.bucket(s.next(home)), ref); p != nil {
+	if p := slotIn(g.bucket(s.next(rangeIndex)), ref); p != nil {
 		return p
 	}
-	for i := s.homes; i < s.homes+s.stash; i++ {
+	for i := s.ranges; i < s.ranges+s.stash; i++ {
 		if p := slotIn(g.bucket(i), ref); p != nil {
 			return p
 		}

@@ -18,20 +18,20 @@ type ReplyBudget struct {
 // NoReplyBudget in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
 const NoReplyBudget = -1
 
-// An entry with the flag entryRoom has its Room in the upper bits of its stamp. So the leader
+// An entry with the flag entryReplyBudget has its Room in the upper bits of its stamp. So the leader
 // can add it to any entry, without an allocation.
 const (
-	stampBits        = 46 // enough until the year 4199
-	fewerSessionsBit = 1 << stampBits
-	noMoreChangesBit = 1 << (stampBits + 1)
-	offSmallRoom     = offStamp + 6
-	offLargeRoom     = offStamp + 7
+	timestampBits    = 46 // enough until the year 4199
+	fewerSessionsBit = 1 << timestampBits
+	noMoreChangesBit = 1 << (timestampBits + 1)
+	offSmallBudget   = offTimestamp + 6
+	offLargeBudget   = offTimestamp + 7
 )
 
 // SetReplyBudget stores r in an entry. Sizes are rounded up by at most
 // an eighth. SetStamp resets r to the zero Room.
 func SetReplyBudget(entry []byte, r ReplyBudget) {
-	entry[offFlags] |= entryRoom
+	entry[offFlags] |= entryReplyBudget
 	field := uint64(Timestamp(entry))
 	if r.FewerSessions {
 		field |= fewerSessionsBit
@@ -39,8 +39,8 @@ func SetReplyBudget(entry []byte, r ReplyBudget) {
 	if r.NoMoreChanges {
 		field |= noMoreChangesBit
 	}
-	le.PutUint64(entry[offStamp:], field)
-	entry[offSmallRoom], entry[offLargeRoom] = packRoom(r.Small), packRoom(r.Large)
+	le.PutUint64(entry[offTimestamp:], field)
+	entry[offSmallBudget], entry[offLargeBudget] = packBudget(r.Small), packBudget(r.Large)
 }
 
 // ReplyBudgetOf returns the Room of an entry.
@@ -48,16 +48,16 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 	if !HasReplyBudget(entry) {
 		return ReplyBudget{}
 	}
-	field := le.Uint64(entry[offStamp:])
+	field := le.Uint64(entry[offTimestamp:])
 	return ReplyBudget{
-		Small: unpackRoom(entry[offSmallRoom]), Large: unpackRoom(entry[offLargeRoom]),
+		Small: unpackBudget(entry[offSmallBudget]), Large: unpackBudget(entry[offLargeBudget]),
 		FewerSessions: field&fewerSessionsBit != 0, NoMoreChanges: field&noMoreChangesBit != 0,
 	}
 }
 
-// packRoom stores a size in 8 bits: 8 plus the lower 3 bits, shifted left by the upper 5. 0 means no
+// packBudget stores a size in 8 bits: 8 plus the lower 3 bits, shifted left by the upper 5. 0 means no
 // limit, and 1 NoRoom.
-func packRoom(bytes int64) byte {
+func packBudget(bytes int64) byte {
 	const least, most = 10, 15 << 31
 	switch {
 	case bytes == 0 || bytes > most:
@@ -70,7 +70,7 @@ func packRoom(bytes int64) byte {
 	return byte(exponent<<3 + int(below>>exponent) - 8 + 1) // the next size after below
 }
 
-func unpackRoom(packed byte) int64 {
+func unpackBudget(packed byte) int64 {
 	switch packed {
 	case 0:
 		return 0

@@ -26,21 +26,21 @@ import (
 type TableView struct {
 	table  *Table
 	len    int
-	views  []view
+	views  []stripeView
 	queued atomic.Uint64 // stripes whose view has entries in its queue
 
 	at     int // stripe that the walk has reached
-	from   *view
+	from   *stripeView
 	ready  []saved // taken from from's queue, not yet returned by Next
 	handed saved   // buffer that Next returned last
 	given  int
 	large  flattener
 }
 
-// view is the part of an image that belongs to one stripe. Guarded by the stripe's lock, except for fields
+// stripeView is the part of an image that belongs to one stripe. Guarded by the stripe's lock, except for fields
 // that never change.
-type view struct {
-	image  *TableView
+type stripeView struct {
+	view   *TableView
 	stripe *Stripe
 	shard  *shard
 	bit    uint64
@@ -69,25 +69,25 @@ const (
 // NewView begins an image. It locks all stripes for an instant. The caller makes sure that no write is half
 // applied at that time.
 func (t *Table) NewView() *TableView {
-	t.imageMu.Lock()
-	defer t.imageMu.Unlock()
+	t.viewMu.Lock()
+	defer t.viewMu.Unlock()
 	t.LockMask(t.AllStripes())
 	defer t.UnlockMask(t.AllStripes())
-	if t.images == maxImage {
+	if t.lastView == maxView {
 		t.renumber()
 	}
-	t.images++
-	i := &TableView{table: t, views: make([]view, len(t.stripes))}
+	t.lastView++
+	i := &TableView{table: t, views: make([]stripeView, len(t.stripes))}
 	for n := range i.views {
 		s := &t.stripes[n]
 		unit := uint64(1) << (cellBits - s.shard.bits)
 		v := &i.views[n]
-		*v = view{
-			image:  i,
+		*v = stripeView{
+			view:   i,
 			stripe: s,
 			shard:  s.shard,
 			bit:    1 << n,
-			number: t.images,
+			number: t.lastView,
 			layout: s.shard.layout,
 			pos:    uint64(n) * unit,
 			end:    uint64(n+1) * unit,
@@ -95,7 +95,7 @@ func (t *Table) NewView() *TableView {
 		s.shard.holds++
 		i.len += s.shard.count
 		s.views = append(s.views, v)
-		s.newest = t.images
+		s.newest = t.lastView
 	}
 	return i
 }
@@ -116,7 +116,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 			}
 			break
 		}
-		i.settle()
+		i.freeLastBuffer()
 		if len(i.ready) == 0 && !i.fetch() {
 			if invariants.Enabled {
 				invariants.Check(i.views == nil || i.given == i.len, "image of %d entries gave %d", i.len, i.given)
@@ -135,7 +135,7 @@ func (i *TableView) Close() {
 	if i.views == nil {
 		return
 	}
-	i.settle()
+	i.freeLastBuffer()
 	for n := range i.views {
 		v := &i.views[n]
 		v.stripe.Lock()
@@ -156,11 +156,11 @@ func (i *TableView) Close() {
 	i.at = 0
 	i.large = flattener{}
 	i.queued.Store(0)
-	i.table.buryIfClosed()
+	i.table.unmapIfClosed()
 }
 
-// settle frees the buffer that Next returned last.
-func (i *TableView) settle() {
+// freeLastBuffer frees the buffer that Next returned last.
+func (i *TableView) freeLastBuffer() {
 	b := i.handed
 	if b.p == nil {
 		return
@@ -207,52 +207,52 @@ func (i *TableView) fetch() bool {
 }
 
 // walk puts the next homes into the view's own queue.
-func (v *view) walk() {
+func (v *stripeView) walk() {
 	d := v.shard
-	for homes, room := d.walk, walkBytes; v.pos < v.end && homes > 0 && room > 0; homes-- {
+	for ranges, bytesLeft := d.walk, walkBytes; v.pos < v.end && ranges > 0 && bytesLeft > 0; ranges-- {
 		g, at, ok := d.segmentAt(v.pos)
 		if !ok || g.header().count == 0 {
 			v.pos = at.end()
 			continue
 		}
-		home := homeOf(v.pos, at.shift, d.homes)
-		for ; home < d.homes && homes > 0 && room > 0; home++ {
-			d.fetch(g, home+fetchAhead)
-			if g.bucket(home).image() < v.number {
-				room -= v.take(g, at, home)
+		rangeIndex := rangeOf(v.pos, at.shift, d.ranges)
+		for ; rangeIndex < d.ranges && ranges > 0 && bytesLeft > 0; rangeIndex++ {
+			d.fetch(g, rangeIndex+fetchAhead)
+			if g.bucket(rangeIndex).savedForView() < v.number {
+				bytesLeft -= v.take(g, at, rangeIndex)
 			}
-			homes--
+			ranges--
 		}
-		v.pos = at.homeStart(home, d.homes)
+		v.pos = at.rangeStart(rangeIndex, d.ranges)
 	}
 }
 
 // save copies a home that is about to change to all images that need it.
-func (s *Stripe) save(g segment, at place, home int) {
-	b := g.bucket(home)
-	if b.image() >= s.newest {
+func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
+	b := g.bucket(rangeIndex)
+	if b.savedForView() >= s.newest {
 		return
 	}
-	start := at.homeStart(home, s.shard.homes)
+	start := at.rangeStart(rangeIndex, s.shard.ranges)
 	for _, v := range s.views {
-		if b.image() < v.number && start >= v.pos {
-			v.take(g, at, home)
-			v.image.queued.Or(v.bit)
+		if b.savedForView() < v.number && start >= v.pos {
+			v.take(g, at, rangeIndex)
+			v.view.queued.Or(v.bit)
 		}
 	}
-	b.setImage(s.newest)
+	b.setSavedForView(s.newest)
 }
 
 // take copies the entries of a home to the view's queue and returns the number of bytes copied.
-func (v *view) take(g segment, at place, home int) (bytes int) {
-	var refs [homeMost]uint32
-	for _, ref := range refs[:v.shard.refsOfHome(g, at, home, &refs)] {
+func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes int) {
+	var refs [maxRangeEntries]uint32
+	for _, ref := range refs[:v.shard.refsOfRange(g, at, rangeIndex, &refs)] {
 		bytes += v.put(ref)
 	}
 	return bytes
 }
 
-func (v *view) put(ref uint32) int {
+func (v *stripeView) put(ref uint32) int {
 	b := v.shard.block(ref)
 	h := b.header()
 	n := h.len()
@@ -264,15 +264,15 @@ func (v *view) put(ref uint32) int {
 		v.shard.pin(ref)
 		n = 0
 	}
-	w := v.room(savedFixed + n)
+	w := v.extend(savedFixed + n)
 	binary.LittleEndian.PutUint32(w, uint32(n))
 	binary.LittleEndian.PutUint32(w[4:], ref)
 	copy(w[savedFixed:], b.bytes(0, n))
 	return len(w)
 }
 
-// room returns n more bytes of the queue.
-func (v *view) room(n int) []byte {
+// extend returns n more bytes of the queue.
+func (v *stripeView) extend(n int) []byte {
 	last := len(v.queue) - 1
 	if last < 0 || v.queue[last].size-v.queue[last].len < n {
 		b := v.spare
@@ -296,7 +296,7 @@ func (v *view) room(n int) []byte {
 }
 
 // free unmaps a buffer.
-func (v *view) free(b saved) {
+func (v *stripeView) free(b saved) {
 	if b.p != nil {
 		v.stripe.table.src.free(b.p, uintptr(b.size))
 		v.shard.mem.add(-int64(b.size))
@@ -304,7 +304,7 @@ func (v *view) free(b saved) {
 }
 
 // decode appends the entries of a buffer to dst, or to large.
-func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
+func (v *stripeView) decode(b saved, dst []Entry, large *flattener) []Entry {
 	for ref, at := b.next(0); at > 0; ref, at = b.next(at) {
 		dst = append(dst, Entry{})
 		e := &dst[len(dst)-1]
@@ -324,7 +324,7 @@ func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
 
 // decodeCopy fills e from the copy of a block. It needs the lock only to find the node heap of a
 // large collection.
-func (v *view) decodeCopy(b block, e *Entry) {
+func (v *stripeView) decodeCopy(b block, e *Entry) {
 	if b.u8(0)&flagTree != 0 {
 		v.stripe.Lock()
 		defer v.stripe.Unlock()
@@ -334,7 +334,7 @@ func (v *view) decodeCopy(b block, e *Entry) {
 
 // decodePinned fills e from a pinned block. It needs the lock only for the chunk table: the block itself
 // does not change.
-func (v *view) decodePinned(ref uint32, e *Entry) {
+func (v *stripeView) decodePinned(ref uint32, e *Entry) {
 	v.stripe.Lock()
 	v.shard.entry(v.shard.block(ref), e)
 	v.stripe.Unlock()
@@ -355,7 +355,7 @@ func (b saved) next(at int) (savedRef, int) {
 }
 
 // unpin releases the pinned blocks and the trees of a buffer. The stripe is locked.
-func (v *view) unpin(b saved) {
+func (v *stripeView) unpin(b saved) {
 	if b.p == nil {
 		return
 	}
@@ -372,7 +372,7 @@ func (v *view) unpin(b saved) {
 
 // detach removes the view from the stripe, so that writers save no more entries for it. The stripe is
 // locked.
-func (v *view) detach() {
+func (v *stripeView) detach() {
 	s := v.stripe
 	for i, other := range s.views {
 		if other == v {
@@ -389,28 +389,28 @@ func (v *view) detach() {
 // renumber restarts the numbers of images when 24 bits are used up. Running images become 1, 2, …, and a
 // home that was saved for the first k of them becomes k. All stripes are locked.
 func (t *Table) renumber() {
-	t.images = 0
+	t.lastView = 0
 	for n := range t.stripes {
 		s := &t.stripes[n]
 		d := s.shard
 		for cell, end := d.stripeRange(n); cell < end; {
 			g, at, ok := d.segmentAt(cell)
 			cell = at.end()
-			for home := 0; ok && home < d.homes; home++ {
+			for rangeIndex := 0; ok && rangeIndex < d.ranges; rangeIndex++ {
 				k := uint32(0)
 				for _, v := range s.views {
-					if v.number <= g.bucket(home).image() {
+					if v.number <= g.bucket(rangeIndex).savedForView() {
 						k++
 					}
 				}
-				g.bucket(home).setImage(k)
+				g.bucket(rangeIndex).setSavedForView(k)
 			}
 		}
 		for k, v := range s.views {
 			v.number = uint32(k + 1)
 		}
 		s.newest = uint32(len(s.views))
-		t.images = max(t.images, s.newest)
+		t.lastView = max(t.lastView, s.newest)
 	}
 }
 

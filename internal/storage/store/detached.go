@@ -28,7 +28,7 @@ func (t *Table) NewDetachedValue() *DetachedValue {
 	v := newDetachedValue()
 	t.stripes[0].Lock()
 	defer t.stripes[0].Unlock()
-	v.table.home = t.nodes
+	v.table.rangeIndex = t.nodes
 	t.nodes.lend()
 	return v
 }
@@ -76,8 +76,8 @@ func (v *DetachedValue) MaxBytes() int64 {
 // Close gives up the value. Call it once.
 func (v *DetachedValue) Close() {
 	v.table.Close()
-	if home := v.table.home; home != nil {
-		home.takeBack()
+	if rangeIndex := v.table.rangeIndex; rangeIndex != nil {
+		rangeIndex.takeBack()
 	}
 }
 
