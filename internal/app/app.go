@@ -220,7 +220,7 @@ func (n *Node) load(ctx context.Context) {
 	}
 	if libraries := n.node.ImportedLibraries(); len(libraries) > 0 {
 		if err := n.server.RestoreFunctions(ctx, libraries); err != nil {
-			n.logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD",
+			n.logger.Warn("the functions in the imported file are left out: fix them and use FUNCTION LOAD",
 				"libraries", len(libraries), "err", err)
 		}
 	}

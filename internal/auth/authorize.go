@@ -58,11 +58,11 @@ func (d *Denial) Explain() string {
 	return fmt.Sprintf("User %s has no permissions to access the '%s' %s", d.User, d.Object, d.Reason)
 }
 
-// AnyDatabase lets Permit skip the database of a command without keys.
+// AnyDatabase lets Authorize skip the database of a command without keys.
 const AnyDatabase = -1
 
 // Authorize returns a *Denial if the user may not run a command. args have passed Resolve, and have stored
-// keys. db is the selected database. Permit allocates only for a Denial, or to find the keys.
+// keys. db is the selected database. Authorize allocates only for a Denial, or to find the keys.
 func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
 	if u != nil && u.allowsOneKey(spec, args) {
 		return nil
@@ -70,7 +70,7 @@ func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
 	return u.authorizeBySelectors(spec, args, db)
 }
 
-// authorizeBySelectors is Permit for any command.
+// authorizeBySelectors is Authorize for any command.
 func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) error {
 	if u == nil {
 		u = &User{}

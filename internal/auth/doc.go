@@ -3,7 +3,7 @@
 //
 //	users, err := auth.NewManager(table, vfs.OS(), settings, logger)
 //	user, err := users.Login(limiter, address, "shop", password)
-//	err = user.Permit(spec, args, db)            // a command: nil or a *Denial
+//	err = user.Authorize(spec, args, db)            // a command: nil or a *Denial
 //	ok := user.MayOnKey(auth.Get, key, 0)        // a native operation
 //
 // # Rights

@@ -36,7 +36,7 @@ func (u *User) deriveQuickRights() {
 	}
 }
 
-// AllowsOnFastPath is a short form of Permit for hot paths. It returns true for most allowed commands with one
+// AllowsOnFastPath is a short form of Authorize for hot paths. It returns true for most allowed commands with one
 // key in database 0. false means nothing. u must not be nil.
 func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	if len(args) < 2 {

@@ -25,7 +25,8 @@ type Record struct {
 	TimeBefore int64
 	AllKeys    bool // Ops flush or swap databases
 	// Flushed has a bit for each database that a script or transaction has flushed. That deletes key by key, so
-	// this is only a remark. It is in the part of partition 0, and the batch has all partitions.
+	// the field only informs about the flush. It is in the part of partition 0, and the batch has all
+	// partitions.
 	Flushed uint16
 }
 
@@ -77,7 +78,7 @@ func (r *Record) Empty() bool {
 	return len(r.Ops) == 0 && len(r.Batch.Members) == 0 && r.Split.At == 0 && r.TimeBefore == 0 && r.Flushed == 0
 }
 
-// IsEvent reports whether the record has a flush or a swap, also as a remark.
+// IsEvent reports whether the record has a flush or a swap, also one that a script has made key by key.
 func (r *Record) IsEvent() bool { return r.AllKeys || r.Flushed != 0 }
 
 // Append appends the encoding.
@@ -190,7 +191,7 @@ func DecodePage(b []byte) (Page, error) {
 	return p, nil
 }
 
-// KeepEvents removes all records but events. A remark loses its ops, which delete each key.
+// KeepEvents removes all records but events. A script's flush loses its ops, which delete each key.
 func (p *Page) KeepEvents() {
 	p.Records = slices.DeleteFunc(p.Records, func(r Record) bool { return !r.IsEvent() })
 	for i := range p.Records {

@@ -72,7 +72,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	}
 }
 
-// The entry's stamp decides, not how late it is applied: a follower that lags
+// The entry's timestamp decides, not how late it is applied: a follower that lags
 // must not see other expiries than its leader.
 func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	x := newMachine(t)

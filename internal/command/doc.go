@@ -19,7 +19,7 @@
 //   - Apply decodes the whole entry before it changes anything. If the entry is invalid, or has an
 //     operation or flag that this version does not know, Apply changes nothing and returns an error. The node
 //     must then halt; otherwise its data would differ from its peers' data. All other outcomes are a Result.
-//   - A key that has expired by the log entry's stamp counts as absent, even if its memory is not yet
+//   - A key that has expired by the log entry's timestamp counts as absent, even if its memory is not yet
 //     reclaimed. A write to such a key replaces or removes it.
 //     Expired fields of a hash count as absent, too; see package types/hash.
 //   - An op that changes a key's value or expiry sets the key's version to the index of the log entry.
@@ -39,18 +39,18 @@
 //	offset  size
 //	0       1    encoding version, 1; plus 128 if the session has a predecessor
 //	1       1    flags: bit 0, a session follows the header;
-//	             bit 1, the log time goes back to the stamp (StepBack);
+//	             bit 1, the log time goes back to the timestamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;
 //	             bit 3, the entry has idempotency records (op once);
 //	             bit 4, the entry may refer to sideloaded values (ops lend and take);
-//	             bit 5, the log time leaps ahead (MarkLeap);
+//	             bit 5, the log time jumps ahead (MarkClockJump);
 //	             bit 6, limits follow the ops (AppendLimits);
-//	             bit 7, the stamp includes a Room (SetRoom)
+//	             bit 7, the timestamp includes a ReplyBudget (SetReplyBudget)
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops
-//	8       8    stamp: the leader's log time, unix ms. With flag bit 7 it has
-//	             46 bits, and the upper 18 are the Room (room.go)
+//	8       8    timestamp: the leader's log time, unix ms. With flag bit 7 it has
+//	             46 bits, and the upper 18 are the ReplyBudget (reply_budget.go)
 //	16      16   session id        (only with flag bit 0)
 //	32      8    session sequence  (only with flag bit 0)
 //	40      8    session acked     (only with flag bit 0); with a predecessor instead:
@@ -63,7 +63,7 @@
 // Apply ignores the session. Package replica uses it, before it calls Apply, to detect a retry and return
 // the result of the first attempt (session and sequence are an idempotency key).
 //
-// A shared entry has the header's first 16 bytes, with 65 as its version, and only the stamp and its flag
+// A shared entry has the header's first 16 bytes, with 65 as its version, and only the timestamp and its flag
 // count. The entries of several requests follow, each after its length as a uvarint (shared.go).
 //
 // # Op
@@ -79,7 +79,7 @@
 //	6 persist
 //	7 get
 //	8 flush         no key; must be the only op of its entry. Flag 16: only the database in the lower 4 flag bits
-//	9 clock         no key; carries the entry's stamp and changes nothing
+//	9 clock         no key; carries the entry's timestamp and changes nothing
 //	10 check        if version u64: flag 4
 //	11 call         no key of its own; number of arguments uvarint, each after its length: a command of Spec.Do
 //	12 time         no key; unix ms i64: the time for the ops after it

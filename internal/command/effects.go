@@ -37,7 +37,7 @@ type Taken struct {
 	ExpireAt int64
 }
 
-// Reset empties e for an entry with this stamp. It keeps the memory of Ops.
+// Reset empties e for an entry with this timestamp. It keeps the memory of Ops.
 func (e *Effects) Reset(timestamp int64) {
 	e.Ops = e.Ops[:0]
 	e.AllKeys, e.Flushed = false, 0

@@ -31,7 +31,7 @@ type Usage struct {
 var (
 	// ErrReplyLimit is for a reply above Limits.Reply.
 	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
-	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account has no room.
+	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account is exhausted.
 	ErrBufferLimit = resp.NewError("OOM",
 		"the command needs more memory than buffer-limit has left: use fewer elements at once")
 	// ErrGrowthLimit is for a command above Limits.Growth.

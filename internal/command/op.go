@@ -48,7 +48,7 @@ const (
 	hasExpiry                     // put, increment: an expiry follows; set by the Append functions
 )
 
-// Evicted is an option of delete: the entry had to make room. Only observers see the difference.
+// Evicted is an option of delete: the entry was evicted to free memory. Only observers see the difference.
 const Evicted OpFlags = 1 << 6
 
 // Options of expire, beside ReturnOld.
@@ -175,7 +175,7 @@ func AppendAppend(dst, key, tail []byte) []byte {
 	return AppendBytes(dst, tail)
 }
 
-// AppendExpire appends an op that sets the expiry of key, in unix ms. If at is not after the entry's stamp,
+// AppendExpire appends an op that sets the expiry of key, in unix ms. If at is not after the entry's timestamp,
 // the op removes the key.
 func AppendExpire(dst, key []byte, at int64, flags OpFlags) []byte {
 	dst = appendKey(dst, opExpire, flags, key)
@@ -211,7 +211,7 @@ func AppendSwap(dst []byte, a, b int) []byte { return append(dst, opSwap, byte(a
 
 func (o *op) swapped() (a, b int) { return int(o.flags & 0xf), int(o.flags >> 4) }
 
-// AppendClock appends an op that changes nothing. Its purpose is the entry's stamp: it advances the log
+// AppendClock appends an op that changes nothing. Its purpose is the entry's timestamp: it advances the log
 // time, so that the sweeper can remove expired entries.
 func AppendClock(dst []byte) []byte { return append(dst, opClock, 0) }
 
@@ -253,8 +253,8 @@ func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 }
 
 // AppendTime appends an op that changes nothing. The ops after it are executed as if the time was
-// now, in unix ms, which only on a standby may be after the entry's stamp. A script uses it, because its
-// commands have had their results before their entry gets a stamp.
+// now, in unix ms, which only on a standby may be after the entry's timestamp. A script uses it, because its
+// commands have had their results before their entry gets a timestamp.
 func AppendTime(dst []byte, now int64) []byte {
 	return le.AppendUint64(append(dst, opTime, 0), uint64(now))
 }

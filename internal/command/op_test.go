@@ -63,7 +63,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		if with {
 			entry = BeginSession(nil, session)
 		}
-		timestamp := rapid.Int64().Draw(t, "stamp")
+		timestamp := rapid.Int64().Draw(t, "timestamp")
 		SetTimestamp(entry, timestamp)
 		count := rapid.IntRange(0, 3).Draw(t, "count")
 		SetCount(entry, count)
@@ -74,7 +74,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if Timestamp(entry) != timestamp || Count(entry) != count {
-			t.Fatalf("stamp %d, count %d", Timestamp(entry), Count(entry))
+			t.Fatalf("timestamp %d, count %d", Timestamp(entry), Count(entry))
 		}
 		if got, ok := EntrySession(entry); ok != with || ok && got != session {
 			t.Fatalf("session %v, %v", got, ok)

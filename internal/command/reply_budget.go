@@ -4,7 +4,7 @@ import "math/bits"
 
 // ReplyBudget limits what a group keeps for clients, beyond the group's own fixed limits. The leader
 // computes it from the memory of its node. It is part of the entry, so all replicas decide alike.
-// The zero Room limits nothing.
+// The zero ReplyBudget limits nothing.
 type ReplyBudget struct {
 	// Small and Large limit the bytes of all stored replies up to SmallReplyBytes, and of the larger
 	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoRoom.
@@ -15,10 +15,10 @@ type ReplyBudget struct {
 	NoMoreChanges bool
 }
 
-// NoReplyBudget in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
+// NoReplyBudget in ReplyBudget.Small or ReplyBudget.Large admits no reply, and lets the group drop old ones.
 const NoReplyBudget = -1
 
-// An entry with the flag entryReplyBudget has its Room in the upper bits of its stamp. So the leader
+// An entry with the flag entryReplyBudget has its ReplyBudget in the upper bits of its timestamp. So the leader
 // can add it to any entry, without an allocation.
 const (
 	timestampBits    = 46 // enough until the year 4199
@@ -29,7 +29,7 @@ const (
 )
 
 // SetReplyBudget stores r in an entry. Sizes are rounded up by at most
-// an eighth. SetStamp resets r to the zero Room.
+// an eighth. SetTimestamp resets r to the zero ReplyBudget.
 func SetReplyBudget(entry []byte, r ReplyBudget) {
 	entry[offFlags] |= entryReplyBudget
 	field := uint64(Timestamp(entry))
@@ -43,7 +43,7 @@ func SetReplyBudget(entry []byte, r ReplyBudget) {
 	entry[offSmallBudget], entry[offLargeBudget] = packBudget(r.Small), packBudget(r.Large)
 }
 
-// ReplyBudgetOf returns the Room of an entry.
+// ReplyBudgetOf returns the ReplyBudget of an entry.
 func ReplyBudgetOf(entry []byte) ReplyBudget {
 	if !HasReplyBudget(entry) {
 		return ReplyBudget{}

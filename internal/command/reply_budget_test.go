@@ -11,7 +11,7 @@ func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 		got := ReplyBudgetOf(entry)
 		want := ReplyBudget{Small: got.Small, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0}
 		if got != want || got.Small < size || got.Small > size+size/8 || Timestamp(entry) != timestamp {
-			t.Fatalf("%d bytes: %+v, stamp %d", size, got, Timestamp(entry))
+			t.Fatalf("%d bytes: %+v, timestamp %d", size, got, Timestamp(entry))
 		}
 	}
 	SetTimestamp(entry, timestamp)

@@ -2,8 +2,8 @@ package command
 
 import "github.com/prakashpandey/vegadb/internal/storage/store"
 
-// Remarks are the events that only add to another event of the same key. They stand for no change
-// of their own. These are their classes.
+// A secondary event only adds information to another event of the same key, and is no change of its own.
+// Example: SET of an absent key emits "new" and then "set". These are their classes.
 const (
 	ClassNew         = 'n' // the key was absent. The change that has created it follows
 	ClassOverwritten = 'o' // its whole value was replaced
@@ -15,7 +15,7 @@ func IsSecondaryEvent(class byte) bool {
 	return class == ClassNew || class == ClassOverwritten || class == ClassTypeChanged
 }
 
-// secondaryEvents emits the remarks on a change of one key.
+// secondaryEvents emits the secondary events on a change of one key.
 type secondaryEvents struct {
 	to      ChangeObserver // may be nil
 	key     []byte
@@ -47,7 +47,7 @@ func (r secondaryEvents) overwritten(old oldValue, kind uint8) {
 	}
 }
 
-// oldValue is what the remarks need to know of a value that is replaced.
+// oldValue is what the secondary events need to know of a value that is replaced.
 type oldValue struct {
 	existed bool
 	kind    uint8
@@ -61,7 +61,7 @@ func oldValueOf(e *store.Entry) oldValue {
 	return oldValue{true, e.Kind}
 }
 
-// NotifyOverwrite emits the remarks for a key whose value the command is about to replace by a
+// NotifyOverwrite emits the secondary events for a key whose value the command is about to replace by a
 // string with this expiry. Example: SET does that, and INCRBYFLOAT does not.
 func (c *Call) NotifyOverwrite(key []byte, expireAt int64) {
 	if c.observer != nil && !Expired(expireAt, c.Now) {

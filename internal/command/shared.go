@@ -12,7 +12,7 @@ import (
 const encodingShared = EncodingVersion | 0x40
 
 // BeginShared appends the header of a shared entry to dst, which must be empty. It gets the log time and
-// the Room of its first member.
+// the ReplyBudget of its first member.
 func BeginShared(dst, first []byte) []byte {
 	dst = append(dst, first[:HeaderBytes]...)
 	dst[0] = encodingShared

@@ -15,7 +15,7 @@ import (
 //	VEGA STAGE key sum1 chunk2        sum1 is StagedSum(0, chunk1)
 //	VEGA INSTALL key sum2 0 REPLACE   the value gets the name key
 //
-// The chunks, joined, are the entries that an image of the value returns (AppendStaged). Each entry is
+// The chunks, joined, are the entries that a copy-on-write view of the value returns (AppendStaged). Each entry is
 // loaded as soon as it is complete. So the value needs only its usual memory, and the last step of a
 // collection takes constant time.
 //

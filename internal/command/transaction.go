@@ -95,7 +95,7 @@ func (c *CommitParts) addWrite(o *op) {
 	o.eachKey(func(key []byte) { c.Written = append(c.Written, key) })
 }
 
-// Writes returns a new entry with only the writes, and the time as its stamp; nil: there are none.
+// Writes returns a new entry with only the writes, and the time as its timestamp; nil: there are none.
 func (c *CommitParts) Writes() []byte {
 	if c.AllKeys && c.writeCount > 1 { // only a time allows a flush or a swap among other ops
 		return c.entryOf(append(AppendTime(nil, c.Time), c.writes...), 1+c.writeCount)

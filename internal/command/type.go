@@ -39,7 +39,7 @@ type Type struct {
 	// RestoreBlob must check it. Only blobs have this function.
 	RestoreBlob func(v *rdb.Value) ([]byte, error)
 	// RestoreCollection fills an empty collection, without the elements that have expired at now
-	// (unix ms). room is scratch memory. Only collections have this function.
+	// (unix ms). scratch is temporary memory. Only collections have this function.
 	RestoreCollection func(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements)
 	// Equal compares two values of this format, if rdb.Value.Equal is too strict. May be nil.
 	Equal func(a, b *rdb.Value) bool

@@ -18,7 +18,7 @@ type CrossPartitionScripts struct {
 	places [512]atomic.Uint64
 }
 
-// Add remembers a script for CrossingTime. name is its source, its digest or the name of its function.
+// Add remembers a script for CrossPartitionTTL. name is its source, its digest or the name of its function.
 func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
 	sum, end := crc32.ChecksumIEEE(name), (nowMs+CrossPartitionTTL.Milliseconds())/1000
 	c.places[int(sum%uint32(len(c.places)))].Store(uint64(sum)<<32 | uint64(uint32(end)))

@@ -5,7 +5,7 @@
 //
 //	s.Retriable(request, open)            // an attempt has failed: may there be another one?
 //	s.Next(elsewhere, hint, random)       // yes: after which pause, and with which preparation
-//	p.Pick(relaxed, &turn, random, health) // which node to use
+//	p.Pick(relaxed, &rotation, random, health) // which node to use
 //	s.Resend(request, session, keeps, now) // is it safe to send the request to this node?
 //	s.Unknown(request)                    // after the last attempt: may it have taken effect?
 //
@@ -20,22 +20,22 @@
 //   - pause.go: exponential backoff with jitter.
 //   - session.go: client sessions and the sequence numbers of their writes.
 //   - partition.go: the leader and the replicas of a partition.
-//   - crossing.go: the scripts that go directly to the coordinator.
+//   - crosspartition.go: the scripts that go directly to the coordinator.
 //
 // # Invariants
 //
 //   - If an attempt of a write may have been executed, the write is repeated only with the same session and
 //     number, only to a server that supports sessions, and only while the server still remembers the session
 //     ([Ages].Repeat).
-//   - [State].Doubt, once set, stays set. Only a definite reply ([Decides]) makes the outcome of such a
+//   - [State].MayHaveExecuted, once set, stays set. Only a definite reply ([Decides]) makes the outcome of such a
 //     write known.
 //   - Each sequence number is used for one write. The acknowledged mark (a watermark) never passes a number
-//     that is not settled.
+//     that is not released.
 //   - The number of further attempts is limited, except after replies that say that nothing was executed:
 //     then attempts continue until the caller's deadline.
 //   - A topology that is older than the latest known leader does not replace that leader.
 //
 // The package has no goroutines, locks, sockets, clocks or random sources: the present time and random
 // numbers are arguments. Only [Partition.Leader], [Partition.Pick], [Partition.Elsewhere] and
-// [CrossingScripts] are safe for concurrent use.
+// [CrossPartitionScripts] are safe for concurrent use.
 package retry

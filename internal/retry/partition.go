@@ -60,7 +60,7 @@ func (p *Partition[N]) Moved() bool { return p.moved }
 
 // Pick returns the node for a request. A relaxed read need not go to the leader: it goes to a healthy
 // replica, preferably a near one. Other requests go to the leader, healthy or not. If the leader is
-// unknown, they go to the replicas in turn; turn counts these attempts of one request. The result is nil if
+// unknown, they go to the replicas in turn; rotation counts these attempts of one request. The result is nil if
 // no node is known for the partition. Any node may then have a newer topology.
 //
 // Pick calls random at most once.

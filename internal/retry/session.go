@@ -15,7 +15,7 @@ import (
 // Invariants:
 //
 //   - Each sequence number is used for one write, and for all its attempts.
-//   - acked never passes a write that is not settled. A write is settled when no attempt will need its
+//   - acked never passes a write that is not released. A write is released when no attempt will need its
 //     result again.
 //   - next - acked ≤ Window, the number of results that a server remembers of one session. A session
 //     becomes full if one write is blocked while thousands after it are done. New writes then use a new
@@ -26,7 +26,7 @@ type Session struct {
 
 	next  uint64 // the last number used
 	acked uint64
-	done  [Window / 64]uint64 // bit n mod Window: number n > acked is settled
+	done  [Window / 64]uint64 // bit n mod Window: number n > acked is released
 }
 
 // Window is the number of results that a server remembers of one session.
@@ -36,7 +36,7 @@ const Window = 4096
 type Ages struct {
 	Use     time.Duration // how long after its creation a session accepts new writes
 	Repeat  time.Duration // how long after its creation writes of a session are repeated
-	Relearn time.Duration // minimum age of the known server time before it is doubted
+	Relearn time.Duration // minimum age of the known server time before NeedsResync may return true
 }
 
 // DefaultAges returns limits well below the server's limit of 10 minutes, because the two clocks may
@@ -65,7 +65,7 @@ func (s *Session) Number() (sequence, acked uint64) {
 	return s.next, s.acked
 }
 
-// Acked returns the acknowledged mark: every write up to it is settled.
+// Acked returns the acknowledged mark: every write up to it is released.
 func (s *Session) Acked() uint64 { return s.acked }
 
 // Outstanding returns how many numbers above the mark are used.
@@ -81,7 +81,7 @@ func (s *Session) Release(sequence uint64) {
 	for {
 		at := s.acked + 1
 		word := &s.done[at/64%uint64(len(s.done))]
-		run := uint64(bits.TrailingZeros64(^(*word >> (at % 64)))) // number of settled writes from here on
+		run := uint64(bits.TrailingZeros64(^(*word >> (at % 64)))) // number of released writes from here on
 		if run == 0 {
 			return
 		}
@@ -113,7 +113,7 @@ func (c Clock) Read(now time.Time) uint64 {
 
 // NeedsResync reports whether the client should reconnect, to get the server's time again, after the server has
 // refused a session as too old. For the client the session was young, so the server's clock differs from
-// the expected time; for example, one of the machines was suspended. Doubted returns false if the time was
+// the expected time; for example, one of the machines was suspended. NeedsResync returns false if the time was
 // received only recently: otherwise a clock that a new hello cannot correct would cause reconnections
 // without end.
 func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {

@@ -43,7 +43,7 @@ func (s *State) Unknown(r Request) bool {
 }
 
 // Retriable reports whether the same request may be sent again and may get another answer: nothing was
-// executed, or executing it twice is safe. It also sets Doubt if the request may have been executed. open
+// executed, or executing it twice is safe. It also sets MayHaveExecuted if the request may have been executed. open
 // is false after the client was closed: it then makes no new connections.
 func (s *State) Retriable(r Request, open bool) bool {
 	switch s.Outcome {

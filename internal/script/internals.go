@@ -22,8 +22,8 @@ type tableFields struct {
 
 func fieldsOf(t *lua.LTable) *tableFields { return (*tableFields)(unsafe.Pointer(t)) }
 
-// setField is t.RawSet for a key that is a string. It does not allocate the key again. room is the
-// number of fields that the table will probably get.
+// setField is t.RawSet for a key that is a string. It does not allocate the key again. capacity is the number
+// of fields that the table will probably get.
 func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 	f, name := fieldsOf(t), string(key.(lua.LString))
 	if value == lua.LNil {

@@ -98,7 +98,7 @@ func concatValues(vm *machine, L *lua.LState, n int) int {
 	return 1
 }
 
-// binary calls the metamethod of one of the operands. Without one it calls complain, which raises the error.
+// binary calls the metamethod of one of the operands. Without one it calls raiseTypeError, which raises the error.
 func (vm *machine) binary(L *lua.LState, event string, a, b lua.LValue, raiseTypeError func()) lua.LValue {
 	fn := metamethod(L, a, event)
 	if fn == lua.LNil {
@@ -156,7 +156,7 @@ func bound(vm *machine, L *lua.LState) int {
 	if n, ok := toNumber(L.Get(1)); ok {
 		vm.pushNumber(L, float64(n))
 	}
-	return 1 // anything else: the VM complains
+	return 1 // anything else: the VM raises the error
 }
 
 // arithmetic applies op to two operands of which at least one may be text.

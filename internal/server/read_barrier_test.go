@@ -22,7 +22,7 @@ func pipelineOf(commands ...string) string {
 	return string(input)
 }
 
-// wantPermits checks which partitions were asked for a permit since the last call.
+// wantPermits checks which partitions were asked for a read barrier since the last call.
 func (p *peer) wantPermits(t *testing.T, partitions ...int) {
 	t.Helper()
 	var got []int
@@ -131,7 +131,7 @@ func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	}
 }
 
-// Otherwise a write between the permit and the subscription would be neither read nor announced.
+// Otherwise a write between the read barrier and the subscription would be neither read nor announced.
 func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()

@@ -1,4 +1,4 @@
-// Package geohash turns places on the earth into numbers, so that a sorted set can find those near
+// Package geohash turns geospatial coordinates into numbers, so that a sorted set can find those near
 // a point. Example:
 //
 //	score := geohash.Encode(13.361389, 38.115556)

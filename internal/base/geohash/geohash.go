@@ -85,7 +85,7 @@ func (c cell) neighbour(columns, rows int32) cell {
 	return c
 }
 
-// masks are the steps of spread and gather: groups of bits that move apart by as many places as they have bits.
+// masks are the steps of spread and deinterleave: groups of bits that move apart by as many places as they have bits.
 var masks = [...]struct {
 	shift uint
 	mask  uint64

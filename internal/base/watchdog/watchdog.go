@@ -17,7 +17,7 @@ type Watchdog struct {
 }
 
 // New returns a Watchdog that calls takeOver on a new goroutine when a step has lasted between
-// patience and twice as long. That goroutine owns the loop from then on.
+// timeout and twice as long. That goroutine owns the loop from then on.
 func New(timeout time.Duration, takeOver func()) *Watchdog {
 	w := &Watchdog{takeOver: takeOver}
 	w.SetTimeout(timeout)
@@ -26,7 +26,7 @@ func New(timeout time.Duration, takeOver func()) *Watchdog {
 	return w
 }
 
-// SetTimeout changes the patience from the next interval on.
+// SetTimeout changes the timeout from the next interval on.
 func (w *Watchdog) SetTimeout(timeout time.Duration) { w.timeout.Store(int64(timeout)) }
 
 // Begin marks the beginning of a step. Until End, the caller must not use the state of the loop.

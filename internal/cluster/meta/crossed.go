@@ -13,7 +13,7 @@ import (
 const crossedSetting = "crossed-partitions"
 
 const (
-	// markFrom is the number of crossing requests in a minute from which a partition is marked.
+	// markFrom is the number of cross-partition requests in a minute from which a partition is marked.
 	markFrom = 100
 	// unmarkFrom is the number of requests in a minute that can remove the mark, if few of them cross.
 	unmarkFrom = 1000

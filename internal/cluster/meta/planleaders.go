@@ -11,7 +11,7 @@ import (
 //
 // The coordinator is the leader of partition 0. Each partition with a replica on its preferred node gets
 // the order of partition 0. A group is led by the first of its nodes that is able to. So if that node dies
-// or stops, the leaders gather on the next one without a new plan. The other partitions keep their order.
+// or stops, the leaders move to the next one without a new plan. The other partitions keep their order.
 //
 // The order comes from the present targets alone, because ring.Place spreads the leaders in each call.
 func (p *planner) colocateLeaders(desired, present [][]ring.NodeID) {

@@ -185,7 +185,7 @@ func (u *Usage) obstacle() SplitObstacle {
 	return NoObstacle
 }
 
-// border returns the middle slot, or a higher one if the nodes have no room to copy a half.
+// border returns the middle slot, or a higher one if the nodes lack the memory to copy a half.
 func (u *Usage) border(last uint16, width int) (uint16, SplitObstacle) {
 	for moving := (width + 1) / 2; moving >= narrowest; moving /= 2 {
 		at := last + 1 - uint16(moving)

@@ -31,7 +31,7 @@
 //     When a node leaves, only its replicas move.
 //  5. Consistent hashing chooses the node for a replica that must move. Nodes have virtual nodes on a
 //     circle, in proportion to their capacities. The replica goes to the next node clockwise from the
-//     partition's position that has room.
+//     partition's position that is below its bound.
 //
 // Rules 1 and 2 always hold. For replicas the result is better than rule 3 promises: every node has exactly
 // its share, rounded up or down. The numbers of preferred leaders are as close to the shares as the places
@@ -41,7 +41,7 @@
 //
 // Pure consistent hashing with bounded loads needs only the circle, not the present placement. But it has
 // two disadvantages. Its balance is only as good as its bound: nodes have half to 1.15 times their share.
-// And when a node is at its bound, replicas move on to the next node with room, so a change of members also
+// And when a node is at its bound, replicas move on to the next node below its bound, so a change of members also
 // moves replicas between old nodes. With 20 nodes, up to 1.5 times as many replicas move as a new node
 // needs; with 50 nodes, more than twice as many (docs/decisions has the figures).
 //

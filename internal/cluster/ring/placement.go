@@ -165,9 +165,9 @@ func (pl *placement) surplus(p int) int {
 }
 
 // fill adds the missing replicas of every partition. Each goes to the first node clockwise from the
-// partition's position that is allowed and has room (consistent hashing with bounded loads: Mirrokni,
-// Thorup, Zadimoghaddam, 2016). If no allowed node has room, the first allowed node gets the replica, and
-// balance makes room later.
+// partition's position that is allowed and below its bound (consistent hashing with bounded loads: Mirrokni,
+// Thorup, Zadimoghaddam, 2016). If no allowed node is below its bound, the first allowed node gets the replica, and
+// balance corrects that later.
 func (pl *placement) fill() {
 	for p := range pl.sets {
 		for len(pl.sets[p]) < pl.replicas {

@@ -25,7 +25,7 @@ func Converged(st *wire.ClusterStatus) error {
 	return nil
 }
 
-// ReplicasPlaced is [Settled] without the leaders of the partitions: no move or split is
+// ReplicasPlaced is [Converged] without the leaders of the partitions: no move or split is
 // under way or due, and every partition has its voters on active nodes.
 func ReplicasPlaced(st *wire.ClusterStatus) error {
 	if st.Meta.Leader == "" {

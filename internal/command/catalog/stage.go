@@ -5,7 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// errNotStaged has the code of an error that a new attempt can mend. It is shared, so never change it.
+// errNotStaged has the code of an error that a new attempt can fix. It is shared, so never change it.
 var errNotStaged = resp.NewError("TRYAGAIN",
 	"the staged value has expired, is invalid, or was removed by a flush or another client")
 

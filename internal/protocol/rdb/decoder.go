@@ -10,7 +10,7 @@ import (
 const maxText = 512 << 20
 
 // decoder reads from b. After the first error, everything that it returns is zero. What it returns
-// are views of b, or of room.
+// are views of b, or of scratch.
 type decoder struct {
 	b       []byte
 	more    func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
@@ -172,7 +172,7 @@ func signed(b []byte) int64 {
 	return n << unused >> unused
 }
 
-// expand decompresses LZF into room.
+// expand decompresses LZF into scratch.
 func (d *decoder) expand(b []byte, size uint64) []byte {
 	if size > maxText || size > 264*uint64(len(b)) { // three bytes become at most 264
 		d.fail(errBad)

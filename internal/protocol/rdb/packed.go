@@ -145,7 +145,7 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 	return b[head : head+length : head+length], 0, head + length
 }
 
-// zipmap decodes a zipmap to fields and values in turn.
+// zipmap decodes a zipmap to alternating fields and values.
 func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 	z := decoder{b: b}
 	length := func() uint64 {

@@ -158,7 +158,7 @@ func (rr *ReplyReader) Skip() (err error) {
 // Value is a whole reply.
 type Value struct {
 	Reply
-	Elements []Value // of an aggregate; names and values of a map take turns
+	Elements []Value // of an aggregate; names and values of a map alternate
 }
 
 // maxDepth is the depth of nested arrays that ReadValue accepts. COMMAND and XINFO have the deepest replies.

@@ -27,7 +27,7 @@ func (w *Writer) List(values ...any) {
 	w.values(values)
 }
 
-// Pairs writes a map. Its arguments are names and values in turns, with the types of List.
+// Pairs writes a map. Its arguments are alternating names and values, with the types of List.
 // Example: w.Pairs("name", "jobs", "length", 3).
 func (w *Writer) Pairs(namesAndValues ...any) {
 	w.Map(len(namesAndValues) / 2)

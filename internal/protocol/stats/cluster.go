@@ -126,7 +126,7 @@ type Raft struct {
 	Laggards       int    `json:"laggards" metric:"raft_laggards" help:"Replicas on other nodes, of groups led here, that have not caught up."`
 	MostLag        uint64 `json:"most_lag_entries" metric:"raft_most_lag_entries" help:"Most entries that an active replica of a group led here lacks."`
 
-	WorkerTurns        uint64  `json:"worker_turns_total" metric:"raft_worker_turns_total" help:"Turns of the worker that drives all groups."`
+	WorkerTurns        uint64  `json:"worker_turns_total" metric:"raft_worker_turns_total" help:"Iterations of the worker that drives all groups."`
 	WorkerBusySeconds  float64 `json:"worker_busy_seconds_total" metric:"raft_worker_busy_seconds_total" help:"Working time of the worker; its maximum is 1 per second."`
 	WorkerLongApplies  uint64  `json:"worker_long_applies_total" metric:"raft_worker_long_applies_total" help:"Times that a partition's entries took more than 10 ms to apply."`
 	WorkerSkippedTicks uint64  `json:"worker_skipped_ticks_total" metric:"raft_worker_skipped_ticks_total" help:"Missed ticks of 50 ms, because the worker stood still."`

@@ -35,7 +35,7 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 type BackupPiece struct {
 	Token    uint64 `json:"token"`    // for the following requests
 	Size     uint64 `json:"size"`     // of the whole file; with BackupAll, the number of partitions
-	Index    uint64 `json:"index"`    // log index of the partition at which the file is an image; with BackupAll, the version offset
+	Index    uint64 `json:"index"`    // the last log entry that the file includes; with BackupAll, the version offset
 	Entries  uint64 `json:"entries"`  // in the file
 	Timeline uint32 `json:"timeline"` // of that index
 	Data     []byte `json:"-"`        // a view; empty at the end of the file, and with BackupEnd

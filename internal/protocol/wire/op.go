@@ -156,7 +156,7 @@ const (
 	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
 	// COMMAND: the keys that a job has used follow the reply (request.UsedKeys). Proxies send it.
 	CommandUsedKeys uint8 = 1 << 2
-	// COMMAND: VEGA VERSION is for WATCH, and returns tickets for absent keys. Proxies send it.
+	// COMMAND: VEGA VERSION is for WATCH, and returns placeholder versions for absent keys. Proxies send it.
 	CommandWatch uint8 = 1 << 3
 	// COMMAND without declared keys: an earlier attempt with this sequence number may have been executed.
 	CommandRetry uint8 = 1 << 4

@@ -30,7 +30,7 @@ func (c Collector) Collect(ch chan<- prometheus.Metric) {
 	c.Report(Scrape{c.Prefix, ch, map[string]string{}})
 }
 
-// Scrape takes the metrics for one request. The labels of its methods are names and values in turns.
+// Scrape takes the metrics for one request. The labels of its methods are alternating names and values.
 // Only the first value of a metric needs a help text.
 type Scrape struct {
 	prefix string

@@ -27,7 +27,7 @@ func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.inherited }
 
 // KeyCounts finds the keys with the highest counts in limited memory, with the Space-Saving algorithm
 // (Metwally et al., 2005): a key that is not counted yet replaces one with a low count, and continues from
-// there. So a hot key stays, and a crowd of rare keys cannot push it out.
+// there. So a hot key stays, and many rare keys cannot push it out.
 type KeyCounts map[string]*HotKey
 
 // Add counts a use of a key. Keys above 1 KiB are ignored.

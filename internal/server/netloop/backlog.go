@@ -11,7 +11,7 @@ import (
 // If a client reads slowly, it is slowed down: above PauseOutput bytes, the server stops reading its input
 // (backpressure). But some clients write a whole pipeline before they read the first reply. With a fixed
 // limit, both sides would only write, and would wait for each other forever. Such a client reads nothing at
-// all. So a client that reads nothing gets more room over time, up to output-limit. A slow client does not,
+// all. So a client that reads nothing gets a larger allowance over time, up to output-limit. A slow client does not,
 // so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
 // closed.
 type outputAllowance struct {

@@ -21,10 +21,10 @@ type conn struct {
 	written, taken int64
 	allowance      outputAllowance
 	heldUntil      uint64      // of the last call of Session.Output
-	checkDue       bool        // a check of room is scheduled, see checkAllowanceLater
+	checkDue       bool        // a check of the allowance is scheduled, see checkAllowanceLater
 	due            bool        // it is in loop.touched
 	holding        bool        // it is in loop.holding
-	gotInput       bool        // the client has sent input in this turn
+	gotInput       bool        // the client has sent input in this iteration
 	eof            bool        // the client sends nothing more, but may still read
 	ended          bool        // the descriptor is closed
 	detached       *detachment // not nil: another goroutine uses the session
@@ -140,7 +140,7 @@ func (c *conn) lend() {
 	}
 }
 
-// touch marks the connection for processing at the end of the turn.
+// touch marks the connection for processing at the end of the iteration.
 func (c *conn) touch() {
 	if !c.due {
 		c.due = true
@@ -313,7 +313,7 @@ func (c *conn) leave(st State) {
 	}
 }
 
-// checkAllowanceLater schedules a check of a client that has used up its room, after it has had time to read.
+// checkAllowanceLater schedules a check of a client that has used up its allowance, after it has had time to read.
 func (c *conn) checkAllowanceLater() {
 	if c.checkDue {
 		return

@@ -29,7 +29,7 @@
 // # Replies that wait for the log
 //
 // A session holds a reply back until the Log is safe up to the position that the reply depends on.
-// The driver calls Log.FlushLog once for all sessions of a turn (group commit), and asks for output
+// The driver calls Log.FlushLog once for all sessions of an iteration (group commit), and asks for output
 // again when the log has made progress. If nearly all sessions of an event loop write, the loop
 // syncs the log itself (sync_linux.go). After an error of the log, the connection is closed.
 //
@@ -38,7 +38,7 @@
 // The driver does not resume a session while its client leaves too much output unread, and it does
 // not read while the session has too much input (InputFull). Replies that wait for the log count as
 // unread. For a client that reads slowly, the limit is PauseOutput. But some clients write a whole
-// pipeline before they read the first reply. So a client that reads nothing gets more room, up to
+// pipeline before they read the first reply. So a client that reads nothing gets a larger allowance, up to
 // output-limit (backlog.go).
 //
 // # Closing connections

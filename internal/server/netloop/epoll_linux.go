@@ -20,8 +20,8 @@ import (
 // loopDriver serves connections with epoll. Each connection belongs to one event loop, so its
 // session needs no lock. Each loop is one goroutine.
 //
-// In one turn, a loop reads from all connections with input and executes the commands. Then it writes all
-// new log entries at once, and only then sends the replies. The connections share the cost of a turn, so a
+// In one iteration, a loop reads from all connections with input and executes the commands. Then it writes all
+// new log entries at once, and only then sends the replies. The connections share the cost of an iteration, so a
 // busy server needs less CPU time per request.
 //
 // Invariants:
@@ -42,14 +42,14 @@ type loop struct {
 	driver   *loopDriver
 	opts     *Options
 	epoll    int
-	wakeup   int // eventfd that wakes the loop for new mail
+	wakeup   int // eventfd that wakes the loop when its mailbox has something new
 	listener int // only in the first loop; -1 in the others
 
 	conns map[int32]*conn // key: descriptor
 	// lingering holds the sockets of ended connections, by descriptor.
 	lingering map[int32]*lingeringSocket
-	touched   []*conn // connections to process at the end of this turn
-	previous  []*conn // the same for the turn that is ending; reused
+	touched   []*conn // connections to process at the end of this iteration
+	previous  []*conn // the same for the iteration that is ending; reused
 	holding   []*conn // connections with replies that wait for the log
 	awaits    bool    // the log will call release
 	syncer    syncer
@@ -194,7 +194,7 @@ func (d *loopDriver) Stop(ctx context.Context) error {
 			l.post(l.closeStalled)
 		}
 	}
-	cut := func() { // a turn takes at most as long as one write to the log
+	cut := func() { // an iteration takes at most as long as one write to the log
 		for _, l := range d.loops {
 			l.end()
 		}
@@ -274,12 +274,12 @@ func (l *loop) serve() (owner bool) {
 	return true
 }
 
-// finishIteration continues the sessions that can continue, writes the new log entries of this turn, and sends
+// finishIteration continues the sessions that can continue, writes the new log entries of this iteration, and sends
 // the replies.
 func (l *loop) finishIteration() {
 	var pos uint64
 	log, touched := l.opts.Log, l.touched
-	l.touched = l.previous[:0] // sending may mark a connection for the next turn
+	l.touched = l.previous[:0] // sending may mark a connection for the next iteration
 	l.rest.touched = touched
 	for _, c := range touched {
 		c.due = false
@@ -328,7 +328,7 @@ func (l *loop) awaitLog() {
 			first = min(first, c.heldUntil)
 		}
 	}
-	if first == math.MaxUint64 { // connections stay in the list after a turn has sent their last held reply
+	if first == math.MaxUint64 { // connections stay in the list after an iteration has sent their last held reply
 		return
 	}
 	l.awaits = true

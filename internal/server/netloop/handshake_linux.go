@@ -52,7 +52,7 @@ func (c *conn) finishHandshake(err error) {
 	t.handshake.timeout.Stop()
 	t.handshake = nil
 	// Requests may have arrived together with the last message of the handshake. A posted function must
-	// not run the session, because the rest of the mail would be lost with the loop.
+	// not run the session, because the rest of the mailbox would be lost with the loop.
 	t.early = true
 	c.touch()
 }

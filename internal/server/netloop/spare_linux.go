@@ -1,10 +1,10 @@
 package netloop
 
-// spareBuffers are the unused output buffers of an event loop. It lends them to its sessions for one turn, so
+// spareBuffers are the unused output buffers of an event loop. It lends them to its sessions for one iteration, so
 // that idle connections need none.
 type spareBuffers struct {
 	small      [][]byte // of up to smallSpareBytes
-	large      [][]byte // pipelines and batches of reads use them turn after turn
+	large      [][]byte // pipelines and batches of reads use them in every iteration
 	largeBytes int      // capacity of all large ones
 }
 

@@ -33,7 +33,7 @@ type streamConn struct {
 	logFailed bool    // no more output may be taken from the session
 	allowance outputAllowance
 	awaits    atomic.Bool // the log will wake the writer
-	checkDue  bool        // a check of room is scheduled, see checkAllowanceLater
+	checkDue  bool        // a check of the allowance is scheduled, see checkAllowanceLater
 
 	mail      sync.Mutex // locked after mu; guards the fields below
 	delivered []any
@@ -227,7 +227,7 @@ func (l *streamConn) stash() State {
 	return l.ses.State()
 }
 
-// checkAllowanceLater schedules a check of a client that has used up its room, after it has had time to
+// checkAllowanceLater schedules a check of a client that has used up its allowance, after it has had time to
 // read. l.mu is held.
 func (l *streamConn) checkAllowanceLater() {
 	if l.checkDue {

@@ -15,7 +15,7 @@ import (
 
 const (
 	// commandTimeout is how long a session may occupy its loop. While sessions are detached, more
-	// are likely to wait for the same lock, so the loop has only detachTimeout with each.
+	// are likely to wait for the same lock, so the loop waits only detachTimeout for each.
 	commandTimeout = 10 * time.Millisecond
 	detachTimeout  = time.Millisecond
 	// mostDetached limits the goroutines that compete with the rest of the node for processors.
@@ -28,7 +28,7 @@ type detachment struct {
 	calls   []func()
 }
 
-// iterationRest is the part of a turn that a new owner of the loop has to continue. Events of sockets
+// iterationRest is the part of an iteration that a new owner of the loop has to continue. Events of sockets
 // need no record, because epoll reports them again.
 type iterationRest struct {
 	running   *conn
@@ -112,7 +112,7 @@ func (c *conn) controlIfOpen(op int) error {
 	return c.loop.control(op, c.fd, c.events)
 }
 
-// postFirst puts mail back, before the mail that has arrived since.
+// postFirst puts items back into the mailbox, before those that have arrived since.
 func (l *loop) postFirst(delivered []delivery, posted []func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

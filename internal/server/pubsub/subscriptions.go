@@ -25,7 +25,7 @@ const (
 var (
 	errTooManySubscriptions = resp.Errorf("ERR",
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
-	errBufferLimit = resp.NewError("OOM", "buffer-limit has no room for more subscriptions")
+	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit")
 	errRouter      = resp.Err(
 		"a router has subscribers only for invalidations and keyspace events: subscribe at a node")
 )

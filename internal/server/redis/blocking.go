@@ -210,7 +210,7 @@ func (b *blocked) attempt() (again bool) {
 		s.conn.RequestReusable = false
 	}
 	s.scratch = resp.Writer{Proto: s.out.Proto}
-	s.conn.State.Input++ // the permit of an earlier attempt proves nothing about the present
+	s.conn.State.Input++ // the read barrier of an earlier attempt proves nothing about the present
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
 	b.waiter.Attempted()
 	if pending == nil {

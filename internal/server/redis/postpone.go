@@ -53,12 +53,12 @@ func (s *frontEnd) RunPostponed() bool {
 	return !s.conn.Paused && !s.conn.Closing
 }
 
-// maxLookAhead limits the commands for which awaitReadBarriers requests permits. Later commands mostly use the
+// maxLookAhead limits the commands for which awaitReadBarriers requests read barriers. Later commands mostly use the
 // same partitions; otherwise the session waits once more.
 const maxLookAhead = 256
 
-// awaitReadBarriers stops the session until the postponed read has its permit, and so have the reads at the
-// start of rest.
+// awaitReadBarriers stops the session until the read barriers of the postponed read and of the reads at the
+// start of rest have passed.
 func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
 		args, took, err := s.parser.Next(rest, s.conn.Args[:0])

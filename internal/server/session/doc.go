@@ -25,14 +25,14 @@
 //
 // On a single node, data changes before the log is safe (durable, with fsync always). So the session
 // records which log position its output depends on (DependOn): for a write its own, for a read that of the
-// write that it has seen. The driver settles the log once for all sessions of its turn. Then it calls
+// write that it has seen. The driver flushes the log once for all sessions of an iteration. Then it calls
 // NextOutput, which delays replies until their position is safe (gate.go). Delayed replies count as output
 // that the client has not read.
 //
 // # Backpressure
 //
 // A few bytes of input can cause much output, and a disk is slower than a network. So a session pauses
-// while much output is ready, while its backend is full, while a read waits for its permit, or while a
+// while much output is ready, while its backend is full, while a read waits for its read barrier, or while a
 // command runs in the background: see CanResume. The driver does not resume it while the client leaves much
 // output unread, and stops reading from the socket while the session has much unread input.
 //

@@ -27,7 +27,7 @@ func (s *Shared) Identity() (nodeID, clusterID string) {
 	return s.Local.State.Identity()
 }
 
-// NowMs returns the node's time in unix ms. It is used for expiry, time stamps and limits.
+// NowMs returns the node's time in unix ms. It is used for expiry, timestamps and limits.
 func (s *Shared) NowMs() int64 {
 	if !s.HasNode() {
 		return s.Options.Clock().UnixMilli()

@@ -37,7 +37,7 @@ func (m *UnreadMessages) Queue(n int) bool {
 		s.Account.Add(n)
 		return true
 	default:
-		s.Shared.Disconnect(s, metrics.ClosedBufferLimit, "buffer-limit has no room for the client's messages")
+		s.Shared.Disconnect(s, metrics.ClosedBufferLimit, "the client's messages would exceed buffer-limit")
 	}
 	m.Queued.Add(-int64(n))
 	return false

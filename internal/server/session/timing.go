@@ -19,7 +19,7 @@ type Meter struct {
 	// another node forwards requests, because that node has counted them.
 	Traffic *metrics.Counters
 	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
-	// Waited is how long the present commands have waited for their permits. It is part of their latency.
+	// Waited is how long the present commands have waited for their read barriers. It is part of their latency.
 	Waited time.Duration
 }
 

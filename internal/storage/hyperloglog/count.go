@@ -118,7 +118,7 @@ type histogram [64]int
 // count adds the registers of a value.
 func (h *histogram) count(v []byte) error {
 	if v[offEncoding] == dense {
-		var other histogram // two in turns: a number is rarely needed again before it is stored
+		var other histogram // two, used alternately: a number is rarely needed again before it is stored
 		for i := 0; i < registers; i += 4 {
 			four := fourAt(v, i)
 			h[four&63]++

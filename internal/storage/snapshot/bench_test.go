@@ -107,7 +107,7 @@ func BenchmarkLoad(b *testing.B) {
 }
 
 // BenchmarkTable is the way there and back of one partition: from its table's
-// image to a file, and from the file into a table of the right size.
+// view to a file, and from the file into a table of the right size.
 func BenchmarkTable(b *testing.B) {
 	img := newSlab(benchEntries, true)
 	table := store.New(store.Options{SizeHint: benchEntries})

@@ -1,4 +1,4 @@
-// Package snapshot writes and reads snapshot files. A snapshot is the point-in-time image of one replica,
+// Package snapshot writes and reads snapshot files. A snapshot is the content of one replica,
 // at one index of its group's log. It contains the entries of the replica and the state of its group: the
 // members, and the results of client sessions. This package treats the state as opaque bytes. The meta
 // group (number 0) has state but no entries.
@@ -36,8 +36,8 @@
 //	  8   4  format version, 1
 //	 12   4  group
 //	 16   8  term of the entry at index
-//	 24   8  index: the image holds the effect of every log record up to it
-//	 32   8  stamp: the group's log time at index, unix ms
+//	 24   8  index: the file holds the effect of every log record up to it
+//	 32   8  timestamp: the group's log time at index, unix ms
 //	 40   4  partitions of the data directory
 //	 44   4  flags: 1 the replica was one of a Raft group; other bits are zero
 //	 48  16  cluster id
@@ -88,7 +88,7 @@
 //	 0   8  magic "VEGASEND"
 //	 8   8  blocks
 //	16   8  entries; a collection counts once
-//	24   8  entries left out, expired as of the stamp
+//	24   8  entries left out, expired as of the timestamp
 //	32   8  bytes of the whole file, footer included
 //	40   8  bytes of all bodies, decoded
 //	48   4  the header's CRC
@@ -105,7 +105,7 @@
 //
 // While a node runs, it writes a snapshot, truncates the log, and removes old snapshots:
 //
-//	info, err := snapshot.Write(ctx, fs, dir, meta, table.Image(), snapshot.WriteOptions{})
+//	info, err := snapshot.Write(ctx, fs, dir, meta, table.NewView(), snapshot.WriteOptions{})
 //	log.SetLowWatermark(meta.Group, joinIndex) // see JoinIndex
 //	log.Truncate()
 //	err = snapshot.Prune(fs, dir, meta.Group, 2, fs.Remove)

@@ -34,7 +34,7 @@ const (
 	// so this is a plausibility check, not a memory limit.
 	MaxEntryBytes = 2 << 30
 
-	// MaxStateBytes is the largest Meta.State. It has room for the stored replies of sessions.
+	// MaxStateBytes is the largest Meta.State. It has space for the stored replies of sessions.
 	MaxStateBytes = 1<<31 - 2
 )
 
@@ -101,7 +101,7 @@ func encodeFields(magic [8]byte, size int, fields []any) []byte {
 func decodeFields(b []byte, fields []any) {
 	r := bytes.NewReader(b[len(headerMagic):])
 	for _, field := range fields {
-		_ = binary.Read(r, binary.LittleEndian, field) // b has room for all
+		_ = binary.Read(r, binary.LittleEndian, field) // b has space for all
 	}
 }
 

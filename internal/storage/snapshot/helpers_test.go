@@ -15,7 +15,7 @@ import (
 
 const testDir = "/data/snapshots"
 
-// entries is a Source over a slice. As with a real image, what Next gave is
+// entries is a Source over a slice. As with a real view, what Next gave is
 // overwritten by the next call.
 type entries struct {
 	all     []store.Entry

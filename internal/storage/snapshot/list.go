@@ -16,7 +16,7 @@ type Info struct {
 	Path    string
 	Bytes   int64
 	Created int64  // wall clock, unix ms
-	Expired uint64 // entries left out because they had expired as of Stamp
+	Expired uint64 // entries left out because they had expired as of Timestamp
 	MaxKind uint8  // the largest store.Entry.Kind; set by Write and Verify
 
 	// Err is set by List if the header or footer is invalid. Then only Group and Index of Meta are set,

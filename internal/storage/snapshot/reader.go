@@ -270,7 +270,7 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 	return s2.Decode(r.plain[:n], packed)
 }
 
-// entries decodes a block at file offset at into room, and passes its entries to sink.
+// entries decodes a block at file offset at into scratch, and passes its entries to sink.
 func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")

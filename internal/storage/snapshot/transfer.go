@@ -93,7 +93,7 @@ type ReceiveOptions struct {
 
 // Receive reads a snapshot of size bytes from r, as sent with OpenForSend on another node, into dir, and
 // publishes it like Write. When it returns nil, the file is durable under its final name. It replaces a
-// file of the same group and index: both are images of the same state. After an error the file does not
+// file of the same group and index: both have the same state. After an error the file does not
 // exist, except, as with Write, when the directory could not be synced.
 //
 // Receive calls check (optional) with the data of the header before it writes anything. State and Entries

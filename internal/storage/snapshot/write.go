@@ -16,11 +16,11 @@ import (
 // syncEveryBytes is the maximum number of bytes of a file that are written but not synced.
 const syncEveryBytes = 32 << 20
 
-// nextEntries is the number of entries requested from the image at a time: enough to make the cost of the
+// nextEntries is the number of entries requested from the view at a time: enough to make the cost of the
 // call small per entry, few enough to stay in the processor's cache.
 const nextEntries = 256
 
-// Source is the image to write, for example a *store.Image. Next returns the next entries in dst[:0], valid
+// Source is the view to write, for example a *store.TableView. Next returns the next entries in dst[:0], valid
 // until the next call; an empty result means the end.
 type Source interface {
 	Next(dst []store.Entry) []store.Entry
@@ -33,7 +33,7 @@ type WriteOptions struct {
 	// DutyCycle limits the share of a core that the writing uses.
 	DutyCycle *DutyCycle
 	// BeforePublish is called when the file is complete and durable under its temporary name. An error
-	// prevents the publication. The node uses it to make the log durable up to the image's index: if a
+	// prevents the publication. The node uses it to make the log durable up to the snapshot's index: if a
 	// snapshot were ahead of the durable log, a power cut would leave a gap between them.
 	BeforePublish func(context.Context) error
 	// Now returns the wall clock time for Info.Created; nil leaves Created zero.
@@ -45,9 +45,9 @@ type WriteOptions struct {
 // not exist, with one exception: if only syncing the directory failed, the complete file may exist, which
 // does no harm. After any error the caller must keep the log.
 //
-// Write leaves out entries that had expired at m.Stamp, unless m.KeepExpired is set. No later
-// command can see them, because log time never goes back. Write does not close the image; a nil
-// image has no entries. m.State must not change during the call.
+// Write leaves out entries that had expired at m.Timestamp, unless m.KeepExpired is set. No later
+// command can see them, because log time never goes back. Write does not close the view; a nil
+// view has no entries. m.State must not change during the call.
 func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
@@ -154,7 +154,7 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 	return info, nil
 }
 
-// addAll writes all entries of the image.
+// addAll writes all entries of the view.
 func (w *fileWriter) addAll(img Source) error {
 	scratch := make([]store.Entry, nextEntries)
 	for {

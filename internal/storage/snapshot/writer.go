@@ -22,7 +22,7 @@ type fileWriter struct {
 
 	maxKind uint8 // see Info.MaxKind
 
-	// raw and packed start with room for a block header, so that a block needs one write and no copy.
+	// raw and packed start with space for a block header, so that a block needs one write and no copy.
 	raw    []byte
 	packed []byte
 	starts uint32 // entries and parts of entries that begin in raw
@@ -130,7 +130,7 @@ func (w *fileWriter) flush(kind uint8) error {
 	return w.write(out)
 }
 
-// pack compresses body and leaves room for a block header before it. It returns nil if compression saves
+// pack compresses body and leaves space for a block header before it. It returns nil if compression saves
 // less than an eighth.
 func (w *fileWriter) pack(body []byte) []byte {
 	if w.skip > 0 {

@@ -55,8 +55,8 @@ func (b Blob) Byte(at int) byte {
 	return b.Read(at, at+1)[0]
 }
 
-// Parts is Read without a copy: it returns the bytes in parts, each with its place. A part is valid only
-// in its turn of the loop. The body must be short and must not use the blob, because writers may wait.
+// Parts is Read without a copy: it returns the bytes in parts, each with its place. A part is valid only during
+// its iteration of the loop. The body must be short and must not use the blob, because writers may wait.
 func (b Blob) Parts(from, to int) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		if b.overlay != nil {

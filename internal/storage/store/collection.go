@@ -36,12 +36,12 @@ type Collection struct {
 	changes int       // since Open
 	large   bool      // the elements are in trees
 	owns    bool      // the trees belong to c, not to the entry; see take
-	packed  packed    // the elements if there are no trees: a view into the entry, or in one of rooms
+	packed  packed    // the elements if there are no trees: a view into the entry, or in one of scratchBuffers
 	held    *nodeHeap // see hold
 	main    tree
 	members tree // sorted set: scores by member; hash: fields that expire, by time
 
-	scratchBuffers [2][]byte // for packed values, in turns
+	scratchBuffers [2][]byte // for packed values; used alternately
 	scratchIndex   int
 	elem           []byte // the element that is being written
 	member         []byte // an element of members that is being written

@@ -25,7 +25,7 @@ func (c *Collection) overwritePacked(i int, e []byte) bool {
 	return true
 }
 
-// copyPacked makes the packed value a copy in one of the rooms.
+// copyPacked makes the packed value a copy in one of the scratch buffers.
 func (c *Collection) copyPacked() {
 	c.packed = append(c.scratchBuffers[c.scratchIndex][:0], c.packed...)
 	c.scratchBuffers[c.scratchIndex] = c.packed

@@ -19,7 +19,7 @@ func smallNodes(t testing.TB) {
 }
 
 // TestCollections_BehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it
-// takes images, loads them into other tables and compares them, deletes and clears.
+// takes views, loads them into other tables and compares them, deletes and clears.
 func TestCollections_BehaveLikeSlices(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](8, 60) {
@@ -47,7 +47,7 @@ type collectionModel struct {
 type runningImage struct {
 	img  *TableView
 	want map[string]*plain
-	into *Table // what the image has returned
+	into *Table // what the view has returned
 }
 
 var modelNames = []string{"h0", "h1", "s0", "z0", "z1", "l0", "l1", "x0"}
@@ -289,7 +289,7 @@ func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
 	}
 }
 
-// readImage reads a part of a running image, and compares the whole image at its end.
+// readImage reads a part of a running view, and compares the whole view at its end.
 func (m *collectionModel) readImage(n int) {
 	r := &m.views[n]
 	got := r.img.Next(nil)

@@ -124,7 +124,7 @@ func (h *heap) sparse(p *span) bool {
 }
 
 // evacuate moves the entries of a span to other spans of the class and returns its pages to the chunk. The
-// content of an entry does not change, so images are not affected.
+// content of an entry does not change, so views are not affected.
 func (s *shard) evacuate(r spanRef) (moved int) {
 	p := s.span(r)
 	shape := &spanShapes[p.class]

@@ -3,7 +3,7 @@ package store
 // DetachedValue is a large collection on its way into a table. It has no key, and does not change when its
 // original does. Example:
 //
-//	v := store.Hold(&e)             // e's stripe is locked
+//	v := store.DetachValue(&e)             // e's stripe is locked
 //	t.Offer(7, v)
 //	s.PutOffered(h, key, 7, meta)   // s is a stripe of t
 //	t.Withdraw(7)
@@ -33,7 +33,7 @@ func (t *Table) NewDetachedValue() *DetachedValue {
 	return v
 }
 
-// DetachValueFor is Hold for a large collection that t will keep. If the nodes do not count for t's
+// DetachValueFor is DetachValue for a large collection that t will keep. If the nodes do not count for t's
 // Memory, as those that a script has made, it copies all elements. No stripe of t may be locked.
 func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	if e.nodes.mem == t.mem {
@@ -50,12 +50,12 @@ func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	return v
 }
 
-// Load adds a part that the Image of a Held has returned.
+// Load adds a part that the TableView of a DetachedValue has returned.
 func (v *DetachedValue) Load(e *Entry) error {
 	return v.table.Load(&Entry{Value: e.Value, Kind: e.Kind, Part: e.Part})
 }
 
-// NewView returns an image with the value as its only entry.
+// NewView returns a view with the value as its only entry.
 func (v *DetachedValue) NewView() *TableView { return v.table.NewView() }
 
 // entry fills e with the value, and reports whether there is one.

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A table keeps a copy and its image although both tables are cleared, and in the end all memory is free.
+// A table keeps a copy and its view although both tables are cleared, and in the end all memory is free.
 func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	mem := NewMemory(0)
 	a, b, loaded := New(Options{Memory: mem}), New(Options{Memory: mem}), New(Options{})
@@ -44,7 +44,7 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	img.Close()
 	openLocked(loaded, "z", func(c *Collection) {
 		if c.Len() != 5000 || !bytes.Equal(c.AppendTo(nil), want) {
-			t.Errorf("the image has other members, %d", c.Len())
+			t.Errorf("the view has other members, %d", c.Len())
 		}
 	})
 	if sweep(); a.Bytes() != 0 || a.nodes.lent.Load() != 0 {

@@ -184,7 +184,7 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 		if expiring && g.header().expiring == 0 {
 			return
 		}
-		// A home belongs to the window that has its last cell. The stash goes with the last home.
+		// A range belongs to the window that has its last cell. The stash goes with the last range.
 		first, end := rangeOf(max(from, at.start), at.shift, d.ranges), d.ranges+d.stash
 		if to < at.end() {
 			end = rangeOf(to, at.shift, d.ranges)

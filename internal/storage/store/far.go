@@ -2,12 +2,12 @@ package store
 
 // A table can have large collections whose nodes lie in the node heaps of other tables. So a copy
 // of an entry of another table takes the same short time, however large it is. Both tables can
-// change their collection: each copies the nodes that it changes, as beside an image.
+// change their collection: each copies the nodes that it changes, as beside a view.
 
 // farHeap is a node heap of another table.
 type farHeap struct {
 	nodes *nodeHeap
-	uses  int // entries with nodes there, also those that images have saved
+	uses  int // entries with nodes there, also those that views have saved
 }
 
 // nodesOf returns the node heap of a collection.

@@ -2,7 +2,7 @@ package store
 
 import "errors"
 
-// Parts of a value. An Image returns a large collection as several entries: first a FirstPart, then
+// Parts of a value. A TableView returns a large collection as several entries: first a FirstPart, then
 // as many NextParts as it needs. All have the same key and metadata, and come directly one after
 // the other.
 const (
@@ -14,7 +14,7 @@ const (
 // partBytes is the length at which a part ends. Only a single element can make a part much longer.
 const partBytes = 64 << 10
 
-// flattener converts the large collections of an image to parts. A part contains elements in order,
+// flattener converts the large collections of a view to parts. A part contains elements in order,
 // each with its length before it.
 type flattener struct {
 	waiting []Entry // with the roots as values
@@ -28,7 +28,7 @@ type flattener struct {
 func (f *flattener) add(e *Entry) { f.waiting = append(f.waiting, *e) }
 
 // read returns the next part, which is valid until the next call. The nodes do not change, because
-// the image has a reference to the roots. So it needs no lock.
+// the view has a reference to the roots. So it needs no lock.
 func (f *flattener) read() Entry {
 	e := f.waiting[0]
 	e.Part = NextPart

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Load stores an entry that an Image has returned, of this or another table. The parts of a large
-// collection must come in their order. It returns an error if the value cannot be what an Image has
+// Load stores an entry that a TableView has returned, of this or another table. The parts of a large
+// collection must come in their order. It returns an error if the value cannot be what a TableView has
 // returned.
 func (t *Table) Load(e *Entry) error {
 	h := t.Hash(e.Key)

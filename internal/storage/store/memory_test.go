@@ -41,14 +41,14 @@ func TestData_IsWhatARestartNeeds(t *testing.T) {
 	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
 	view := tab.NewView()
 	deleteKey(tab, "a")
-	want("deleting the original beside an image", 3)
+	want("deleting the original beside a view", 3)
 	deleteKey(tab, "s")
-	want("deleting a string that the image keeps", 2)
+	want("deleting a string that the view keeps", 2)
 	tab.Clear()
 	want("Clear", 0)
 	view.Close()
 	if mem.Data() != 0 {
-		t.Errorf("%d bytes of data after the end of the image", mem.Data())
+		t.Errorf("%d bytes of data after the end of the view", mem.Data())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestUnderPressure_WhileViewsOrDeletedTreesTakeTooMuch(t *testing.T) {
 	putList(tab, "new", 10_000)
 	maintain(tab)
 	if mem.Over() || !mem.UnderPressure() {
-		t.Errorf("beside an image: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.UnderPressure())
+		t.Errorf("beside a view: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.UnderPressure())
 	}
 	view.Close()
 	maintain(tab)

@@ -21,7 +21,7 @@ import (
 // Memory.Used, but in Memory.Data only after Complete. Clear and SwapLocked break the mirror.
 //
 // One goroutine at a time uses a Mirror, and no write to the table may be in progress during a call.
-// Reads, images and Sweep may run at any time. A call locks a stripe of to while it holds one of from.
+// Reads, views and Sweep may run at any time. A call locks a stripe of to while it holds one of from.
 type Mirror struct {
 	from, to *Table
 	wanted   func(key []byte) bool
@@ -38,7 +38,7 @@ const (
 	mirrorEntries = 256
 	mirrorBytes   = 256 << 10
 	// mirrorAtOnce is the size up to which Scan copies a value itself. It cannot stop between the
-	// entries of a home, so it leaves larger values to CopyChanged.
+	// entries of a range, so it leaves larger values to CopyChanged.
 	mirrorAtOnce = 16 << 10
 )
 

@@ -31,7 +31,7 @@ type tableModel struct {
 
 func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
 
-// imageModel is an image with what it has to give.
+// imageModel is a view with what it has to give.
 type imageModel struct {
 	img  *TableView
 	want map[string]modelEntry
@@ -282,7 +282,7 @@ func (m *tableModel) view(t *rapid.T) {
 		i.want[key] = e
 	}
 	if i.img.Len() != len(i.want) {
-		t.Fatalf("image of %d entries, want %d", i.img.Len(), len(i.want))
+		t.Fatalf("view of %d entries, want %d", i.img.Len(), len(i.want))
 	}
 	m.views = append(m.views, i)
 }
@@ -291,7 +291,7 @@ func (m *tableModel) imageNext(t *rapid.T) {
 	if len(m.views) == 0 {
 		return
 	}
-	n := rapid.IntRange(0, len(m.views)-1).Draw(t, "image")
+	n := rapid.IntRange(0, len(m.views)-1).Draw(t, "view")
 	i := m.views[n]
 	var buf []Entry
 	for range rapid.IntRange(1, 5).Draw(t, "calls") {
@@ -303,7 +303,7 @@ func (m *tableModel) imageNext(t *rapid.T) {
 		if len(buf) == 0 {
 			if len(i.want) != 0 {
 				for k, e := range i.want {
-					t.Fatalf("image ended without %q (%d bytes), %d missing", k, len(e.value), len(i.want))
+					t.Fatalf("view ended without %q (%d bytes), %d missing", k, len(e.value), len(i.want))
 				}
 			}
 			i.img.Close()
@@ -360,15 +360,15 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),
-			views:    rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "images"),
+			lastView:    rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "views"),
 			shape:    rapid.SampledFrom([]shape{tiny(), {ranges: 1, stash: 1, walk: 1}, {ranges: 7, stash: 2, walk: 5}}).Draw(t, "shape"),
 		}
 		m := &tableModel{t: New(o), mem: o.Memory, want: map[string]modelEntry{}, clock: 1000, time: 1000}
 		m.t.SetTime(m.time)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
-			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "image": m.view, "image next": m.imageNext, "image on": m.imageNext,
-			"image close": m.imageClose, "": m.checkAll,
+			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "view": m.view, "view next": m.imageNext, "view on": m.imageNext,
+			"view close": m.imageClose, "": m.checkAll,
 		})
 		for _, i := range m.views {
 			i.img.Close()

@@ -1,6 +1,6 @@
 package store
 
-// Leaves have many size classes, and images leave copies behind. So deletions make spans of the
+// Leaves have many size classes, and views leave copies behind. So deletions make spans of the
 // node heap sparse. A node does not know its parent, so it cannot be moved alone as entries are.
 // Instead, Sweep marks sparse spans as leaving: nothing is allocated there any more. Then it walks
 // all trees, and moves the nodes that lie in such spans.
@@ -17,7 +17,7 @@ func (h *nodeHeap) compact() (move bool) {
 	return move
 }
 
-// compactAll is tidy for all chunks. It reports whether so much is free that a walk of all trees pays.
+// compactAll is compact for all chunks. It reports whether so much is free that a walk of all trees pays.
 func (h *nodeHeap) compactAll() (move bool) {
 	h.mu.Lock()
 	chunks := len(h.chunks)
@@ -30,7 +30,7 @@ func (h *nodeHeap) compactAll() (move bool) {
 	return h.leaves > 0 && h.spanned-h.filled > max(sparseLeast, h.spanned/4)
 }
 
-// compactChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk,
+// compactChunk is compact for the next chunk. Writers of all collections wait while it unmaps the chunk,
 // so it takes the lock for only one.
 func (h *nodeHeap) compactChunk() bool {
 	h.mu.Lock()

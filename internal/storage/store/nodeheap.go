@@ -28,7 +28,7 @@ type nodeHeap struct {
 	heap                // guarded by mu, like all below
 	bytes      int64    // in use
 	unreported int64    // part of bytes that is not yet added to mem
-	compacted  uint32   // the chunk that tidy has reached
+	compacted  uint32   // the chunk that compact has reached
 	dead       []uint32 // inner nodes without references; their children are still counted
 }
 
@@ -173,7 +173,7 @@ func (h *nodeHeap) takeBack() {
 	h.leave()
 }
 
-// close gives up the heap's memory, which nobody uses any more. It returns the chunks, for bury to unmap.
+// close gives up the heap's memory, which nobody uses any more. It returns the chunks, for unmapQueued to unmap.
 func (h *nodeHeap) close() *heap {
 	h.mem.add(h.unreported - h.bytes)
 	h.bytes, h.unreported = 0, 0

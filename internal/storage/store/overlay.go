@@ -64,7 +64,7 @@ func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) 
 }
 
 // stopSharing makes writers leave the block of the original as it is: they move to a copy of the whole
-// block, as beside an image. The stripe is locked.
+// block, as beside a view. The stripe is locked.
 func (o *overlay) stopSharing() {
 	sharers := o.shard.sharers
 	sharers[o.ref] = slices.DeleteFunc(sharers[o.ref], func(other *overlay) bool { return other == o })
@@ -205,7 +205,7 @@ func (o *overlay) freezeOriginal() bool {
 // shares the nodes of a large collection, and is an overlay of a Long blob. from is the entry's stripe,
 // which is locked. It is nil if it stays locked until t is closed.
 //
-// t lacks the key. It belongs to one goroutine, and has no Image, Mirror or Undo. While that goroutine
+// t lacks the key. It belongs to one goroutine, and has no TableView, Mirror or Undo. While that goroutine
 // uses t, it must not hold the lock of from.
 func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
 	h := t.Hash(e.Key)

@@ -14,7 +14,7 @@ import (
 // time it exists.
 //
 // A call visits about n entries. It ends earlier after about MaxScannedKeyBytes of keys, or a bounded number
-// of empty homes. fn runs under the stripe's lock: it must not call the table, and e is valid until fn
+// of empty ranges. fn runs under the stripe's lock: it must not call the table, and e is valid until fn
 // returns. Scan skips entries that have expired by the log's time, as Find does.
 func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	return t.ScanOnly(&Filter{Database: database.All}, cursor, n, fn)
@@ -24,7 +24,7 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 type Filter struct {
 	Database int // or database.All
 	// Skipped grows by the work that was spent on other databases: 1 for each of their entries
-	// and homes, and for each segment or stripe that is not read. Callers limit their work with it.
+	// and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
 	Skipped int
 }
 
@@ -110,7 +110,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		return at.end()
 	}
 	mixed := g.header().databases&^wanted != 0
-	// A database with a few keys comes in one page, as in Redis: the homes of a segment that fits into
+	// A database with a few keys comes in one page, as in Redis: the ranges of a segment that fits into
 	// the page are free. The work stays bounded, because each such segment has entries, which count.
 	fits := f.Database != database.All && int(g.header().count) <= left.entries
 	var refs [maxRangeEntries]uint32
@@ -119,7 +119,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 			return until
 		}
 		if left.spent() {
-			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a home that was not visited
+			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a range that was not visited
 				rangeIndex++
 			}
 			return max(cell, at.rangeStart(rangeIndex, s.ranges))
@@ -129,8 +129,8 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		} else if !fits {
 			left.ranges--
 		}
-		// The cursor points into the middle of a home if segments were merged since the last call. The
-		// first entries of this home were then visited already.
+		// The cursor points into the middle of a range if segments were merged since the last call. The
+		// first entries of this range were then visited already.
 		within := at.rangeStart(rangeIndex, s.ranges) < cell
 		last := at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {

@@ -62,7 +62,7 @@ func (s *shard) due(g segment, at segmentPosition) bool {
 	return s.early > 0 && int(g.header().count) >= s.early+int(share*uint64(s.early/3)>>16)
 }
 
-// placeEntry finds a slot for an entry: in the bucket of its home, in the next bucket, or in the stash. It
+// placeEntry finds a slot for an entry: in the bucket of its range, in the next bucket, or in the stash. It
 // returns false if the segment is full.
 func (s *shard) placeEntry(g segment, at segmentPosition, h uint64, ref uint32, expireAt int64) bool {
 	rangeIndex := rangeOf(cellOf(h), at.shift, s.ranges)
@@ -166,8 +166,8 @@ func (s *shard) fetch(g segment, bucket int) {
 // fetchAhead is how many buckets in advance their entries are loaded into the cache.
 const fetchAhead = 2
 
-// split replaces a segment by two halves. It saves nothing for images: each home of a half lies within one
-// home of the whole, and inherits its image number.
+// split replaces a segment by two halves. It saves nothing for views: each range of a half lies within one
+// range of the whole, and inherits its view number.
 func (s *shard) split(g segment, at segmentPosition) {
 	depth := at.shift - s.bits
 	if depth == s.depth {
@@ -187,7 +187,7 @@ type whole struct {
 }
 
 // rebuild makes the segment for one part of a segment that is being split. If all entries crowd into a few
-// homes, the part can also be too full; then it is split in turn.
+// ranges, the part can also be too full; then it is split in turn.
 func (s *shard) rebuild(old *whole, at segmentPosition) {
 	if at.shift > maxShift {
 		panic(fmt.Sprintf("store: more than %d keys share %d bits of their hash", bucketSlots, at.shift))
@@ -217,7 +217,7 @@ func (s *shard) rebuild(old *whole, at segmentPosition) {
 	s.rebuild(old, segmentPosition{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
 }
 
-// maxShift ensures that a segment always has far more cells than homes.
+// maxShift ensures that a segment always has far more cells than ranges.
 const maxShift = cellBits - 8
 
 // double makes the directory twice as long.
@@ -236,7 +236,7 @@ func (s *shard) bookDir(entries int) {
 }
 
 // merge joins an almost empty segment with its other half, and repeats this while possible. It must not be
-// called while images read the shard: two homes with different image numbers would become one.
+// called while views read the shard: two ranges with different view numbers would become one.
 func (s *shard) merge(cell uint64) {
 	for {
 		g, at, ok := s.segmentAt(cell)

@@ -9,7 +9,7 @@ import (
 )
 
 // shard is the content of one stripe: a directory, its segments, and the heap that holds segments and
-// entries. Clear gives the stripe a new shard; the old shard lives as long as images read it. Guarded by
+// entries. Clear gives the stripe a new shard; the old shard lives as long as views read it. Guarded by
 // the stripe's lock.
 //
 // Invariants: the directory has 2^depth entries. A segment of depth d fills 2^(depth-d) of them, adjacent
@@ -44,12 +44,12 @@ type shard struct {
 	others     [prefixes]Count   // entries of the databases above 0, and staging keys
 	bytes      int64             // in use
 	unreported int64             // part of bytes that is not yet added to mem
-	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only images keep.
+	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only views keep.
 	extra           int64
 	unreportedExtra int64
 	cleared         bool   // the shard is no data: it was replaced, or a Mirror fills it
 	uses            int64  // not yet added to mem; see countUses
-	holds           int    // number of users: the stripe, and each image that reads the shard
+	holds           int    // number of users: the stripe, and each view that reads the shard
 	shrunk          bool   // entries were deleted: segments may be worth merging
 	moves           uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
 	found           block  // of the last collection that Find has returned; see Collection.inPlace
@@ -59,7 +59,7 @@ type shard struct {
 type shape struct {
 	ranges int
 	stash  int
-	walk   int // homes that an image walks under one lock
+	walk   int // ranges that a view walks under one lock
 	early  int // a segment splits with between this many entries and a third more, see due; 0: only when it is full
 }
 
@@ -68,7 +68,7 @@ func fullShape() shape { return shape{ranges: 59, stash: 4, walk: 256, early: 53
 
 func (p shape) slots() int { return (p.ranges + p.stash) * bucketSlots }
 
-// next returns the bucket that takes the overflow of a home's own bucket.
+// next returns the bucket that takes the overflow of a range's own bucket.
 func (p shape) next(rangeIndex int) int {
 	rangeIndex++
 	if rangeIndex < p.ranges {
@@ -151,7 +151,7 @@ type found struct {
 	ref        uint32
 }
 
-// find looks up a key. If the key is absent but has a segment, g, at.shift and home are set. touch sets
+// find looks up a key. If the key is absent but has a segment, g, at.shift and range are set. touch sets
 // at.start.
 func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
 	ok = s.locate(h, key, &f)
@@ -181,7 +181,7 @@ func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	return s.findInOverflow(b, tag, key, f)
 }
 
-// findInOverflow searches outside the home's own bucket.
+// findInOverflow searches outside the range's own bucket.
 func (s *shard) findInOverflow(own *bucket, tag uint8, key []byte, f *found) bool {
 	if own.inNext() > 0 {
 		f.bucket = s.next(f.rangeIndex)
@@ -237,7 +237,7 @@ func (s *shard) hashOf(ref uint32) uint64 {
 	return hashKey(s.seed, s.hash, s.block(ref).key())
 }
 
-// refsOfRange collects the entries of one home from wherever they are in the segment. dst has room for the
+// refsOfRange collects the entries of one range from wherever they are in the segment. dst has room for the
 // maximum.
 func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *[maxRangeEntries]uint32) (n int) {
 	b := g.bucket(rangeIndex)
@@ -258,7 +258,7 @@ func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *
 	return n
 }
 
-// maxRangeEntries is the maximum number of entries of a home: its bucket, plus two counters of 4 bits.
+// maxRangeEntries is the maximum number of entries of a range: its bucket, plus two counters of 4 bits.
 const maxRangeEntries = bucketSlots + 15 + 15
 
 func (s *shard) collectBucket(

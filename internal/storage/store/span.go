@@ -19,7 +19,7 @@ type span struct {
 	fresh uint16
 	free  uint16 // first block of the free list, plus 1; each free block holds the number of the next
 
-	// class ≥ firstRun: number of readers, the table and each image that reads the block; others: 0 or leaving
+	// class ≥ firstRun: number of readers, the table and each view that reads the block; others: 0 or leaving
 	refs uint32
 
 	next spanRef
@@ -119,7 +119,7 @@ func (h *heap) sizeOf(ref uint32) int64 {
 	return int64(classSize(s.class))
 }
 
-// release frees a block. It returns the number of bytes by which use has shrunk: 0 while an image still
+// release frees a block. It returns the number of bytes by which use has shrunk: 0 while a view still
 // reads the block.
 func (h *heap) release(ref uint32) int64 {
 	c := &h.chunks[ref>>offBits]
@@ -197,7 +197,7 @@ func (h *heap) pin(ref uint32) {
 	s.refs++
 }
 
-// pins returns the number of images and overlays that read a block of a class ≥ firstRun. The table has
+// pins returns the number of views and overlays that read a block of a class ≥ firstRun. The table has
 // the block, too.
 func (h *heap) pins(ref uint32) int {
 	if c := &h.chunks[ref>>offBits]; c.meta == nil {

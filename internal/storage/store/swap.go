@@ -14,7 +14,7 @@ import (
 //	             key in the table     \x00db3user:1   user:1
 //
 // So no entry has to move. Callers of the table never see its keys: find and create translate the
-// keys that come in, show those that go out. Images have the callers' keys too, so no layout is
+// keys that come in, show those that go out. Views have the callers' keys too, so no layout is
 // ever stored. A layout never changes.
 type layout struct {
 	lies  [prefixes]uint8  // prefix by database

@@ -3,7 +3,7 @@ package store
 import "unsafe"
 
 // tree is a counted B+tree: inner nodes contain the number of elements below each child, so
-// elements can be found by their place, too. A node with several references (an image, a copy, a
+// elements can be found by their place, too. A node with several references (a view, a copy, a
 // long read) is copied before it changes.
 //
 // Invariants:

@@ -1,7 +1,7 @@
 package store
 
 // A tree counts the bytes of all nodes that it reaches, also of those that it shares with a copy or
-// an image. The tree would need them if it were loaded from a snapshot: see Memory.Data.
+// a view. The tree would need them if it were loaded from a snapshot: see Memory.Data.
 
 // newNode returns a new node of the tree; see nodeHeap.newNode.
 func (t *tree) newNode(size int) (uint32, node) {

@@ -3,7 +3,7 @@ package store
 // The part of an Undo for the nodes of trees. It is a physical log: a node is copied into the log
 // before it first changes, and no node is freed before Keep.
 //
-// A reference to the old roots would be simpler, as for an image. But then each write copies the inner
+// A reference to the old roots would be simpler, as for a view. But then each write copies the inner
 // nodes of its path, and changes the reference counts of all their children twice. That took 40 % of a
 // script with one ZINCRBY.
 

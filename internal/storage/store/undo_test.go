@@ -10,7 +10,7 @@ import (
 )
 
 // TestUndo_RestoresCollections interrupts the random history of the model with changes that are kept or
-// undone, while images run. In the end no node and no byte may be left.
+// undone, while views run. In the end no node and no byte may be left.
 func TestUndo_RestoresCollections(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](4, 30) {

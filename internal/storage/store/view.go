@@ -11,17 +11,17 @@ import (
 
 // TableView is a point-in-time view of a table, read while the table is written. It belongs to one goroutine.
 //
-// It is copy-on-write by home. The iterator walks the homes of each stripe in order. A writer that is about
-// to change a home checks whether a running image still needs it. If so, the writer first copies the
-// entries of the home to that image's queue, and stores the number of the newest image in the home. The
-// iterator skips homes that are marked in this way. Each home, as it was at the start, thus reaches Next
+// It is copy-on-write by bucket range. The iterator walks the ranges of each stripe in order. A writer that is about
+// to change a range checks whether a running view still needs it. If so, the writer first copies the
+// entries of the range to that view's queue, and stores the number of the newest view in the range. The
+// iterator skips ranges that are marked in this way. Each range, as it was at the start, thus reaches Next
 // exactly once: from the queue or from the walk.
 //
 // Large blocks are not copied but pinned. A writer that changes a pinned block moves the entry to another
-// block. Of a large collection, the image gets a reference to the root; writers then copy the nodes that they
+// block. Of a large collection, the view gets a reference to the root; writers then copy the nodes that they
 // change.
 //
-// An image keeps in memory only the entries that writers have changed and Next has not yet returned: Next
+// A view keeps in memory only the entries that writers have changed and Next has not yet returned: Next
 // empties the queues before it continues the walk.
 type TableView struct {
 	table  *Table
@@ -37,15 +37,15 @@ type TableView struct {
 	large  flattener
 }
 
-// stripeView is the part of an image that belongs to one stripe. Guarded by the stripe's lock, except for fields
+// stripeView is the part of a view that belongs to one stripe. Guarded by the stripe's lock, except for fields
 // that never change.
 type stripeView struct {
 	view   *TableView
 	stripe *Stripe
 	shard  *shard
 	bit    uint64
-	number uint32  // number of this image among those of the stripe
-	layout *layout // of the image's moment
+	number uint32  // number of this view among those of the stripe
+	layout *layout // of the view's moment
 	pos    uint64  // first cell that the walk has not visited
 	end    uint64
 	queue  []saved
@@ -62,11 +62,11 @@ type saved struct {
 
 const (
 	savedSize  = 64 << 10
-	walkBytes  = 16 << 10 // a walk holds the lock for about this many bytes at most, or for shape.walk homes
+	walkBytes  = 16 << 10 // a walk holds the lock for about this many bytes at most, or for shape.walk ranges
 	savedFixed = 8        // length or 0, ref
 )
 
-// NewView begins an image. It locks all stripes for an instant. The caller makes sure that no write is half
+// NewView begins a view. It locks all stripes for an instant. The caller makes sure that no write is half
 // applied at that time.
 func (t *Table) NewView() *TableView {
 	t.viewMu.Lock()
@@ -100,11 +100,11 @@ func (t *Table) NewView() *TableView {
 	return i
 }
 
-// Len returns the number of entries in the image. Next returns exactly as many, where the parts of a large
+// Len returns the number of entries in the view. Next returns exactly as many, where the parts of a large
 // collection count as one.
 func (i *TableView) Len() int { return i.len }
 
-// Next appends more entries to dst[:0]. An empty result means the end of the image. The entries are valid
+// Next appends more entries to dst[:0]. An empty result means the end of the view. The entries are valid
 // until the next call of Next or Close. A large collection comes in several parts (Entry.Part).
 func (i *TableView) Next(dst []Entry) []Entry {
 	dst = dst[:0]
@@ -119,7 +119,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 		i.freeLastBuffer()
 		if len(i.ready) == 0 && !i.fetch() {
 			if invariants.Enabled {
-				invariants.Check(i.views == nil || i.given == i.len, "image of %d entries gave %d", i.len, i.given)
+				invariants.Check(i.views == nil || i.given == i.len, "view of %d entries gave %d", i.len, i.given)
 			}
 			return dst
 		}
@@ -130,7 +130,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 	return dst
 }
 
-// Close ends the image and frees its memory. It may be called at any time, and more than once.
+// Close ends the view and frees its memory. It may be called at any time, and more than once.
 func (i *TableView) Close() {
 	if i.views == nil {
 		return
@@ -178,7 +178,7 @@ func (i *TableView) freeLastBuffer() {
 }
 
 // fetch fills ready: from the queues if writers have put entries there, otherwise by continuing the walk.
-// It returns false at the end of the image.
+// It returns false at the end of the view.
 func (i *TableView) fetch() bool {
 	for len(i.ready) == 0 {
 		n := i.at
@@ -206,7 +206,7 @@ func (i *TableView) fetch() bool {
 	return true
 }
 
-// walk puts the next homes into the view's own queue.
+// walk puts the next ranges into the view's own queue.
 func (v *stripeView) walk() {
 	d := v.shard
 	for ranges, bytesLeft := d.walk, walkBytes; v.pos < v.end && ranges > 0 && bytesLeft > 0; ranges-- {
@@ -227,7 +227,7 @@ func (v *stripeView) walk() {
 	}
 }
 
-// save copies a home that is about to change to all images that need it.
+// save copies a range that is about to change to all views that need it.
 func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 	b := g.bucket(rangeIndex)
 	if b.savedForView() >= s.newest {
@@ -243,7 +243,7 @@ func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 	b.setSavedForView(s.newest)
 }
 
-// take copies the entries of a home to the view's queue and returns the number of bytes copied.
+// take copies the entries of a range to the view's queue and returns the number of bytes copied.
 func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes int) {
 	var refs [maxRangeEntries]uint32
 	for _, ref := range refs[:v.shard.refsOfRange(g, at, rangeIndex, &refs)] {
@@ -386,8 +386,8 @@ func (v *stripeView) detach() {
 	}
 }
 
-// renumber restarts the numbers of images when 24 bits are used up. Running images become 1, 2, …, and a
-// home that was saved for the first k of them becomes k. All stripes are locked.
+// renumber restarts the numbers of views when 24 bits are used up. Running views become 1, 2, …, and a
+// range that was saved for the first k of them becomes k. All stripes are locked.
 func (t *Table) renumber() {
 	t.lastView = 0
 	for n := range t.stripes {

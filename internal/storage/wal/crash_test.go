@@ -190,7 +190,7 @@ func (r *crashRun) open() {
 	r.log = l
 }
 
-// append appends a few records, or a single one that no segment of the usual size has room for.
+// append appends a few records, or a single one that no segment of the usual size has space for.
 func (r *crashRun) append(large bool) uint64 {
 	count, size, do := 1+r.rng.Intn(3), 1200, r.log.Append
 	if large {
@@ -244,7 +244,7 @@ func (r *crashRun) step(pos uint64) uint64 {
 	return pos
 }
 
-// snapshot raises floors over what is durable, as a published snapshot does, and truncates.
+// snapshot raises low watermarks over what is durable, as a published snapshot does, and truncates.
 func (r *crashRun) snapshot() {
 	mustSync(r.t, r.log)
 	r.model.mu.Lock()

@@ -60,7 +60,7 @@ func (f *reportedOnceFile) Sync() error {
 func TestDescriptors_NobodyElseTakesTheReportOfAFailedWriteFromTheWriter(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)
-	o.SegmentBytes = 1 << 20 // room for zeros ahead
+	o.SegmentBytes = 1 << 20 // space for zeros ahead
 	fatal := make(chan error, 1)
 	o.OnFatal = func(err error) { fatal <- err }
 	var zeros sync.WaitGroup

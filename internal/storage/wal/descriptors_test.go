@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Too many open files say nothing about the disk. The log goes on in the room it has, refuses what finds none, and
+// Too many open files say nothing about the disk. The log goes on in the space it has, refuses what finds none, and
 // accepts writes again when files can be opened.
 func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
 	for _, p := range policies {

@@ -119,7 +119,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 					t.Fatal(err)
 				}
 			}
-			mustSync(t, l) // what was admitted has its room
+			mustSync(t, l) // what was admitted has its space
 			if s := l.Stats(); !s.NoSpace || s.RefusedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
 				t.Errorf("stats on a full disk: %+v", s)
 			}

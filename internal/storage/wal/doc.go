@@ -96,10 +96,10 @@
 //
 // # Full disks
 //
-// The blocks of a segment are allocated before the segment is used, so an accepted append always has room.
-// On a full disk, [Log.Append] leaves the last part of that room to [Log.AppendReserved]. The log also
-// leaves Options.SpareBytes of the disk free for other files, such as snapshots. [Log.Room] returns the
-// remaining room. Before it gives up, it asks Options.MakeRoom for space.
+// The blocks of a segment are allocated before the segment is used, so an accepted append always has space.
+// On a full disk, [Log.Append] leaves the last part of that space to [Log.AppendReserved]. The log also
+// leaves Options.SpareBytes of the disk free for other files, such as snapshots. [Log.FreeBytes] returns the
+// remaining space. Before it gives up, it asks Options.MakeRoom for space.
 //
 // # Assumptions about the disk
 //

@@ -10,8 +10,8 @@ var (
 	// ErrBusy means that the queue is full, because the disk is slower than the appenders. Nothing was
 	// appended. The caller may retry after a short time.
 	ErrBusy = errors.New("log queue is full because the disk is slow: try again")
-	// ErrNoSpace means that the disk has no room for another segment. Nothing was appended. The log keeps
-	// trying to prepare a segment, and accepts appends again when there is room.
+	// ErrNoSpace means that the disk has no space for another segment. Nothing was appended. The log keeps
+	// trying to prepare a segment, and accepts appends again when there is space.
 	ErrNoSpace = errors.New("no space left for the log: free disk space or let a snapshot truncate it")
 	// ErrTooLarge means that a record, or the records of one Append together, exceed the log's limits.
 	ErrTooLarge = errors.New("record too large for the log")

@@ -37,7 +37,7 @@ type Log struct {
 	// The segments, oldest first: full ones, the tail, prepared ones. Guarded by mu.
 	segments []*segment
 	tailAt   int   // index of the segment that the next record goes to, if it fits
-	tailEnd  int64 // offset of that record: everything before it is appended, with room for the commit record
+	tailEnd  int64 // offset of that record: everything before it is appended, with space for the commit record
 
 	// What is known to be on disk. Guarded by mu.
 	writtenSeq uint64     // newest batch passed to the operating system
@@ -50,10 +50,10 @@ type Log struct {
 	wantSync   bool       // a caller waits for a sync
 
 	// Preparation; see prepare.go. Guarded by mu.
-	wantBytes   int64      // size of the segment that a refused append needs; 0: none was refused for lack of room
+	wantBytes   int64      // size of the segment that a refused append needs; 0: none was refused for lack of space
 	wantMore    bool       // Prepare needs another segment, however many there are
 	noSpace     bool       // the last attempt to prepare a needed segment failed because the disk is full
-	diskIsTight bool       // the disk has no room for segments beyond the needed ones
+	diskIsTight bool       // the disk has no space for segments beyond the needed ones
 	zeroing     zeroRange  // being overwritten with zeros right now
 	zeroed      *sync.Cond // signalled when zeroing ends; uses mu
 
@@ -69,7 +69,7 @@ type Log struct {
 	batches []*batch   // guarded by writeMu: those being written
 
 	truncateMu    sync.Mutex // one truncation at a time
-	indexMu       sync.Mutex // guards floors and every segment's indexes
+	indexMu       sync.Mutex // guards lowWatermarks and every segment's indexes
 	lowWatermarks groupIndexes
 
 	appended    atomic.Uint64 // mirrors pos
@@ -169,7 +169,7 @@ func (l *Log) NotifyDurable(pos uint64, fn func()) {
 		return
 	}
 	l.waiters = append(l.waiters, waiter{pos, fn})
-	l.wantSync = l.o.Policy != Always // which syncs after each wake-up, and may gather before
+	l.wantSync = l.o.Policy != Always // which syncs after each wake-up, and may first wait for more appends
 	l.mu.Unlock()
 	l.wakeRun()
 }

@@ -56,12 +56,12 @@ type Options struct {
 	// QueueBytes limits the records that are appended but not yet passed to the operating system. Default
 	// 64 MiB; at least one record of maximum size.
 	QueueBytes int64
-	// ReserveBytes is the room that only [Log.AppendReserved] may use when the disk is full. At most a
+	// ReserveBytes is the space that only [Log.AppendReserved] may use when the disk is full. At most a
 	// quarter of a segment. Default 0.
 	ReserveBytes int64
 	// SpareBytes returns how many bytes of the disk must stay free after a segment has been created. This
 	// space is for snapshots, without which the log could never be truncated. appended is the size of all
-	// records since Open. OnNoSpace is called when there is no room for another segment. A goroutine of the
+	// records since Open. OnNoSpace is called when there is no space for another segment. A goroutine of the
 	// log calls both, possibly before Open has returned; they must not wait for the log. May be nil.
 	SpareBytes func(appended int64) int64
 	OnNoSpace  func()

@@ -14,7 +14,7 @@ import (
 // One goroutine prepares segments in two steps:
 //
 //  1. All blocks of a segment are allocated before the segment is used. An append is accepted only if there
-//     is allocated room. So a full disk can prevent a new segment, but an accepted append cannot fail.
+//     is allocated space. So a full disk can prevent a new segment, but an accepted append cannot fail.
 //  2. Under policy Always, blocks some way ahead of the tail are overwritten with zeros. This makes fsync
 //     about twice as fast (docs/decisions/0002): the first write to a reserved block must be recorded in the
 //     file system's journal, and an overwrite need not. It affects only the speed: the tail may overtake the
@@ -100,8 +100,8 @@ func (l *Log) prepareStep() (worked bool, err error) {
 	return l.zeroAhead()
 }
 
-// needsSegment reports whether another segment should be prepared. This is so when an append found no room,
-// or when the remaining room is less than half a segment (on a busy node: less than the bytes written since
+// needsSegment reports whether another segment should be prepared. This is so when an append found no space,
+// or when the remaining space is less than half a segment (on a busy node: less than the bytes written since
 // Open). Requires mu.
 func (l *Log) needsSegment() bool {
 	if l.closing {
@@ -160,7 +160,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	l.mu.Unlock()
 	switch {
 	case changed && full:
-		l.o.Logger.Warn("no space for another log segment: unless a snapshot makes room, "+
+		l.o.Logger.Warn("no space for another log segment: unless a snapshot frees space, "+
 			"writes will be refused when the present one is full",
 			"segmentBytes", size, "error", err)
 		if l.o.OnNoSpace != nil {

@@ -35,7 +35,7 @@ func (l *Log) Append(recs ...*Record) (pos uint64, err error) {
 
 // AppendReserved is Append for records that must still be written when the disk is full, such as
 // Raft terms and votes, and for records that were accepted before, by this node or by the leader.
-// It may use the reserved room (Options.ReserveBytes). Options.MaxRecordBytes does not apply, only
+// It may use the reserved space (Options.ReserveBytes). Options.MaxRecordBytes does not apply, only
 // [FormatRecordBytes] does. The queue takes some of the largest records more: a caller that runs
 // many groups and waits here for the disk would lose their leaderships.
 func (l *Log) AppendReserved(recs ...*Record) (pos uint64, err error) {
@@ -50,7 +50,7 @@ func (l *Log) AppendReserved(recs ...*Record) (pos uint64, err error) {
 const extraRecords = 3
 
 // append adds records with payloads of at most maxRecord bytes to a queue of at most queue bytes,
-// and leaves at least reserve bytes of room after them.
+// and leaves at least reserve bytes of space after them.
 func (l *Log) append(maxRecord, reserve, queue int64, recs []*Record) (pos uint64, err error) {
 	size := int64(0)
 	for _, r := range recs {
@@ -113,7 +113,7 @@ func badRecord(r *Record) error {
 		r.Group, r.Index, r.Type, r.Term)
 }
 
-// admit finds room for size bytes of records, in a queue of at most queue bytes, and for reserve
+// admit finds space for size bytes of records, in a queue of at most queue bytes, and for reserve
 // bytes after them. It leaves l.open as the batch for the records. Requires mu.
 func (l *Log) admit(size, reserve, queue int64) error {
 	switch {
@@ -146,7 +146,7 @@ func (l *Log) admit(size, reserve, queue int64) error {
 // tail returns the segment of the next record, if the record fits there. Requires mu.
 func (l *Log) tail() *segment { return l.segments[l.tailAt] }
 
-// openBatch starts a batch at the tail and reserves room for its commit record. Requires mu.
+// openBatch starts a batch at the tail and reserves space for its commit record. Requires mu.
 func (l *Log) openBatch() {
 	var b *batch
 	if n := len(l.free); n > 0 {
@@ -180,7 +180,7 @@ func (l *Log) freeInSegments() int64 {
 }
 
 // FreeBytes returns how many bytes of records fit into the existing segments: free by Append, and
-// reserve in addition by AppendReserved. limited is false while the disk has room for another
+// reserve in addition by AppendReserved. limited is false while the disk has space for another
 // segment, or while this is unknown.
 func (l *Log) FreeBytes() (free, reserve int64, limited bool) {
 	l.mu.Lock()
@@ -189,9 +189,9 @@ func (l *Log) FreeBytes() (free, reserve int64, limited bool) {
 	return max(0, left-l.o.ReserveBytes), min(left, l.o.ReserveBytes), l.noSpace
 }
 
-// Prepare makes sure that AppendReserved has room for records of size bytes, of which the largest has largest
+// Prepare makes sure that AppendReserved has space for records of size bytes, of which the largest has largest
 // bytes. It appends nothing. ErrBusy means that another segment is being prepared, so the caller can try again
-// soon. ErrNoSpace means that the disk has no room for one. Example: before a node accepts entries from another
+// soon. ErrNoSpace means that the disk has no space for one. Example: before a node accepts entries from another
 // node, it must know that it can also append them.
 func (l *Log) Prepare(size, largest int64) error {
 	l.mu.Lock()
@@ -208,7 +208,7 @@ func (l *Log) Prepare(size, largest int64) error {
 	return l.refuseForSpace(largest)
 }
 
-// holds reports whether the existing segments have room for the records of Prepare. Requires mu.
+// holds reports whether the existing segments have space for the records of Prepare. Requires mu.
 func (l *Log) holds(size, largest int64) bool {
 	free, found := int64(0), false
 	for i, s := range l.segments[l.tailAt:] {
@@ -227,7 +227,7 @@ func (l *Log) holds(size, largest int64) bool {
 // segmentFor returns the size of a segment that holds size bytes of records in one batch.
 func segmentFor(size int64) int64 { return headerBytes + size + commitBytes }
 
-// roll moves the tail to the next prepared segment that has room for size bytes, and reports whether there is
+// roll moves the tail to the next prepared segment that has space for size bytes, and reports whether there is
 // one. Requires mu.
 func (l *Log) roll(size int64) bool {
 	to := l.tailAt + 1
@@ -249,7 +249,7 @@ func (l *Log) roll(size int64) bool {
 	return true
 }
 
-// refuseForSpace requests a segment with room for size bytes and returns the reason why there is none yet.
+// refuseForSpace requests a segment with space for size bytes and returns the reason why there is none yet.
 // Requires mu.
 func (l *Log) refuseForSpace(size int64) error {
 	l.wantBytes = max(l.wantBytes, segmentFor(size))

@@ -85,7 +85,7 @@ func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 }
 
 // TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as
-// long as the disk has space, one that is large enough among them, and then all the records find room.
+// long as the disk has space, one that is large enough among them, and then all the records find space.
 func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -106,13 +106,13 @@ func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 		}
 		disk.SetLimit(disk.Used())
 		if _, err := l.AppendReserved(rec(1, 1, int(largest)-recordHeaderBytes)); err != nil {
-			t.Errorf("there was room for it: %v", err)
+			t.Errorf("there was space for it: %v", err)
 		}
 		if err := prepared(6*o.SegmentBytes, 100); !errors.Is(err, ErrNoSpace) {
 			t.Errorf("the disk is full: %v", err)
 		}
 		if err := prepared(o.SegmentBytes, 100); err != nil {
-			t.Errorf("there is room for this: %v", err)
+			t.Errorf("there is space for this: %v", err)
 		}
 		mustClose(t, l)
 		if err := l.Prepare(1, 1); !errors.Is(err, ErrClosed) {

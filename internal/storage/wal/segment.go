@@ -162,7 +162,7 @@ func (g *groupIndexes) get(group uint32) uint64 {
 	return g.dense[group]
 }
 
-// above returns the groups, ascending, whose index here is higher than in floor.
+// above returns the groups, ascending, whose index here is higher than in watermark.
 func (g *groupIndexes) above(watermark *groupIndexes) []uint32 {
 	var groups []uint32
 	for group, index := range g.dense {

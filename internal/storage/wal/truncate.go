@@ -10,7 +10,7 @@ import (
 )
 
 // SetLowWatermark records that a published snapshot contains the records of a group up to index, so the log no
-// longer needs them. A floor never decreases. Example: after a snapshot of group 7 at index 1000, call
+// longer needs them. A low watermark never decreases. Example: after a snapshot of group 7 at index 1000, call
 // SetLowWatermark(7, 1000) and then Truncate.
 func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.indexMu.Lock()
@@ -18,7 +18,7 @@ func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.lowWatermarks.set(group, max(l.lowWatermarks.get(group), index))
 }
 
-// Forget removes the indexes and the floor of a group whose replica has been removed from this node, so
+// Forget removes the indexes and the low watermark of a group whose replica has been removed from this node, so
 // that its records no longer prevent truncation. Everything appended for the group must be durable.
 func (l *Log) Forget(group uint32) {
 	l.mu.Lock()
@@ -34,10 +34,10 @@ func (l *Log) Forget(group uint32) {
 }
 
 // GroupsBlockingTruncation returns the groups, ascending, that prevent the removal of the oldest segment: their last
-// record in it is above their floor, and has not been replaced. It returns none if there is no full segment.
+// record in it is above their low watermark, and has not been replaced. It returns none if there is no full segment.
 //
 // Example: the oldest segment ends with entry 273, and a new leader has replaced the entries from 220 on.
-// A floor of 220 then releases the segment. An idle group might never reach 273 again.
+// A low watermark of 220 then releases the segment. An idle group might never reach 273 again.
 func (l *Log) GroupsBlockingTruncation() []uint32 {
 	s := l.oldest()
 	if s == nil {
@@ -74,7 +74,7 @@ func (l *Log) oldest() *segment {
 	return l.segments[0]
 }
 
-// Truncate removes the oldest segments as long as the floors of their groups cover all their records. It
+// Truncate removes the oldest segments as long as the low watermarks of their groups cover all their records. It
 // returns the number of removed segments. Each removal is durable before the next begins, so a crash leaves
 // no gap.
 func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math.MaxUint64) }
@@ -88,7 +88,7 @@ func (l *Log) pinned() bool {
 }
 
 // TruncateBefore is Truncate, but keeps every segment that has a record appended after position pos. It
-// protects records of index 0, which no floor covers. Before a truncation their owner appends copies of the
+// protects records of index 0, which no low watermark covers. Before a truncation their owner appends copies of the
 // records that it still needs, and passes the position before the copies. Without pos, a copy at the end of
 // an otherwise unneeded segment would be removed too.
 func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {

@@ -38,7 +38,7 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 		t.Fatalf("laggards %v, want the group that wrote little", got)
 	}
 	l.SetLowWatermark(1_000_000, 5)
-	l.SetLowWatermark(1, 40) // a floor never goes down
+	l.SetLowWatermark(1, 40) // a low watermark never goes down
 	n, err := l.Truncate()
 	if n < 3 || err != nil {
 		t.Fatalf("truncated %d segments, %v, want all full ones", n, err)

@@ -114,10 +114,10 @@ func (l *Log) ticker() (<-chan time.Time, func()) {
 	return t.C, t.Stop
 }
 
-// collect waits for more appends as long as gather allows. With a fast disk it yields instead of
+// collect waits for more appends as long as groupCommit allows. With a fast disk it yields instead of
 // sleeping, because the resolution of a timer is coarser than the whole wait.
 func (l *Log) collect() {
-	l.syncMu.Lock() // SyncHere may change gather
+	l.syncMu.Lock() // SyncHere may change groupCommit
 	g := l.groupCommit
 	l.syncMu.Unlock()
 	done := l.durable.Load()
@@ -152,7 +152,7 @@ func (l *Log) mustWrite() bool {
 
 // mark appends an empty batch. Its commit record confirms that everything before it is durable, so that
 // damage to the last real batch can be distinguished from an unfinished write. mark does nothing if the log
-// ends in a mark, is empty, or has no room left in its last segment; in the last case the first batch of
+// ends in a mark, is empty, or has no space left in its last segment; in the last case the first batch of
 // the next segment confirms the same.
 func (l *Log) mark() error {
 	l.mu.Lock()
@@ -282,7 +282,7 @@ func (l *Log) wrote(b *batch, seq uint64, records int64) (first bool) {
 	if n := len(l.dirty); n == 0 || l.dirty[n-1] != s {
 		l.dirty = append(l.dirty, s)
 	}
-	if l.wantsZeros() || !l.noSpace && l.needsSegment() { // find out that a disk is full before the room ends
+	if l.wantsZeros() || !l.noSpace && l.needsSegment() { // find out that a disk is full before the space ends
 		l.wakePreparer()
 	}
 	return first

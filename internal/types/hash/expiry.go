@@ -210,7 +210,7 @@ func doHGetEX(c *command.Call) {
 
 // fieldSetting is an HSETEX.
 type fieldSetting struct {
-	fields   [][]byte // names and values in turns
+	fields   [][]byte // alternating names and values
 	expiry   fieldExpiry
 	ofFields command.OpFlags // FNX or FXX
 	ofKey    command.OpFlags // NX or XX, as in Valkey

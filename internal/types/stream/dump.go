@@ -78,7 +78,7 @@ func (p *producers) dump() *rdb.Producers {
 	return &p.Producers
 }
 
-// restore fills an empty stream. room is for its elements.
+// restore fills an empty stream. scratch is for its elements.
 func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 	s.restored = scratch
 	for _, e := range from.Entries {

@@ -70,7 +70,7 @@ func cutOrdered(b []byte) (n uint64, rest []byte) {
 	return n, b[1+more:]
 }
 
-// appendEntry writes the value of an entry to an empty buffer. fields are names and values in turns.
+// appendEntry writes the value of an entry to an empty buffer. fields are alternating names and values.
 func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	at, ok := f.shapeOf(dst, fields)
 	if !ok {
