@@ -5,15 +5,13 @@ package test
 import (
 	"bytes"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/testkit/faultfs"
 )
 
-// What makes disks and clocks fail is in no server that is released; one that was built for tests says so.
+// What makes disks and clocks fail is in no server that is released.
 func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {
@@ -29,10 +27,6 @@ func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
 		}
 		if has := bytes.Contains(program, []byte(faultfs.Variable)); has != server.fails {
 			t.Errorf("%s knows %s: %v, want %v", server.path, faultfs.Variable, has, server.fails)
-		}
-		out, err := exec.Command(server.path, "--version").Output()
-		if err != nil || strings.Contains(string(out), "+faultfs") != server.fails {
-			t.Errorf("%s --version: %q, %v", server.path, out, err)
 		}
 	}
 }

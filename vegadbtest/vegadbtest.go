@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/testnet"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
 
 // stopWithin is the time limit for stopping a node at the end of a test.
@@ -44,7 +44,7 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 		option(&cfg)
 	}
 	if cfg.Machine == nil {
-		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
+		cfg.Machine = &node.Machine{Network: testnet.Of(t)}
 	}
 	return cfg
 }

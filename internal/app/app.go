@@ -204,10 +204,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 	}
 	var err error
 	o.Cluster, err = n.clusterOptions()
-	if err != nil {
-		return o, err
-	}
-	return o, n.enterWorld(&o)
+	return o, err
 }
 
 func (n *Node) load(ctx context.Context) {

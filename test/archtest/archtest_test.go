@@ -25,6 +25,26 @@ func TestImports_PointOneWay(t *testing.T) {
 	}
 }
 
+// The rule holds under every build tag, because moduleFiles reads all files. No entry of mayImport can
+// allow an exception.
+func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
+	const meansOfTesting = "sim/... lab/... testkit/... test/..."
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if f.Test || matches(meansOfTesting, f.Package) {
+			continue
+		}
+		for _, imported := range f.Imports {
+			if target, ours := relative(imported); ours && matches(meansOfTesting, target) {
+				t.Errorf("%s imports %s: let the test pass in what it needs, as with node.Machine", f.Path, target)
+			}
+		}
+	}
+}
+
 func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {

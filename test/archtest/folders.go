@@ -24,13 +24,13 @@ var mayImport = map[string]string{
 	"cmd/vega-client": "cmd/client/...",
 
 	".":          "app cluster/status node server/admin tools/backup",
-	"vegadbtest": ". node testkit/bubble",
+	"vegadbtest": ". node",
 	"client/...": "client cluster/ring changelog retry",
 	"retry":      "",
 
 	// The assembly of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"tools/archive tools/undo types testkit/faultfs",
+		"tools/archive tools/undo types",
 
 	// Front ends. They reach the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
@@ -89,6 +89,7 @@ var mayImport = map[string]string{
 	"protocol/glob": "protocol/resp",
 	"protocol/...":  "base/... protocol/wire",
 	"base/...":      "base/database base/invariants base/mutant base/timeutil base/vfs",
+	"base/testnet":  "base/network",
 
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
@@ -98,12 +99,13 @@ var mayImport = map[string]string{
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 
 	// Tests and helpers for the build.
-	"testkit/...":   testedProduct + "testkit/... vegadbtest",
-	"sim/...":       testedProduct + "testkit/... sim/...",
-	"lab/...":       testedProduct + "testkit/... sim/... lab/...",
-	"test/...":      "",
-	"scripts/...":   "",
-	"packaging/...": "",
+	"testkit/...":          testedProduct + "testkit/... vegadbtest",
+	"testkit/faultyserver": ". cmd/server/servercmd node testkit/faultfs",
+	"sim/...":              testedProduct + "testkit/... sim/...",
+	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
+	"test/...":             "",
+	"scripts/...":          "",
+	"packaging/...":        "",
 }
 
 // testedProduct is what the means of testing may import of the product.

@@ -3,12 +3,12 @@ package bubble
 import (
 	"context"
 	"net"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/testnet"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
@@ -19,9 +19,6 @@ const (
 	latency = time.Millisecond
 )
 
-// networks has the network of each running bubble, by the name of its test.
-var networks sync.Map
-
 // Test runs test in a new bubble with its own network.
 func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
@@ -29,11 +26,10 @@ func Test(t *testing.T, test func(t *testing.T)) {
 		simulated := simnet.New(1)
 		simulated.SetPath(machine, machine, simnet.Path{Latency: latency})
 		process := simulated.Start(machine)
-		networks.Store(t.Name(), process)
+		testnet.Assign(t, process)
 		t.Cleanup(func() {
 			process.Kill()
 			time.Sleep(time.Minute) // the clock stops with the test: let sleeping goroutines end
-			networks.Delete(t.Name())
 			simulated.Close()
 		})
 		test(t)
@@ -53,12 +49,7 @@ func Step(t *testing.T, name string, step func(t *testing.T)) {
 }
 
 // Network returns the network of the test's bubble, or else that of the operating system.
-func Network(t testing.TB) network.Network {
-	if simulated, ok := networks.Load(t.Name()); ok {
-		return simulated.(network.Network)
-	}
-	return network.OS()
-}
+func Network(t testing.TB) network.Network { return testnet.Of(t) }
 
 // Dialer returns net.Dialer.DialContext for the test's network.
 func Dialer(t testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {

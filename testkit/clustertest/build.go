@@ -16,10 +16,10 @@ import (
 
 // The programs. Each is built when the first test needs it, and kept until Main returns.
 var (
-	builtServer = buildOnce("server", "")
-	builtFaulty = buildOnce("server", "faultfs")
-	builtClient = buildOnce("client", "")
-	builtRouter = buildOnce("router", "")
+	builtServer = buildOnce("vega-server", "cmd/server")
+	builtFaulty = buildOnce("faultyserver", "testkit/faultyserver")
+	builtClient = buildOnce("vega-client", "cmd/client")
+	builtRouter = buildOnce("vega-router", "cmd/router")
 	builtDir    = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "vegadb-clustertest-") })
 )
 
@@ -36,7 +36,8 @@ func Main(m *testing.M) int {
 // Server builds vega-server and returns its path.
 func Server(t testing.TB) string { return program(t, builtServer) }
 
-// FaultyServer builds vega-server with package faultfs, and returns its path.
+// FaultyServer builds command faultyserver, a vega-server with package faultfs,
+// and returns its path.
 func FaultyServer(t testing.TB) string { return program(t, builtFaulty) }
 
 // Client builds vega-client and returns its path.
@@ -55,7 +56,7 @@ func program(t testing.TB, built func() (string, error)) string {
 }
 
 // build compiles a program from the present source tree.
-func build(name, tags string) (string, error) {
+func build(name, source string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
@@ -64,16 +65,17 @@ func build(name, tags string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	tags := ""
 	if invariants.Enabled {
-		tags += ",invariants"
+		tags = "invariants"
 	}
-	path := filepath.Join(dir, "vega-"+name+"-"+tags)
+	path := filepath.Join(dir, name)
 	// The command of the README, with the tests' environment, so that their compiled packages serve.
 	// Without debug information (-w), the linker is faster.
-	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", path, "-tags", tags, "./cmd/"+name+"/main.go")
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", path, "-tags", tags, "./"+source+"/main.go")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, out)
+		return "", fmt.Errorf("go build ./%s: %w\n%s", source, err, out)
 	}
 	return path, nil
 }
@@ -88,6 +90,6 @@ func moduleRoot() (string, error) {
 }
 
 // buildOnce returns a function that builds a program at its first call.
-func buildOnce(name, tags string) func() (string, error) {
-	return sync.OnceValues(func() (string, error) { return build(name, tags) })
+func buildOnce(name, source string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) { return build(name, source) })
 }

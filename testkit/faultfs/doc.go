@@ -3,11 +3,8 @@
 //
 // # How it gets into a server
 //
-//	go build -tags faultfs ./cmd/server
-//
-// Only one file of package app, with this build tag, imports this package
-// (TestRelease_ContainsNothingOfIt). A server built in this way has +faultfs in its version and prints a
-// warning at start. It behaves like any other server unless the environment variable [Variable] contains
+// Command faultyserver, next to this package, runs the command of vega-server with this disk and clock.
+// It behaves like any other server unless the environment variable [Variable] contains
 // the path of a unix socket. A test listens on this socket ([Listen]). The server gets its [Orders] from
 // the test before it uses its data directory, and obeys new orders at once. If the socket closes, the last
 // orders stay active.

@@ -13,7 +13,11 @@ import (
 )
 
 // Main runs the command of this process and returns the exit code.
-func Main() int {
+func Main() int { return MainWith(vegadb.Launch) }
+
+// MainWith is Main with another function that starts the node. A server for tests uses it to replace the
+// node's disk and clock.
+func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	env := &Env{
@@ -24,7 +28,7 @@ func Main() int {
 			return ok && term.IsTerminal(int(f.Fd()))
 		},
 		Launch: func(c vegadb.Config) (Node, error) {
-			node, err := vegadb.Launch(c)
+			node, err := launch(c)
 			if err != nil {
 				return nil, err // a nil *vegadb.Node in the interface would not equal nil
 			}

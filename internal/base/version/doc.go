@@ -1,3 +1,2 @@
-// Package version contains the version of the program. Builds for fault injection (package faultfs) have a
-// suffix: "0.1.0-dev+faultfs".
+// Package version contains the version of the program.
 package version

@@ -37,7 +37,6 @@ const module = "github.com/prakashpandey/vegadb"
 //	0.1.0-dev+2fe2daf6c01f                     a commit
 //	0.1.0-dev+2fe2daf6c01f.modified.9b1c07e4   files differed from the commit
 //	0.1.0-dev+build.9b1c07e4                   the commit is not known
-//	0.1.0-dev+faultfs.2fe2daf6c01f             a build for fault injection: see package faultfs
 //
 // The last eight digits are a checksum of the executable. They are missing if it cannot be read.
 func Build() string { return build() }
@@ -52,24 +51,13 @@ var build = sync.OnceValue(func() string {
 
 func nameOf(info *debug.BuildInfo, linkedCommit string, sum func() string) string {
 	name := cmp.Or(commitOf(info), short(linkedCommit))
-	if name == "" && isRelease(info) && !hasTag(info, "faultfs") {
+	if name == "" && isRelease(info) {
 		return Release
 	}
 	if name == "" || strings.HasSuffix(name, ".modified") {
 		name = strings.TrimSuffix(cmp.Or(name, "build")+"."+sum(), ".")
 	}
-	if hasTag(info, "faultfs") {
-		name = "faultfs." + name
-	}
 	return Release + "+" + name
-}
-
-// hasTag reports whether the program was built with a build tag. A file with that tag in this
-// package would make the go command compile most of the module a second time.
-func hasTag(info *debug.BuildInfo, tag string) bool {
-	return slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
-		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), tag)
-	})
 }
 
 // isRelease reports whether the go command has fetched the module with the tag of Release.

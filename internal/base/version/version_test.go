@@ -46,7 +46,6 @@ func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 		{debug.BuildInfo{Main: own}, hash, "+0123456789ab"},
 		{debug.BuildInfo{Main: own, Settings: modified}, hash, "+0123456789ab.modified.SUM"},
 		{debug.BuildInfo{Main: debug.Module{Path: module, Version: "v" + Release}}, "", ""},
-		{debug.BuildInfo{Main: own, Settings: []debug.BuildSetting{{Key: "-tags", Value: "faultfs,long"}}}, hash, "+faultfs.0123456789ab"},
 	} {
 		if got := nameOf(&test.info, test.linked, func() string { return "SUM" }); got != Release+test.want {
 			t.Errorf("%s, want %s", got, Release+test.want)
