@@ -10,7 +10,7 @@ import (
 
 // This file names the changes of keys as Redis's keyspace notifications do.
 
-// Silent in Spec.Events is for a change that has no notification.
+// Silent in Spec.Event is for a change that has no notification.
 const Silent = "-"
 
 // Classes of events: their letters in notify-keyspace-events. Each Type has one more.
@@ -30,7 +30,10 @@ func (s *Spec) event(args [][]byte, key []byte) string {
 	if s.EventOf != nil {
 		return s.EventOf(args, &keys, place)
 	}
-	return cmp.Or(s.Events[place], s.Name)
+	if place == 1 {
+		return cmp.Or(s.OtherEvent, s.Name)
+	}
+	return cmp.Or(s.Event, s.Name)
 }
 
 // notify emits the keyspace events of the op in a.op, if it has taken effect. existed says that the

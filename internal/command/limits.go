@@ -2,7 +2,6 @@ package command
 
 import (
 	"math"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -244,7 +243,7 @@ func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
 	case s.Flags&FlagNoMulti != 0:
 		return true
 	case s.OneKey():
-		return s.NeedsLimits(args) && slices.Contains(s.Tips, "nondeterministic_output")
+		return s.NeedsLimits(args) && s.randomOutput
 	}
 	keys := s.KeysOf(args)
 	return keys.Len() > 1

@@ -137,6 +137,14 @@ func (t *Table) add(s *Spec) (err error) {
 	}
 	s.ID = uint16(len(t.byID))
 	t.byID = append(t.byID, s)
+	s.Args, err = syntax.Parse(s.Syntax)
+	if err != nil {
+		return fmt.Errorf("syntax: %w", err)
+	}
+	s.Arity = cmp.Or(s.Arity, s.arityOfSyntax())
+	if len(s.Subs) > 0 {
+		s.Complexity = cmp.Or(s.Complexity, "Depends on the subcommand")
+	}
 	t.derive(s, t.groups[at])
 	if v := s.Variant; v != nil {
 		v.ID, v.Name = s.ID, s.Name
@@ -144,16 +152,29 @@ func (t *Table) add(s *Spec) (err error) {
 		v.Categories = s.Categories
 		t.derive(v, t.groups[at])
 	}
-	s.Args, err = syntax.Parse(s.Syntax)
-	if err != nil {
-		return fmt.Errorf("syntax: %w", err)
-	}
 	return s.check()
+}
+
+// arityOfSyntax returns 3 for HGET key field, and -3 for HDEL key field...
+func (s *Spec) arityOfSyntax() int {
+	if len(s.Subs) > 0 {
+		return -2
+	}
+	words, more := syntax.Count(s.Args)
+	words++ // the name
+	if s.Parent != nil {
+		words++
+	}
+	if more {
+		return -words
+	}
+	return words
 }
 
 // derive computes how a command is executed, its usual keys, and its categories.
 func (t *Table) derive(s *Spec, group Group) {
 	s.table = t
+	s.randomOutput = slices.Contains(strings.Fields(s.Tips), "nondeterministic_output")
 	switch {
 	case s.Do == nil && s.Encode != nil:
 		s.Kind = KindWrite

@@ -52,50 +52,17 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 	}
 }
 
-// Least arguments by the syntax are least arguments by the arity.
-func TestTable_ArityAgreesWithSyntax(t *testing.T) {
-	for id := range types.Table().MaxID() + 1 {
-		s := types.Table().ByID(uint16(id))
-		if len(s.Subs) > 0 || s.Name == "quit" {
-			continue
+// The numbers are those of Redis. Package differential compares all commands with a real one.
+func TestTable_ArityFollowsFromTheSyntax(t *testing.T) {
+	for name, want := range map[string]int{
+		"dbsize": 1, "get": 2, "set": -3, "mset": -3, "lmove": 5, "linsert": 5, "hexpire": -6, "xread": -4,
+		"xreadgroup": -7, "geosearch": -7, "client": -2, "client|id": 2, "client|kill": -3, "config|set": -4,
+		"ping": -1, "quit": -1, "command": -1,
+	} {
+		if got := types.Table().Find(name).Arity; got != want {
+			t.Errorf("%s: arity %d, want %d", name, got, want)
 		}
-		least, open := leastArgs(s.Args)
-		least++
-		if s.Parent != nil {
-			least++
-		}
-		want := least
-		if open {
-			want = -least
-		}
-		if s.FullName() == "ping" || s.FullName() == "hotkeys|start" || s.Arity == want {
-			continue
-		}
-		t.Errorf("%s: arity %d, by its syntax %d", s.FullName(), s.Arity, want)
 	}
-}
-
-// leastArgs returns how many arguments are needed, and whether there may be more.
-func leastArgs(args []syntax.Arg) (least int, open bool) {
-	for i := range args {
-		a := &args[i]
-		n, more := 1, false
-		switch a.Type {
-		case syntax.Block:
-			n, more = leastArgs(a.Args)
-		case syntax.OneOf:
-			n, more = leastArgs(a.Args[:1])
-		}
-		if a.Token != "" && a.Type != syntax.Token {
-			n++
-		}
-		if a.Optional {
-			n, more = 0, true
-		}
-		least += n
-		open = open || more || a.Multiple
-	}
-	return least, open
 }
 
 func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {

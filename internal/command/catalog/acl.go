@@ -1,62 +1,60 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 func aclCommands() []*command.Spec {
 	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	const perUser = "O(N), N being the number of users"
 	return []*command.Spec{{
-		Name: "acl", Arity: -2, Group: "server", Since: "6.0.0", Complexity: "Depends on the subcommand",
+		Name: "acl", Group: "server", Since: "6.0.0",
 		Summary: "Commands about users and their rights.",
 		Subs: []*command.Spec{
 			{
-				Name: "whoami", Arity: 2, Flags: command.FlagNoScript | command.AlwaysServed,
+				Name: "whoami", Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(1)",
 				Summary: "Returns the connection's user.",
 			},
-			{Name: "users", Arity: 2, Flags: admin, Since: "6.0.0",
+			{Name: "users", Flags: admin, Since: "6.0.0",
 				Complexity: perUser, Summary: "Lists the names of all users."},
-			{Name: "list", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: perUser,
+			{Name: "list", Flags: admin, Since: "6.0.0", Complexity: perUser,
 				Summary: "Describes all users by their rules."},
-			{Name: "getuser", Arity: 3, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
+			{Name: "getuser", Flags: admin, Since: "6.0.0", Complexity: "O(1)",
 				Syntax: "username", Summary: "Describes a user by its rules."},
 			{
-				Name: "cat", Arity: -2, Flags: command.FlagNoScript | command.AlwaysServed,
+				Name: "cat", Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[category]",
 				Summary: "Lists the categories of commands, or the commands of one.",
 			},
 			{
-				Name: "dryrun", Arity: -4, Flags: admin, Since: "7.0.0",
+				Name: "dryrun", Flags: admin, Since: "7.0.0",
 				Complexity: "O(1)", Syntax: "username command [arg...]",
 				Summary: "Returns whether a user may execute a command.",
 			},
 			{
-				Name: "log", Arity: -2, Flags: admin, Since: "6.0.0",
+				Name: "log", Flags: admin, Since: "6.0.0",
 				Complexity: "O(N), N being the number of entries", Syntax: "operation:[count:integer | RESET]",
 				Summary: "Returns the last logins and commands that were refused.",
 			},
 			{
-				Name: "genpass", Arity: -2, Flags: command.FlagNoScript | command.AlwaysServed,
+				Name: "genpass", Flags: command.FlagNoScript | command.AlwaysServed,
 				Since: "6.0.0", Complexity: "O(1)", Syntax: "[bits:integer]",
 				Summary: "Returns a random password.",
 			},
-			{Name: "load", Arity: 2, Flags: admin, Since: "6.0.0",
+			{Name: "load", Flags: admin, Since: "6.0.0",
 				Complexity: perUser, Summary: "Replaces the users by those of the users file."},
 			{
-				Name: "setuser", Arity: -3, Flags: admin, Since: "6.0.0",
+				Name: "setuser", Flags: admin, Since: "6.0.0",
 				Complexity: "O(1)", Syntax: "username [rule...]",
 				Tips:    tipsAllNodesSucceed,
 				Summary: "Creates or changes a user of the whole cluster.",
 			},
 			{
-				Name: "save", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
+				Name: "save", Flags: admin, Since: "6.0.0", Complexity: "O(1)",
 				Tips:    tipsAllNodesSucceed,
 				Summary: "Writes the users into the users file, if it is an ACL file. Changes are stored without it.",
 			},
 			{
-				Name: "deluser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username...",
+				Name: "deluser", Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username...",
 				Tips:    tipsAllNodesSucceed,
 				Summary: "Removes users from the whole cluster.",
 			},

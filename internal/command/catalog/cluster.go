@@ -1,35 +1,33 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 func clusterCommands() []*command.Spec {
 	const flags = command.AlwaysServed | command.FlagFast
 	specs := []*command.Spec{
 		{
-			Name: "cluster", Arity: -2, Since: "3.0.0", Complexity: "Depends on the subcommand",
+			Name: "cluster", Since: "3.0.0",
 			Summary: "Commands about slots and nodes.",
 			Subs:    clusterSubcommands(),
 		},
 		{
-			Name: "clusterscan", Arity: -2, Flags: command.FlagReadOnly, Categories: "keyspace", Since: "9.1.0",
+			Name: "clusterscan", Flags: command.FlagReadOnly, Categories: "keyspace", Since: "9.1.0",
 			Complexity: "O(1) for each call, O(N) for all keys",
 			Syntax:     "cursor [MATCH pattern] [COUNT count:integer] [TYPE type] [SLOT slot:integer]",
 			Summary:    "Lists the keys of the whole cluster page by page. The hash tag of a cursor leads to its node.",
-			Tips:       []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+			Tips:       "nondeterministic_output request_policy:special response_policy:special",
 		},
 		{
-			Name: "asking", Arity: 1, Flags: command.FlagFast,
+			Name: "asking", Flags: command.FlagFast,
 			Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Marks the next request as redirected by ASK. VegaDB never sends ASK, so this has no effect.",
 		},
 		{
-			Name: "readonly", Arity: 1, Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "readonly", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Allows reads from any replica, even if its data is old, unless VEGA CONSISTENCY has set a level.",
 		},
 		{
-			Name: "readwrite", Arity: 1, Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "readwrite", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Ends READONLY.",
 		},
 	}
@@ -38,20 +36,19 @@ func clusterCommands() []*command.Spec {
 
 func clusterSubcommands() []*command.Spec {
 	const flags = command.FlagStale
-	unsteady := tipsAnyOutput
 	return []*command.Spec{
 		{
-			Name: "keyslot", Arity: 3, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the length of the key",
+			Name: "keyslot", Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the length of the key",
 			Syntax:  "key:string",
 			Summary: "Returns the slot of a key.",
 		},
 		{
-			Name: "info", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(1)", Tips: unsteady,
+			Name: "info", Flags: flags, Since: "3.0.0", Complexity: "O(1)", Tips: tipsAnyOutput,
 			Summary: "Describes the state of the cluster.",
 		},
 		{
-			Name: "slots", Arity: 2, Flags: flags, Since: "3.0.0",
-			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "slots", Flags: flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
 			Summary: "Returns the slots and the nodes that have them.",
 		},
 		{
@@ -63,11 +60,11 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Describes the nodes, a line for each.",
 		},
 		{
-			Name: "myid", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(1)",
+			Name: "myid", Flags: flags, Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Returns the node's ID.",
 		},
 		{
-			Name: "myshardid", Arity: 2, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Name: "myshardid", Flags: flags, Since: "7.2.0", Complexity: "O(1)",
 			Tips:    tipsAnyOutput,
 			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
 		},
@@ -76,8 +73,8 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Lists the nodes to which this node is connected.",
 		},
 		{
-			Name: "replicas", Arity: 3, Flags: command.FlagAdmin | flags, Since: "5.0.0",
-			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "replicas", Flags: command.FlagAdmin | flags, Since: "5.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
 			Syntax:  "node-id:string",
 			Summary: "Describes the nodes with replicas of the partitions that a node leads.",
 		},
@@ -86,24 +83,24 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "The old name of CLUSTER REPLICAS.",
 		},
 		{
-			Name: "countkeysinslot", Arity: 3, Flags: flags, Since: "3.0.0",
+			Name: "countkeysinslot", Flags: flags, Since: "3.0.0",
 			Complexity: "O(N), N being the number of keys in the partition",
 			Syntax:     "slot:integer",
 			Summary:    "Returns the number of keys in a slot on this node.",
 		},
 		{
-			Name: "getkeysinslot", Arity: 4, Flags: flags, Since: "3.0.0",
+			Name: "getkeysinslot", Flags: flags, Since: "3.0.0",
 			Complexity: "O(N), N being the number of keys in the partition",
-			Syntax:     "slot:integer count", Tips: unsteady,
+			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
 			Summary: "Returns keys in a slot on this node.",
 		},
 		{
-			Name: "slot-stats", Arity: -4, Flags: flags, Since: "8.2.0",
+			Name: "slot-stats", Flags: flags, Since: "8.2.0",
 			Complexity: "O(N), N being the number of keys in the partitions of the slots",
 			Syntax: "filter:(orderby:(ORDERBY metric [LIMIT limit:integer] order:[ASC | DESC]) | " +
 				"slotsrange:(SLOTSRANGE start-slot:integer end-slot:integer))",
 			Summary: "Returns the number of keys (key-count) in each slot that this node leads.",
-			Tips:    []string{"nondeterministic_output", "request_policy:all_shards"},
+			Tips:    "nondeterministic_output request_policy:all_shards",
 		},
 		command.HelpSubcommand("5.0.0"),
 	}

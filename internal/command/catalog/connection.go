@@ -1,8 +1,6 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // beforeLogin are the flags of commands that are allowed before authentication and while loading.
 const beforeLogin = command.FlagNoScript | command.AlwaysServed |
@@ -17,23 +15,23 @@ func connectionCommands() []*command.Spec {
 			Tips:    tipsAllShardsSucceed,
 		},
 		{
-			Name: "echo", Arity: 2, Flags: command.AlwaysServed | command.FlagFast,
+			Name: "echo", Flags: command.AlwaysServed | command.FlagFast,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
 			Summary: "Returns the given message.",
 		},
 		{
-			Name: "auth", Arity: -2, Flags: beforeLogin,
+			Name: "auth", Flags: beforeLogin,
 			Since: "1.0.0", Complexity: "O(1); checking a password is slow on purpose", Syntax: "[username] password",
 			Summary: "Authenticates the connection.",
 		},
 		{
-			Name: "hello", Arity: -1, Flags: beforeLogin,
+			Name: "hello", Flags: beforeLogin,
 			Since: "6.0.0", Complexity: "O(1)",
 			Syntax:  "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
 			Summary: "Chooses the protocol version, authenticates, and describes the server.",
 		},
 		{
-			Name: "select", Arity: 2, Flags: command.AlwaysServed | command.FlagFast,
+			Name: "select", Flags: command.AlwaysServed | command.FlagFast,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
 			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
 		},
@@ -43,12 +41,12 @@ func connectionCommands() []*command.Spec {
 			Summary: "Closes the connection.",
 		},
 		{
-			Name: "reset", Arity: 1, Flags: beforeLogin,
+			Name: "reset", Flags: beforeLogin,
 			Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Resets the connection to the state of a new one.",
 		},
 		{
-			Name: "client", Arity: -2, Since: "2.4.0", Complexity: "Depends on the subcommand",
+			Name: "client", Since: "2.4.0",
 			Summary: "Commands about connections.",
 			Subs:    clientSubcommands(),
 		},
@@ -87,97 +85,97 @@ func clientSubcommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "id", Arity: 2, Flags: flags, Since: "5.0.0", Complexity: "O(1)",
+			Name: "id", Flags: flags, Since: "5.0.0", Complexity: "O(1)",
 			Summary: "Returns the connection's number.",
 		},
 		{
-			Name: "info", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Name: "info", Flags: flags, Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Describes the connection.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "list", Arity: -2, Flags: flags | command.FlagAdmin,
+			Name: "list", Flags: flags | command.FlagAdmin,
 			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  clientFilters(),
 			Summary: "Describes all connections, or those that meet all conditions.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "getname", Arity: 2, Flags: flags, Since: "2.6.9", Complexity: "O(1)",
+			Name: "getname", Flags: flags, Since: "2.6.9", Complexity: "O(1)",
 			Summary: "Returns the connection's name.",
 		},
 		{
-			Name: "setname", Arity: 3, Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
+			Name: "setname", Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
 			Tips:    tipsAllNodesSucceed,
 			Summary: "Sets the connection's name.",
 		},
 		{
-			Name: "setinfo", Arity: 4, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Name: "setinfo", Flags: flags, Since: "7.2.0", Complexity: "O(1)",
 			Tips:    tipsAllNodesSucceed,
 			Syntax:  "attr:(LIB-NAME libname | LIB-VER libver)",
 			Summary: "Sets the name or version of the client library.",
 		},
 		{
-			Name: "tracking", Arity: -3, Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Name: "tracking", Flags: flags, Since: "6.0.0", Complexity: "O(1)",
 			Syntax: "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... " +
 				"[BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 			Summary: "Tells the client which of the keys that it has read have changed, so that it can cache them.",
 		},
 		{
-			Name: "caching", Arity: 3, Flags: flags, Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
+			Name: "caching", Flags: flags, Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
 			Summary: "Says whether the client will cache the keys of the next command.",
 		},
 		{
-			Name: "trackinginfo", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Name: "trackinginfo", Flags: flags, Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Returns the connection's settings of CLIENT TRACKING.",
 		},
 		{
-			Name: "getredir", Arity: 2, Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Name: "getredir", Flags: flags, Since: "6.0.0", Complexity: "O(1)",
 			Summary: "Returns the number of the connection that gets the messages of CLIENT TRACKING.",
 		},
 		{
-			Name: "unblock", Arity: -3, Flags: flags | command.FlagAdmin,
+			Name: "unblock", Flags: flags | command.FlagAdmin,
 			Since: "5.0.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  "client-id:integer [unblock-type:(TIMEOUT | ERROR)]",
 			Summary: "Ends the waiting of a client in a command such as BLPOP.",
 		},
 		{
-			Name: "kill", Arity: -3, Flags: flags | command.FlagAdmin,
+			Name: "kill", Flags: flags | command.FlagAdmin,
 			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  "filter:(ip-and-port | conditions:(" + clientFilters() + "))...",
 			Summary: "Closes the connection from an address, or those that meet all conditions.",
 		},
 		{
-			Name: "reply", Arity: 3, Flags: flags, Since: "3.2.0",
+			Name: "reply", Flags: flags, Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
 			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
 		},
 		{
-			Name: "pause", Arity: -3, Flags: flags | command.FlagAdmin, Since: "3.0.0",
+			Name: "pause", Flags: flags | command.FlagAdmin, Since: "3.0.0",
 			Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
 			Summary: "Lets the commands of all RESP clients of this node wait, or only writes.",
 		},
 		{
-			Name: "unpause", Arity: 2, Flags: flags | command.FlagAdmin,
+			Name: "unpause", Flags: flags | command.FlagAdmin,
 			Since: "6.2.0", Complexity: "O(N), N being the number of connections",
 			Summary: "Ends CLIENT PAUSE.",
 		},
 		{
-			Name: "no-evict", Arity: 3, Flags: flags | command.FlagAdmin,
+			Name: "no-evict", Flags: flags | command.FlagAdmin,
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Summary: "Has no effect: no client is disconnected to free memory.",
 		},
 		{
-			Name: "no-touch", Arity: 3, Flags: flags, Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
+			Name: "no-touch", Flags: flags, Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Summary: "Has no effect.",
 		},
 		{
-			Name: "capa", Arity: -3, Flags: flags | command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",
+			Name: "capa", Flags: flags | command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",
 			Syntax:  "capability...",
 			Summary: "Declares capabilities of the client, which CLIENT LIST shows.",
 		},
 		{
-			Name: "import-source", Arity: 3, Flags: flags, Since: "8.1.0", Complexity: "O(1)",
+			Name: "import-source", Flags: flags, Since: "8.1.0", Complexity: "O(1)",
 			Syntax:  "enabled:(ON | OFF)",
 			Summary: "Refuses ON, as Valkey does outside its import mode.",
 		},
@@ -189,17 +187,17 @@ func commandSubcommands() []*command.Spec {
 	const flags = command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "count", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)",
+			Name: "count", Flags: flags, Since: "2.8.13", Complexity: "O(1)",
 			Summary: "Returns the number of commands.",
 		},
 		{
-			Name: "docs", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "docs", Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Documents commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "getkeys", Arity: -3, Flags: flags, Since: "2.8.13",
+			Name: "getkeys", Flags: flags, Since: "2.8.13",
 			Complexity: "O(N), N being the number of arguments",
 			Syntax:     "command [arg...]",
 			Summary:    "Returns the keys in a request.",
@@ -209,13 +207,13 @@ func commandSubcommands() []*command.Spec {
 			Summary: "Returns the keys in a request, and how the command uses them.",
 		},
 		{
-			Name: "info", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Name: "info", Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Returns the documentation of commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "list", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "list", Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
 			Summary: "Lists the names of commands.",
 			Tips:    tipsAnyOrder,

@@ -59,8 +59,9 @@ func WriteInfo(w *resp.Writer, s *command.Spec) {
 		w.Int(int64(n))
 	}
 	writeWords(w, "@", s.AllCategories())
-	w.Set(len(s.Tips))
-	for _, tip := range s.Tips {
+	tips := strings.Fields(s.Tips)
+	w.Set(len(tips))
+	for _, tip := range tips {
 		w.BulkString(tip)
 	}
 	w.Set(len(s.KeySpecs))

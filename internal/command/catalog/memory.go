@@ -8,20 +8,19 @@ import (
 
 func memoryCommands() []*command.Spec {
 	return []*command.Spec{{
-		Name: "memory", Arity: -2, Group: "server", Since: "4.0.0", Complexity: "Depends on the subcommand",
+		Name: "memory", Group: "server", Since: "4.0.0",
 		Summary: "Commands about memory.",
 		Subs: []*command.Spec{
 			{
-				Name: "usage", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO",
-				FirstKey: 2, LastKey: 2, KeyStep: 1, Since: "4.0.0",
+				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
+				FirstKey: 2, LastKey: 2, Since: "4.0.0",
 				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
 				Uncounted: true,
 				Summary:   "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
 			},
 			{
-				Name: "stats", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{
-					"nondeterministic_output", "request_policy:all_shards", "response_policy:special",
-				},
+				Name: "stats", Since: "4.0.0", Complexity: "O(1)",
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
 				Summary: "Describes how the server uses memory.",
 			},
 			{
@@ -29,7 +28,7 @@ func memoryCommands() []*command.Spec {
 				Summary: "Tells whether the server needs more memory.",
 			},
 			{
-				Name: "purge", Arity: 2, Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap",
+				Name: "purge", Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap",
 				Tips:    tipsAllShardsSucceed,
 				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
 			},

@@ -1,15 +1,13 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // The Tips that several commands share.
-var (
-	tipsAllNodesSucceed  = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
-	tipsAllShardsSucceed = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
-	tipsAnyOutput        = []string{"nondeterministic_output"}
-	tipsAnyOrder         = []string{"nondeterministic_output_order"}
+const (
+	tipsAllNodesSucceed  = "request_policy:all_nodes response_policy:all_succeeded"
+	tipsAllShardsSucceed = "request_policy:all_shards response_policy:all_succeeded"
+	tipsAnyOutput        = "nondeterministic_output"
+	tipsAnyOrder         = "nondeterministic_output_order"
 )
 
 // monitoringCommands show administrators and their tools what the server does.
@@ -17,32 +15,31 @@ func monitoringCommands() []*command.Spec {
 	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	specs := []*command.Spec{
 		{
-			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.AlwaysServed |
+			Name: "role", Flags: command.FlagNoScript | command.AlwaysServed |
 				command.FlagFast, Categories: "admin dangerous", Since: "2.8.12", Complexity: "O(1)",
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
 		{
-			Name: "monitor", Arity: 1, Flags: admin, Since: "1.0.0", Complexity: "O(1)",
+			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Shows each command that RESP clients of this node execute, from now on.",
 		},
 		{
-			Name: "slowlog", Arity: -2, Since: "2.2.12", Complexity: "Depends on the subcommand",
+			Name: "slowlog", Since: "2.2.12",
 			Summary: "Commands about the last commands that took 100 ms or more.",
 			Subs: []*command.Spec{
 				{
-					Name: "get", Arity: -2, Flags: admin, Since: "2.2.12",
+					Name: "get", Flags: admin, Since: "2.2.12",
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 					Summary: "Returns the last slow commands, without their arguments.",
-					Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
+					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{
-					Name: "len", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{
-						"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output",
-					},
+					Name: "len", Flags: admin, Since: "2.2.12", Complexity: "O(1)",
+					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 					Summary: "Returns the number of slow commands that the server remembers.",
 				},
 				{
-					Name: "reset", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)",
+					Name: "reset", Flags: admin, Since: "2.2.12", Complexity: "O(1)",
 					Tips:    tipsAllNodesSucceed,
 					Summary: "Forgets the slow commands.",
 				},
@@ -50,17 +47,17 @@ func monitoringCommands() []*command.Spec {
 			},
 		},
 		{
-			Name: "latency", Arity: -2, Since: "2.8.13", Complexity: "Depends on the subcommand",
+			Name: "latency", Since: "2.8.13",
 			Summary: "Commands about latency.",
 			Subs:    latencySubcommands(admin),
 		},
 		{
-			Name: "commandlog", Arity: -2, Since: "8.1.0", Complexity: "Depends on the subcommand",
+			Name: "commandlog", Since: "8.1.0",
 			Summary: "Commands about the last commands that were slow, or had a large request or reply.",
 			Subs:    commandLogSubcommands(admin),
 		},
 		{
-			Name: "hotkeys", Arity: -2, Since: "8.6.0", Complexity: "Depends on the subcommand",
+			Name: "hotkeys", Since: "8.6.0",
 			Summary: "Commands that find the keys on which RESP clients of this node spend most time or bytes.",
 			Subs:    hotKeysSubcommands(),
 		},
@@ -72,18 +69,18 @@ func commandLogSubcommands(flags command.Flags) []*command.Spec {
 	const kind = "type:(SLOW | LARGE-REQUEST | LARGE-REPLY)"
 	return []*command.Spec{
 		{
-			Name: "get", Arity: 4, Flags: flags, Since: "8.1.0",
+			Name: "get", Flags: flags, Since: "8.1.0",
 			Complexity: "O(N), N being the number of entries", Syntax: "count:integer " + kind,
 			Summary: "Returns the last commands of a log; with -1, all. The log SLOW is that of SLOWLOG.",
-			Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
+			Tips:    "request_policy:all_nodes nondeterministic_output",
 		},
 		{
-			Name: "len", Arity: 3, Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
+			Name: "len", Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
 			Summary: "Returns the number of commands in a log.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
+			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 		},
 		{
-			Name: "reset", Arity: 3, Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
+			Name: "reset", Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
 			Summary: "Empties a log.",
 			Tips:    tipsAllNodesSucceed,
 		},
@@ -93,7 +90,7 @@ func commandLogSubcommands(flags command.Flags) []*command.Spec {
 
 func hotKeysSubcommands() []*command.Spec {
 	const flags = command.FlagAdmin | command.FlagNoScript
-	tips := []string{"request_policy:special"}
+	tips := "request_policy:special"
 	return []*command.Spec{
 		{
 			Name: "start", Arity: -2, Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
@@ -102,16 +99,16 @@ func hotKeysSubcommands() []*command.Spec {
 			Summary: "Starts to measure commands, and to add up the results by key.",
 		},
 		{
-			Name: "stop", Arity: 2, Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
+			Name: "stop", Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
 			Summary: "Stops measuring, and keeps the results.",
 		},
 		{
-			Name: "get", Arity: 2, Flags: flags, Since: "8.6.0", Complexity: "O(1)",
-			Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+			Name: "get", Flags: flags, Since: "8.6.0", Complexity: "O(1)",
+			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 			Summary: "Returns the totals, and the keys with most time and most bytes.",
 		},
 		{
-			Name: "reset", Arity: 2, Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
+			Name: "reset", Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
 			Summary: "Forgets the results after a stop.",
 		},
 		command.HelpSubcommand("8.6.0"),
@@ -119,28 +116,28 @@ func hotKeysSubcommands() []*command.Spec {
 }
 
 func latencySubcommands(flags command.Flags) []*command.Spec {
-	tips := []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
+	tips := "nondeterministic_output request_policy:all_nodes response_policy:special"
 	return []*command.Spec{
 		{
-			Name: "latest", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Name: "latest", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
 			Summary: "Returns the latest and the longest slow command, as the event command.",
 		},
 		{
-			Name: "history", Arity: 3, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "event", Tips: tips,
+			Name: "history", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "event", Tips: tips,
 			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
 		},
 		{
-			Name: "reset", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "[event...]",
+			Name: "reset", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "[event...]",
 			Summary: "Forgets events, and returns of how many kinds. SLOWLOG keeps them.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum"},
+			Tips:    "request_policy:all_nodes response_policy:agg_sum",
 		},
 		{
-			Name: "histogram", Arity: -2, Flags: flags, Since: "7.0.0",
+			Name: "histogram", Flags: flags, Since: "7.0.0",
 			Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
-			Name: "doctor", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Name: "doctor", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
 			Summary: "Describes the slow commands in a sentence.",
 		},
 		command.HelpSubcommand("2.8.13"),
@@ -148,11 +145,10 @@ func latencySubcommands(flags command.Flags) []*command.Spec {
 }
 
 func waitCommands() []*command.Spec {
-	tips := []string{"request_policy:all_shards", "response_policy:agg_min"}
+	tips := "request_policy:all_shards response_policy:agg_min"
 	return []*command.Spec{
 		{
 			Name:       "wait",
-			Arity:      3,
 			Group:      "generic",
 			Since:      "3.0.0",
 			Complexity: "O(1)",
@@ -165,7 +161,6 @@ func waitCommands() []*command.Spec {
 		},
 		{
 			Name: "waitaof", Like: "wait",
-			Arity:  4,
 			Since:  "7.2.0",
 			Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 			Summary: "Waits until this connection's writes are on the disk, " +

@@ -14,13 +14,8 @@ func pubsubCommands() []*command.Spec {
 	help := command.HelpSubcommand("6.2.0")
 	help.Categories = "-pubsub"
 	subscribe := func(name, since, syntax, complexity, summary string) *command.Spec {
-		arity := -2
-		if syntax[0] == '[' {
-			arity = -1
-		}
 		s := &command.Spec{
 			Name:       name,
-			Arity:      arity,
 			Flags:      flags,
 			Since:      since,
 			Complexity: complexity,
@@ -46,27 +41,27 @@ func pubsubCommands() []*command.Spec {
 		subscribe("sunsubscribe", "7.0.0", "[shardchannel...]", "O(N), N being the number of channels",
 			"Stops listening in sharded channels, or in all."),
 		{
-			Name: "publish", Arity: 3, Flags: publishes, Since: "2.0.0", Syntax: "channel message",
+			Name: "publish", Flags: publishes, Since: "2.0.0", Syntax: "channel message",
 			Complexity: "O(N+M), N being the number of subscribers of the channel, M that of all patterns",
 			Summary:    "Sends a message to the subscribers of a channel, on all nodes.",
 		},
 		{
-			Name: "spublish", Arity: 3, Flags: publishes, Since: "7.0.0", Syntax: "shardchannel message",
+			Name: "spublish", Flags: publishes, Since: "7.0.0", Syntax: "shardchannel message",
 			KeySpecs:   []command.KeySpec{command.KeyAt(1, "not_key")},
 			Complexity: "O(N), N being the number of subscribers of the channel",
 			Summary:    "Sends a message to the subscribers of a sharded channel, on all nodes.",
 		},
 		{
-			Name: "pubsub", Arity: -2, Since: "2.8.0", Complexity: "Depends on the subcommand",
+			Name: "pubsub", Since: "2.8.0",
 			Summary: "Commands about the subscriptions of this node's clients.",
 			Subs: []*command.Spec{
-				{Name: "channels", Arity: -2, Flags: flags, Since: "2.8.0",
+				{Name: "channels", Flags: flags, Since: "2.8.0",
 					Complexity: "O(N), N being the number of channels",
 					Syntax:     "[pattern:pattern]", Summary: "Lists channels with subscribers."},
-				{Name: "numsub", Arity: -2, Flags: flags, Since: "2.8.0",
+				{Name: "numsub", Flags: flags, Since: "2.8.0",
 					Complexity: "O(N), N being the number of channels", Syntax: "[channel...]",
 					Summary: "Returns how many subscribers channels have."},
-				{Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",
+				{Name: "numpat", Flags: flags, Since: "2.8.0", Complexity: "O(1)",
 					Summary: "Returns the number of patterns that clients have subscribed to."},
 				{Name: "shardchannels", Like: "channels", Since: "7.0.0",
 					Summary: "Lists sharded channels with subscribers."},

@@ -12,7 +12,7 @@ func scriptCommands() []*command.Spec {
 	writes := []command.KeySpec{command.KeysCounted(2, "RW access update")}
 	specs := []*command.Spec{
 		{
-			Name: "eval", Arity: -3, Kind: command.KindEngine, Flags: flags,
+			Name: "eval", Kind: command.KindEngine, Flags: flags,
 			FindKeys: scriptKeys(2), KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script.",
@@ -45,12 +45,12 @@ func scriptCommands() []*command.Spec {
 			Summary: "Calls a function of a library that may only read.",
 		},
 		{
-			Name: "function", Arity: -2, Since: "7.0.0", Complexity: "Depends on the subcommand",
+			Name: "function", Since: "7.0.0",
 			Summary: "Commands about the libraries of functions, which all nodes of a cluster have.",
 			Subs:    functionSubcommands(),
 		},
 		{
-			Name: "script", Arity: -2, Since: "2.6.0", Complexity: "Depends on the subcommand",
+			Name: "script", Since: "2.6.0",
 			Summary: "Commands about the scripts that the server has.",
 			Subs:    scriptSubcommands(),
 		},
@@ -61,39 +61,39 @@ func scriptCommands() []*command.Spec {
 func scriptSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "debug", Arity: 3, Flags: command.FlagNoScript, Since: "3.2.0",
+			Name: "debug", Flags: command.FlagNoScript, Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
 			Summary: "Refuses to debug scripts.",
 		},
 		{
-			Name: "exists", Arity: -3, Flags: command.FlagNoScript,
+			Name: "exists", Flags: command.FlagNoScript,
 			Since: "2.6.0", Complexity: "O(N), N being the number of digests",
-			Tips:    []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
+			Tips:    "request_policy:all_shards response_policy:agg_logical_and",
 			Syntax:  "sha1...",
 			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
-			Name: "flush", Arity: -2, Flags: command.FlagNoScript,
+			Name: "flush", Flags: command.FlagNoScript,
 			Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
 			Tips:    tipsAllNodesSucceed,
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Removes all scripts from the server.",
 		},
 		{
-			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
 			Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
-			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
+			Tips:    "request_policy:all_shards response_policy:one_succeeded",
 			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale,
+			Name: "load", Flags: command.FlagNoScript | command.FlagStale,
 			Since: "2.6.0", Complexity: "O(N), N being the length of the script",
 			Tips:    tipsAllNodesSucceed,
 			Syntax:  "script",
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
-			Name: "show", Arity: 3, Flags: command.FlagNoScript, Since: "8.0.0",
+			Name: "show", Flags: command.FlagNoScript, Since: "8.0.0",
 			Complexity: "O(N), N being the length of the script",
 			Syntax:     "sha1",
 			Summary:    "Returns the source of a script that the server has.",
@@ -105,39 +105,39 @@ func scriptSubcommands() []*command.Spec {
 func functionSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "delete", Arity: 3, Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
+			Name: "delete", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
 			Tips:    tipsAllShardsSucceed,
 			Syntax:  "library-name",
 			Summary: "Deletes a library with its functions.",
 		},
 		{
-			Name: "dump", Arity: 2, Kind: command.KindEngine, Flags: command.FlagNoScript,
+			Name: "dump", Kind: command.KindEngine, Flags: command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
 			Summary: "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
-			Name: "flush", Arity: -2, Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
+			Name: "flush", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
 			Tips:    tipsAllShardsSucceed,
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Deletes all libraries.",
 		},
 		{
-			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
 			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
+			Tips:    "request_policy:all_shards response_policy:one_succeeded",
 			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "list", Arity: -2, Kind: command.KindEngine, Flags: command.FlagNoScript,
+			Name: "list", Kind: command.KindEngine, Flags: command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
 			Tips:    tipsAnyOrder,
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Returns the libraries with their functions.",
 		},
 		{
-			Name: "load", Arity: -3, Kind: command.KindEngine,
+			Name: "load", Kind: command.KindEngine,
 			Flags: command.GrowingWrite | command.FlagNoScript,
 			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
 			Tips:    tipsAllShardsSucceed,
@@ -150,9 +150,9 @@ func functionSubcommands() []*command.Spec {
 			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
 		},
 		{
-			Name: "stats", Arity: 2, Kind: command.KindEngine, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "stats", Kind: command.KindEngine, Flags: command.FlagNoScript | command.FlagAllowBusy,
 			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+			Tips: "nondeterministic_output request_policy:all_shards response_policy:special",
 			Summary: "Returns the function that has run for the longest time, " +
 				"and the number of libraries and functions.",
 		},

@@ -1,8 +1,6 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // sentinelCommands let clients for Redis Sentinel find the server.
 func sentinelCommands() []*command.Spec {
@@ -11,7 +9,6 @@ func sentinelCommands() []*command.Spec {
 	ofMaster := func(name, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name:       name,
-			Arity:      3,
 			Flags:      flags,
 			Since:      since,
 			Complexity: complexity,
@@ -20,12 +17,12 @@ func sentinelCommands() []*command.Spec {
 		}
 	}
 	return []*command.Spec{{
-		Name: "sentinel", Arity: -2, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on the subcommand",
+		Name: "sentinel", Group: "sentinel", Since: "2.8.4",
 		Summary: "Commands of Redis Sentinel, for clients that ask it for the server's address.",
 		Subs: []*command.Spec{
 			ofMaster("get-master-addr-by-name", "2.8.4", "O(1)", "Returns the address of a node for clients."),
 			{
-				Name: "masters", Arity: 2, Flags: flags, Since: "2.8.4", Complexity: perNode,
+				Name: "masters", Flags: flags, Since: "2.8.4", Complexity: perNode,
 				Summary: "Describes the server under each of its names, see the setting sentinel-names.",
 			},
 			ofMaster("master", "2.8.4", perNode, "Describes the server under one name."),
@@ -35,12 +32,12 @@ func sentinelCommands() []*command.Spec {
 			ofMaster("sentinels", "2.8.4", perNode, "Lists the other nodes, which answer the same commands."),
 			ofMaster("ckquorum", "2.8.4", perNode, "Returns whether a majority of the nodes is up."),
 			{
-				Name: "failover", Arity: 3, Flags: flags | command.FlagAdmin, Since: "2.8.4", Complexity: perNode,
+				Name: "failover", Flags: flags | command.FlagAdmin, Since: "2.8.4", Complexity: perNode,
 				Syntax:  "master-name",
 				Summary: "Transfers the leadership of the first partition, so that clients get another address.",
 			},
 			{
-				Name: "myid", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+				Name: "myid", Flags: flags, Since: "6.2.0", Complexity: "O(1)",
 				Summary: "Returns the node's id.",
 			},
 			command.HelpSubcommand("6.2.0"),

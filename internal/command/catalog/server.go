@@ -1,20 +1,18 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 func serverCommands() []*command.Spec {
 	everyKey := "O(N), N being the number of keys in the database"
 	specs := []*command.Spec{
 		{
-			Name: "dbsize", Arity: 1, Flags: command.FastRead,
+			Name: "dbsize", Flags: command.FastRead,
 			Categories: "keyspace", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the number of keys in the selected database.",
-			Tips:    []string{"request_policy:all_shards", "response_policy:agg_sum"},
+			Tips:    "request_policy:all_shards response_policy:agg_sum",
 		},
 		{
-			Name: "flushall", Arity: -1, Flags: command.FlagWrite,
+			Name: "flushall", Flags: command.FlagWrite,
 			Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
 			Syntax:  "flush-type:[ASYNC | SYNC]",
 			Summary: "Removes the keys of all databases, in a cluster those of all nodes.",
@@ -25,53 +23,52 @@ func serverCommands() []*command.Spec {
 			Summary: "Removes all keys of the selected database.",
 		},
 		{
-			Name: "swapdb", Arity: 3, Flags: command.FastWrite,
+			Name: "swapdb", Flags: command.FastWrite,
 			Categories: "keyspace dangerous", Since: "4.0.0", Complexity: "O(1)",
 			Syntax:  "index1:integer index2:integer",
 			Summary: "Exchanges the keys of two databases. A cluster needs to have a single partition.",
 			Reply:   command.ReplyOK,
 		},
 		{
-			Name: "save", Arity: 1,
+			Name:  "save",
 			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
 			Since: "1.0.0", Complexity: everyKey,
 			Summary: "Writes a snapshot and replies when it is complete.",
 		},
 		{
-			Name: "bgsave", Arity: -1, Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading,
+			Name: "bgsave", Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "operation:[SCHEDULE | CANCEL]",
 			Summary: "Starts writing a snapshot in the background, or cancels it.",
 		},
 		{
-			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript |
+			Name: "bgrewriteaof", Flags: command.FlagAdmin | command.FlagNoScript |
 				command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Starts writing a snapshot in the background, and erases deleted values from the files.",
 		},
 		{
-			Name: "sync", Arity: 1,
+			Name:  "sync",
 			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
 			Since: "1.0.0", Complexity: everyKey,
 			Summary: "Sends the whole cluster as a snapshot file of Redis, for redis-cli --rdb.",
 		},
 		{
-			Name: "replconf", Arity: -1, Since: "3.0.0", Complexity: "O(1)",
+			Name: "replconf", Since: "3.0.0", Complexity: "O(1)",
 			Flags: command.FlagAdmin | command.FlagNoScript | command.AlwaysServed |
 				command.FlagAllowBusy,
 			Syntax:  "[setting:(option value)]...",
 			Summary: "Sets the options of SYNC.",
 		},
 		{
-			Name: "lolwut", Arity: -1, Flags: command.FastRead,
+			Name: "lolwut", Flags: command.FastRead,
 			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
 			Summary: "Returns the version of VegaDB.",
 		},
 		{
-			Name: "module", Arity: -2, Since: "4.0.0", Complexity: "Depends on the subcommand",
+			Name: "module", Since: "4.0.0",
 			Summary: "Commands about modules, which VegaDB does not have.",
 			Subs: []*command.Spec{
 				{
 					Name:       "list",
-					Arity:      2,
 					Flags:      command.FlagAdmin | command.FlagNoScript,
 					Since:      "4.0.0",
 					Complexity: "O(1)",
@@ -82,31 +79,31 @@ func serverCommands() []*command.Spec {
 			},
 		},
 		{
-			Name: "lastsave", Arity: 1, Flags: command.AlwaysServed | command.FlagFast,
+			Name: "lastsave", Flags: command.AlwaysServed | command.FlagFast,
 			Categories: "admin dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the time of the newest snapshot, in unix seconds.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "info", Arity: -1, Flags: command.AlwaysServed,
+			Name: "info", Flags: command.AlwaysServed,
 			Categories: "dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[section...]",
 			Summary: "Describes the server and its state.",
-			Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+			Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
 		},
 		{
-			Name: "config", Arity: -2, Since: "2.0.0", Complexity: "Depends on the subcommand",
+			Name: "config", Since: "2.0.0",
 			Summary: "Commands about settings.",
 			Subs:    configSubcommands(),
 		},
 		{
-			Name: "time", Arity: 1, Flags: command.AlwaysServed | command.FlagFast,
+			Name: "time", Flags: command.AlwaysServed | command.FlagFast,
 			Since: "2.6.0", Complexity: "O(1)",
 			Summary: "Returns the server's time.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "shutdown", Arity: -1, Flags: command.FlagAdmin | command.FlagNoScript |
+			Name: "shutdown", Flags: command.FlagAdmin | command.FlagNoScript |
 				command.AlwaysServed | command.FlagNoMulti | command.FlagAllowBusy,
 			Since: "1.0.0", Complexity: "O(1); with SAVE as a snapshot takes",
 			Syntax:  "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]",
@@ -120,24 +117,24 @@ func configSubcommands() []*command.Spec {
 	const flags = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "get", Arity: -3, Flags: flags, Since: "2.0.0", Complexity: "O(N), N being the number of settings",
+			Name: "get", Flags: flags, Since: "2.0.0", Complexity: "O(N), N being the number of settings",
 			Syntax:  "parameter...",
 			Summary: "Returns the settings that match patterns.",
 		},
 		{
-			Name: "set", Arity: -4, Flags: flags, Since: "2.0.0",
+			Name: "set", Flags: flags, Since: "2.0.0",
 			Complexity: "O(N), N being the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Summary:    "Changes settings that can be changed while the server runs.",
 			Tips:       tipsAllNodesSucceed,
 		},
 		{
-			Name: "rewrite", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",
+			Name: "rewrite", Flags: flags, Since: "2.8.0", Complexity: "O(1)",
 			Summary: "Writes the present settings into the configuration file with which the server was started.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		{
-			Name: "resetstat", Arity: 2, Flags: flags, Since: "2.0.0", Complexity: "O(1)",
+			Name: "resetstat", Flags: flags, Since: "2.0.0", Complexity: "O(1)",
 			Summary: "Resets the counters of INFO to zero.",
 			Tips:    tipsAllNodesSucceed,
 		},

@@ -1,35 +1,33 @@
 package catalog
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // transactionCommands are the commands around a transaction.
 func transactionCommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.AlwaysServed | command.FlagFast
 	specs := []*command.Spec{
 		{
-			Name: "multi", Arity: 1, Flags: flags | command.FlagAllowBusy, Since: "1.2.0", Complexity: "O(1)",
+			Name: "multi", Flags: flags | command.FlagAllowBusy, Since: "1.2.0", Complexity: "O(1)",
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
-			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.AlwaysServed |
+			Name: "exec", Flags: command.FlagNoScript | command.AlwaysServed |
 				command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},
 		{
-			Name: "discard", Arity: 1, Flags: flags | command.FlagAllowBusy,
+			Name: "discard", Flags: flags | command.FlagAllowBusy,
 			Since: "2.0.0", Complexity: "O(N), N being the number of commands",
 			Summary: "Ends the transaction without executing it.",
 		},
 		{
-			Name: "watch", Arity: -2, Flags: flags | command.FlagAllowBusy,
-			FirstKey: 1, LastKey: -1, KeyStep: 1, KeyFlags: "RO",
+			Name: "watch", Flags: flags | command.FlagAllowBusy,
+			LastKey: -1, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Lets the next EXEC execute nothing if one of the keys has changed by then.",
 		},
 		{
-			Name: "unwatch", Arity: 1, Flags: flags | command.FlagAllowBusy, Since: "2.2.0", Complexity: "O(1)",
+			Name: "unwatch", Flags: flags | command.FlagAllowBusy, Since: "2.2.0", Complexity: "O(1)",
 			Summary: "Forgets the watched keys.",
 		},
 	}

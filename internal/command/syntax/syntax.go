@@ -57,6 +57,28 @@ func Parse(syntax string) ([]Arg, error) {
 	return args, err
 }
 
+// Count returns how many words a request needs for args, and whether it may have more. Of a choice, the
+// first alternative counts.
+func Count(args []Arg) (least int, more bool) {
+	for _, a := range args {
+		words, open := 1, false
+		switch a.Type {
+		case Block:
+			words, open = Count(a.Args)
+		case OneOf:
+			words, open = Count(a.Args[:1])
+		}
+		if a.Token != "" && a.Type != Token {
+			words++
+		}
+		if !a.Optional {
+			least += words
+		}
+		more = more || open || a.Optional || a.Multiple
+	}
+	return least, more
+}
+
 type syntaxParser struct{ rest string }
 
 func (p *syntaxParser) skipSpace() { p.rest = strings.TrimLeft(p.rest, " ") }

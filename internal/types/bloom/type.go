@@ -38,31 +38,31 @@ const (
 func writes() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "bf.reserve", Arity: -4, Flags: command.FlagFast, Complexity: "O(N), N being the capacity",
+			Name: "bf.reserve", Flags: command.FlagFast, Complexity: "O(N), N being the capacity",
 			Syntax:  "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
 			Summary: "Creates an empty Bloom filter.",
 			Do:      doReserve, Growth: reserveGrowth,
 		},
 		{
-			Name: "bf.add", Arity: 3, Complexity: perItem, Syntax: "key item",
+			Name: "bf.add", Complexity: perItem, Syntax: "key item",
 			Summary: "Adds an item to a Bloom filter and returns whether it was new. " +
 				"A new filter has the capacity 100 and the error rate 0.01.",
 			Do: doAdd, Growth: insertGrowth(parseAdd),
 		},
 		{
-			Name: "bf.madd", Arity: -3, Complexity: perItems, Syntax: "key item...",
+			Name: "bf.madd", Complexity: perItems, Syntax: "key item...",
 			Summary: "Adds items to a Bloom filter and returns for each whether it was new.",
 			Do:      doInsert(parseAdd), Growth: insertGrowth(parseAdd),
 		},
 		{
-			Name: "bf.insert", Arity: -4, Complexity: perItems,
+			Name: "bf.insert", Complexity: perItems,
 			Syntax: "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] " +
 				"[NOCREATE] [NONSCALING] ITEMS item...",
 			Summary: "Is BF.MADD with the options for a new filter.",
 			Do:      doInsert(parseInsert), Growth: insertGrowth(parseInsert),
 		},
 		{
-			Name: "bf.loadchunk", Arity: 4, Complexity: "O(N), N being the size of the chunk or the filter",
+			Name: "bf.loadchunk", Complexity: "O(N), N being the size of the chunk or the filter",
 			Syntax:  "key iterator:integer data",
 			Summary: "Restores a part of a Bloom filter that BF.SCANDUMP has returned.",
 			Do:      doLoadChunk, Growth: loadChunkGrowth,
@@ -72,7 +72,7 @@ func writes() []*command.Spec {
 		s.Flags |= command.GrowingWrite
 		s.KeyFlags, s.Since = "RW access update", "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
-		s.Events[0] = command.Silent // as in Redis
+		s.Event = command.Silent // as in Redis
 	}
 	return specs
 }
@@ -81,33 +81,33 @@ func reads() []*command.Spec {
 	const perLayer = "O(N), N being the number of layers"
 	specs := []*command.Spec{
 		{
-			Name: "bf.exists", Arity: 3, Complexity: perItem, Syntax: "key item",
+			Name: "bf.exists", Complexity: perItem, Syntax: "key item",
 			Summary: "Returns whether an item was probably added to a Bloom filter.",
 			Do:      doExists,
 		},
 		{
-			Name: "bf.mexists", Arity: -3, Complexity: perItems, Syntax: "key item...",
+			Name: "bf.mexists", Complexity: perItems, Syntax: "key item...",
 			Summary: "Returns for each item whether it was probably added to a Bloom filter.",
 			Do:      doMExists,
 		},
 		{
-			Name: "bf.card", Arity: 2, Complexity: "O(1)", Syntax: "key",
+			Name: "bf.card", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns how many items a Bloom filter has taken for new.",
 			Do:      doCard,
 		},
 		{
-			Name: "bf.info", Arity: -2, Complexity: perLayer,
+			Name: "bf.info", Complexity: perLayer,
 			Syntax:  "key single_value:[CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]",
 			Summary: "Describes a Bloom filter.",
 			Do:      doInfo,
 		},
 		{
-			Name: "bf.debug", Arity: 2, Complexity: perLayer, Syntax: "key",
+			Name: "bf.debug", Complexity: perLayer, Syntax: "key",
 			Summary: "Describes each layer of a Bloom filter.",
 			Do:      doDebug,
 		},
 		{
-			Name: "bf.scandump", Arity: 3, Complexity: "O(N), N being the size of the chunk",
+			Name: "bf.scandump", Complexity: "O(N), N being the size of the chunk",
 			Syntax:  "key iterator:integer",
 			Summary: "Returns the next part of a Bloom filter for BF.LOADCHUNK. The iterator 0 begins and ends.",
 			Do:      doScanDump,

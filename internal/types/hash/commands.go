@@ -15,7 +15,7 @@ func hashWrites() []*command.Spec {
 	const flags = command.FastGrowingWrite
 	return []*command.Spec{
 		{
-			Name: "hset", Arity: -4, Flags: flags, KeyFlags: "RW update",
+			Name: "hset", Flags: flags, KeyFlags: "RW update",
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key data:(field value)...",
 			Summary: "Sets fields of a hash and returns how many were new.",
 			Do:      doHSet,
@@ -25,32 +25,32 @@ func hashWrites() []*command.Spec {
 			Name: "hmset", Like: "hset",
 			Summary: "Sets fields of a hash. HSET does the same.",
 			Do:      doHMSet,
-			Events:  [2]string{"hset"},
+			Event:   "hset",
 		},
 		{
-			Name: "hsetnx", Arity: 4, Flags: flags, KeyFlags: "RW insert",
+			Name: "hsetnx", Flags: flags, KeyFlags: "RW insert",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field value",
 			Summary: "Sets a field of a hash if the field does not exist.",
 			Do:      doHSetNX,
-			Events:  [2]string{"hset"},
+			Event:   "hset",
 			Element: 2,
 		},
 		{
-			Name: "hdel", Arity: -3, Flags: command.FastWrite, KeyFlags: "RW delete",
+			Name: "hdel", Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key field...",
 			Summary: "Removes fields from a hash and returns how many it had.",
 			Do:      func(c *command.Call) { collection.RemoveNamed(c, openHash(c)) },
 			Element: 2,
 		},
 		{
-			Name: "hincrby", Arity: 4, Flags: flags, KeyFlags: "RW access update",
+			Name: "hincrby", Flags: flags, KeyFlags: "RW access update",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field increment",
 			Summary: "Adds a number to the integer in a field of a hash.",
 			Do:      doHIncrBy,
 			Element: 2,
 		},
 		{
-			Name: "hincrbyfloat", Arity: 4, Flags: flags, KeyFlags: "RW access update",
+			Name: "hincrbyfloat", Flags: flags, KeyFlags: "RW access update",
 			Since: "2.6.0", Complexity: "O(1)", Syntax: "key field increment:double",
 			Summary: "Adds a number to the number in a field of a hash, which may have decimals.",
 			Do:      doHIncrByFloat,
@@ -62,23 +62,23 @@ func hashReads() []*command.Spec {
 	const all = "O(N), N being the number of fields in the hash"
 	return []*command.Spec{
 		{
-			Name: "hget", Arity: 3, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "hget", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
 			Summary: "Returns the value of a field in a hash.",
 			Do:      doHGet,
 			Element: 2,
 		},
 		{
-			Name: "hmget", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "hmget", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields asked for", Syntax: "key field...",
 			Summary: "Returns the values of several fields in a hash.",
 			Do:      doHMGet,
 		},
 		{
-			Name: "hgetall", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hgetall", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: all, Syntax: "key",
 			Summary: "Returns all fields of a hash with their values.",
-			Tips:    []string{"nondeterministic_output_order"},
+			Tips:    "nondeterministic_output_order",
 			Do:      doHGetAll,
 		},
 		{
@@ -92,13 +92,13 @@ func hashReads() []*command.Spec {
 			Do:      doHVals,
 		},
 		{
-			Name: "hlen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "hlen", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of fields in a hash.",
 			Do:      doHLen,
 		},
 		{
-			Name: "hexists", Arity: 3, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "hexists", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
 			Summary: "Returns whether a hash has a field.",
 			Do:      doHExists,
@@ -111,18 +111,18 @@ func hashReads() []*command.Spec {
 			Do:      doHStrLen,
 		},
 		{
-			Name: "hrandfield", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hrandfield", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "6.2.0", Complexity: "O(N), N being the number of fields returned",
 			Syntax:  "key options:[count [WITHVALUES]]",
 			Summary: "Returns random fields of a hash; with a negative count, a field may be returned several times.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      doHRandField,
 		},
 		{
-			Name: "hscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hscan", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
 			Summary: "Lists the fields of a hash page by page.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      func(c *command.Call) { collection.Scan(c, store.KindHash) },
 		},
 	}
@@ -134,7 +134,7 @@ func hashExpiryCommands() []*command.Spec {
 	const fields = " FIELDS numfields:integer field..."
 	expire := func(name, unit, when string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -6, Flags: command.FastWrite, KeyFlags: "RW update",
+			Name: name, Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key " + unit + parse.ConditionSyntax + fields,
 			Summary: "Sets the expiry of fields in a hash, " + when + ".",
 			Do:      do,
@@ -142,14 +142,14 @@ func hashExpiryCommands() []*command.Spec {
 	}
 	read := func(name, summary string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -5, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: name, Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "7.4.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Returns " + summary + "; -1: no expiry, -2: no such field.",
 			Do:      do,
 		}
 	}
 	changing := func(s *command.Spec) *command.Spec {
-		s.Tips = []string{"nondeterministic_output"}
+		s.Tips = "nondeterministic_output"
 		return s
 	}
 	return []*command.Spec{
@@ -162,22 +162,22 @@ func hashExpiryCommands() []*command.Spec {
 		read("hexpiretime", "when fields of a hash expire, in unix seconds", doHTTL(false, 1000)),
 		read("hpexpiretime", "when fields of a hash expire, in unix milliseconds", doHTTL(false, 1)),
 		{
-			Name: "hpersist", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW update",
+			Name: "hpersist", Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Removes the expiry of fields in a hash.",
 			Do:      doHPersist,
 		},
 		{
-			Name: "hgetdel", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW access delete",
+			Name: "hgetdel", Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "8.0.0", Complexity: perField, Syntax: "key" + fields,
 			Summary:     "Removes fields from a hash and returns their values.",
 			Do:          doHGetDel,
-			Events:      [2]string{"hdel"},
+			Event:       "hdel",
 			ReturnsData: true,
 		},
 		{
-			Name: "hgetex", Arity: -5, Flags: command.FastWrite, KeyFlags: "RW access update",
+			Name: "hgetex", Flags: command.FastWrite, KeyFlags: "RW access update",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "8.0.0", Complexity: perField,
 			Syntax:      "key expiration:[" + parse.ExpirySyntax + " | PERSIST]" + fields,
@@ -186,14 +186,14 @@ func hashExpiryCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "hsetex", Arity: -6,
+			Name:  "hsetex",
 			Flags: command.FastGrowingWrite, KeyFlags: "RW update",
 			Since: "8.0.0", Complexity: perField,
 			Syntax: "key key-condition:[NX | XX] condition:[FNX | FXX] expiration:[" + parse.ExpirySyntax +
 				" | KEEPTTL] FIELDS numfields:integer data:(field value)...",
 			Summary: "Sets fields of a hash, optionally with a condition and an expiry.",
 			Do:      doHSetEX,
-			Events:  [2]string{"hset"},
+			Event:   "hset",
 		},
 	}
 }

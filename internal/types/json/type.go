@@ -41,39 +41,39 @@ const (
 func writes() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "json.set", Arity: -4, Flags: adds, Complexity: perValue,
+			Name: "json.set", Flags: adds, Complexity: perValue,
 			Syntax:  "key path value condition:[NX | XX] [FPHA type:(FP16 | BF16 | FP32 | FP64)]",
 			Summary: "Sets the JSON value at a path. It can add a member to an object, or create the key.",
 			Do:      execute(doSet),
 		},
 		{
-			Name: "json.mset", Arity: -4, Flags: adds, Complexity: perValue,
+			Name: "json.mset", Flags: adds, Complexity: perValue,
 			LastKey: -1, KeyStep: 3, Syntax: "triplet:(key path value)...",
 			Summary: "Sets JSON values in one or more keys, or none after an error.",
 			Do:      execute(doMSet), Unbounded: command.AlwaysUnbounded,
 		},
 		{
-			Name: "json.merge", Arity: 4, Flags: adds, Complexity: perValue,
+			Name: "json.merge", Flags: adds, Complexity: perValue,
 			Syntax:  "key path value",
 			Summary: "Applies a JSON Merge Patch (RFC 7396) to the values at a path.",
 			Do:      execute(doMerge),
 		},
 		{
-			Name: "json.del", Arity: -2, Flags: command.FlagWrite, Complexity: perValue,
-			Syntax: "key [path]", Events: [2]string{"json.del"},
+			Name: "json.del", Flags: command.FlagWrite, Complexity: perValue,
+			Syntax: "key [path]", Event: "json.del",
 			Summary: "Removes the values at a path, and returns their number. " +
 				"If none is left, it removes the key.",
 			Do: execute(doDel),
 		},
 		{Name: "json.forget", Like: "json.del", Summary: "Is JSON.DEL."},
 		{
-			Name: "json.clear", Arity: -2, Flags: command.FlagWrite, Complexity: perValue,
+			Name: "json.clear", Flags: command.FlagWrite, Complexity: perValue,
 			Syntax:  "key [path]",
 			Summary: "Empties the arrays and objects at a path, and sets the numbers to 0.",
 			Do:      execute(doClear),
 		},
 		{
-			Name: "json.numincrby", Arity: 4, Flags: command.FlagWrite, Complexity: perPath,
+			Name: "json.numincrby", Flags: command.FlagWrite, Complexity: perPath,
 			Syntax:  "key path value:double",
 			Summary: "Adds to the numbers at a path, and returns the results.",
 			Do:      execute(calculate(add)),
@@ -89,37 +89,37 @@ func writes() []*command.Spec {
 			Do:      execute(calculate(raise)), Unbounded: command.AlwaysUnbounded,
 		},
 		{
-			Name: "json.toggle", Arity: -2, Flags: command.FlagWrite, Complexity: perPath,
+			Name: "json.toggle", Flags: command.FlagWrite, Complexity: perPath,
 			Syntax:  "key [path]",
 			Summary: "Negates the booleans at a path, and returns the results.",
 			Do:      execute(doToggle),
 		},
 		{
-			Name: "json.strappend", Arity: -3, Flags: adds, Complexity: perValue,
+			Name: "json.strappend", Flags: adds, Complexity: perValue,
 			Syntax:  "key [path] value",
 			Summary: "Appends a JSON string to the strings at a path, and returns their lengths.",
 			Do:      execute(doStrAppend), Unbounded: command.AlwaysUnbounded,
 		},
 		{
-			Name: "json.arrappend", Arity: -4, Flags: adds, Complexity: perValue,
+			Name: "json.arrappend", Flags: adds, Complexity: perValue,
 			Syntax:  "key path value...",
 			Summary: "Appends values to the arrays at a path, and returns their lengths.",
 			Do:      execute(doArrAppend),
 		},
 		{
-			Name: "json.arrinsert", Like: "json.arrappend", Arity: -5,
+			Name: "json.arrinsert", Like: "json.arrappend",
 			Syntax:  "key path index:integer value...",
 			Summary: "Inserts values into the arrays at a path, and returns their lengths.",
 			Do:      execute(doArrInsert),
 		},
 		{
-			Name: "json.arrpop", Arity: -2, Flags: command.FlagWrite, Complexity: perValue,
+			Name: "json.arrpop", Flags: command.FlagWrite, Complexity: perValue,
 			Syntax: "key [path] [index:integer]", ReturnsData: true,
 			Summary: "Removes and returns one element of each array at a path, by default the last one.",
 			Do:      execute(doArrPop), Unbounded: command.AlwaysUnbounded,
 		},
 		{
-			Name: "json.arrtrim", Arity: 5, Flags: command.FlagWrite, Complexity: perValue,
+			Name: "json.arrtrim", Flags: command.FlagWrite, Complexity: perValue,
 			Syntax:  "key path start:integer stop:integer",
 			Summary: "Keeps only a range of the arrays at a path, and returns their lengths.",
 			Do:      execute(doArrTrim), Unbounded: command.AlwaysUnbounded,
@@ -173,7 +173,7 @@ func growth(s *command.Sizes, args [][]byte) (least, most int64) {
 func reads() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "json.get", Arity: -2, Complexity: perValue,
+			Name: "json.get", Complexity: perValue,
 			Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path...]",
 			Summary: "Returns the values at one or more paths as JSON text.",
 			Do:      execute(doGet),
@@ -182,18 +182,18 @@ func reads() []*command.Spec {
 			Unbounded: func(args [][]byte) bool { return len(args) > 3 || unbounded(args) },
 		},
 		{
-			Name: "json.mget", Arity: -3, Complexity: perValue, LastKey: -2,
+			Name: "json.mget", Complexity: perValue, LastKey: -2,
 			Syntax:  "key... path",
 			Summary: "Returns the values at a path in several keys as JSON text.",
 			Do:      execute(doMGet),
 		},
 		{
-			Name: "json.resp", Arity: -2, Complexity: perValue, Syntax: "key [path]",
+			Name: "json.resp", Complexity: perValue, Syntax: "key [path]",
 			Summary: "Returns the values at a path as nested replies.",
 			Do:      execute(doResp),
 		},
 		{
-			Name: "json.type", Arity: -2, Complexity: perPath, Syntax: "key [path]",
+			Name: "json.type", Complexity: perPath, Syntax: "key [path]",
 			Summary: "Returns the types of the values at a path.",
 			Do:      execute(doType),
 		},
@@ -218,7 +218,7 @@ func reads() []*command.Spec {
 			Do:      execute(objKeys().do),
 		},
 		{
-			Name: "json.arrindex", Like: "json.resp", Arity: -4,
+			Name: "json.arrindex", Like: "json.resp",
 			Syntax:  "key path value range:[start:integer [stop:integer]]",
 			Summary: "Returns the first place of a value in each array at a path, or -1.",
 			Do:      execute(arrIndex()),
@@ -233,11 +233,11 @@ func reads() []*command.Spec {
 
 func debug() []*command.Spec {
 	return []*command.Spec{{
-		Name: "json.debug", Arity: -2, Since: since, Complexity: "Depends on the subcommand",
+		Name: "json.debug", Since: since,
 		Summary: "Commands that describe JSON documents.",
 		Subs: []*command.Spec{
 			{
-				Name: "memory", Arity: -3, Flags: command.FlagReadOnly, Since: since,
+				Name: "memory", Flags: command.FlagReadOnly, Since: since,
 				KeyFlags: "RO", FirstKey: 2, LastKey: 2,
 				Complexity: perValue, Syntax: "key [path]",
 				Summary: "Estimates the memory of the values at a path, from the length of their text.",

@@ -22,10 +22,10 @@ func keyCommands() []*command.Spec {
 	const perKey = "O(N), N being the number of keys"
 	specs := []*command.Spec{
 		{
-			Name: "del", Arity: -2, Flags: command.FlagWrite, KeyFlags: "RM delete",
+			Name: "del", Flags: command.FlagWrite, KeyFlags: "RM delete",
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Removes keys and returns how many existed.",
-			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Merge:   command.MergeSum, Encode: encodeDel,
 			MayBeLong: anyKey,
 		},
@@ -35,10 +35,10 @@ func keyCommands() []*command.Spec {
 			Summary: "Removes keys and returns how many existed, like DEL.",
 		},
 		{
-			Name: "exists", Arity: -2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "exists", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Returns how many of the keys exist.",
-			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
 		},
 		{
@@ -47,18 +47,18 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist, like EXISTS.",
 		},
 		{
-			Name: "type", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "type", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
 		},
 		{
-			Name: "move", Arity: 3, Flags: command.FastWrite, KeyFlags: "RW access update",
+			Name: "move", Flags: command.FastWrite, KeyFlags: "RW access update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{
-			Name: "migrate", Arity: -6, Kind: command.KindEngine,
+			Name: "migrate", Kind: command.KindEngine,
 			Flags: command.FlagWrite, FindKeys: migrateKeys, Categories: "dangerous",
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(3, "RW access delete"),
@@ -68,29 +68,29 @@ func keyCommands() []*command.Spec {
 			Syntax: "host port key destination-db:integer timeout:integer [COPY] [REPLACE] " +
 				"[authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
 			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 		},
 		{
-			Name: "scan", Arity: -2, Flags: command.FlagReadOnly,
+			Name: "scan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call",
 			Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 			Summary: "Lists keys page by page.",
-			Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 		},
 		{
-			Name: "keys", Arity: 2, Flags: command.FlagReadOnly, Categories: "dangerous",
+			Name: "keys", Flags: command.FlagReadOnly, Categories: "dangerous",
 			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern",
 			Summary: "Lists the keys that match a pattern.",
-			Tips:    []string{"request_policy:all_shards", "nondeterministic_output_order"},
+			Tips:    "request_policy:all_shards nondeterministic_output_order",
 		},
 	}
 	specs = append(specs, renameCommands()...)
 	specs = append(specs, sortCommands()...)
 	specs = append(specs, objectCommand(), &command.Spec{
-		Name: "randomkey", Arity: 1, Flags: command.FlagReadOnly,
+		Name: "randomkey", Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
 		Summary: "Returns any key.",
-		Tips:    []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
+		Tips:    "request_policy:all_shards response_policy:special nondeterministic_output",
 	})
 	return command.InGroup("generic", specs)
 }
@@ -99,7 +99,7 @@ func expiryCommands() []*command.Spec {
 	const flags = command.FastWrite
 	specs := []*command.Spec{
 		{
-			Name: "expire", Arity: -3, Flags: flags, KeyFlags: "RW update",
+			Name: "expire", Flags: flags, KeyFlags: "RW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
@@ -123,7 +123,7 @@ func expiryCommands() []*command.Spec {
 			Encode:  encodeExpiry(parse.AtMillis),
 		},
 		{
-			Name: "persist", Arity: 2, Flags: flags, KeyFlags: "RW update",
+			Name: "persist", Flags: flags, KeyFlags: "RW update",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
 			Encode:  encodePersist, Reply: command.ReplyInt,
@@ -136,10 +136,10 @@ func expiryReads() []*command.Spec {
 	const flags = command.FastRead
 	return []*command.Spec{
 		{
-			Name: "ttl", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Name: "ttl", Flags: flags, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      doTTL, ShortRead: true,
 		},
 		{
@@ -149,7 +149,7 @@ func expiryReads() []*command.Spec {
 			Do:      doPTTL,
 		},
 		{
-			Name: "expiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Name: "expiretime", Flags: flags, KeyFlags: "RO access",
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
 			Do:      doExpireTime, ShortRead: true,

@@ -14,12 +14,12 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Arity: 3, Flags: command.FlagWrite, LastKey: 2,
+			Name: "rename", Flags: command.FlagWrite, LastKey: 2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "OW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
-			Summary:       "Gives a key another name, and replaces the key that has it.",
-			Do:            doRename,
-			Events:        [2]string{"rename_from", "rename_to"},
+			Summary: "Gives a key another name, and replaces the key that has it.",
+			Do:      doRename,
+			Event:   "rename_from", OtherEvent: "rename_to",
 			GenericEvents: true,
 			MayBeLong:     sourceKey,
 		},
@@ -32,7 +32,6 @@ func renameCommands() []*command.Spec {
 		},
 		{
 			Name:     "copy",
-			Arity:    -3,
 			Flags:    command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RO access", OtherKeyFlags: "OW update",
@@ -41,7 +40,7 @@ func renameCommands() []*command.Spec {
 			Syntax:         "source:key destination:key [DB destination-db:integer] [REPLACE]",
 			Summary:        "Copies the value of a key to another key.",
 			Do:             doCopy,
-			Events:         [2]string{"", "copy_to"},
+			OtherEvent:     "copy_to",
 			GenericEvents:  true,
 			Growth:         copyGrowth,
 			TargetDatabase: copyDatabase,

@@ -22,7 +22,6 @@ func sortCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name:         "sort",
-			Arity:        -2,
 			Flags:        command.GrowingWrite,
 			FindKeys:     sortKeys,
 			FindPatterns: sortPatterns,
@@ -44,11 +43,11 @@ func sortCommands() []*command.Spec {
 				Do:           doSortRO,
 			},
 			UseVariant: sortOnlyReads,
-			Events:     [2]string{"", "sortstore"},
+			OtherEvent: "sortstore",
 			Growth:     command.GrowthOfResult,
 		},
 		{
-			Name: "sort_ro", Arity: -2, Flags: command.FlagReadOnly, FindPatterns: sortPatterns,
+			Name: "sort_ro", Flags: command.FlagReadOnly, FindPatterns: sortPatterns,
 			LastKey:    1,
 			Categories: "-keyspace set sortedset list dangerous",
 			KeySpecs: []command.KeySpec{

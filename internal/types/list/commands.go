@@ -10,19 +10,19 @@ import (
 func listCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "llen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "llen", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of a list.",
 			Do:      collection.Len(store.KindList),
 		},
 		{
-			Name: "lindex", Arity: 3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lindex", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer",
 			Summary: "Returns the element at a place of a list. Negative places count from the end.",
 			Do:      doLIndex,
 		},
 		{
-			Name: "lrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since:      "1.0.0",
 			Complexity: "O(log N + M), N being the length of the list and M the number of elements returned",
 			Syntax:     "key start:integer stop:integer",
@@ -30,27 +30,27 @@ func listCommands() []*command.Spec {
 			Do:         doLRange,
 		},
 		{
-			Name: "lpos", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lpos", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "6.0.6", Complexity: "O(N), N being the number of elements that are compared",
 			Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
 			Summary: "Returns the places of an element in a list.",
 			Do:      doLPos,
 		},
 		{
-			Name: "lset", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "RW update",
+			Name: "lset", Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer element",
 			Summary: "Replaces the element at a place of a list.",
 			Do:      doLSet,
 		},
 		{
-			Name: "linsert", Arity: 5, Flags: command.GrowingWrite, KeyFlags: "RW insert",
+			Name: "linsert", Flags: command.GrowingWrite, KeyFlags: "RW insert",
 			Since: "2.2.0", Complexity: "O(N), N being the number of elements before the one that is looked for",
 			Syntax:  "key where:(BEFORE | AFTER) pivot element",
 			Summary: "Inserts an element before or after another one in a list.",
 			Do:      doLInsert,
 		},
 		{
-			Name: "lrem", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Name: "lrem", Flags: command.FlagWrite, KeyFlags: "RW delete",
 			Since:      "1.0.0",
 			Complexity: "O(N + M log N), N being the length of the list and M the number of elements removed",
 			Syntax:     "key count element",
@@ -59,7 +59,7 @@ func listCommands() []*command.Spec {
 			Do: doLRem,
 		},
 		{
-			Name: "ltrim", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Name: "ltrim", Flags: command.FlagWrite, KeyFlags: "RW delete",
 			Since: "1.0.0", Complexity: "O(N), N being the number of elements removed",
 			Syntax:  "key start:integer stop:integer",
 			Summary: "Removes all elements of a list but a range.",
@@ -76,7 +76,7 @@ func pushCommands() []*command.Spec {
 	)
 	return []*command.Spec{
 		{
-			Name: "lpush", Arity: -3, Flags: flags, KeyFlags: "RW insert",
+			Name: "lpush", Flags: flags, KeyFlags: "RW insert",
 			Since: "1.0.0", Complexity: complexity, Syntax: "key element...",
 			Summary: "Adds elements at the head of a list, one after another, and returns its length.",
 			Do:      func(c *command.Call) { pushElements(c, left, false) },
@@ -91,14 +91,14 @@ func pushCommands() []*command.Spec {
 			Since:   "2.2.0",
 			Summary: "Adds elements at the head of a list if it exists.",
 			Do:      func(c *command.Call) { pushElements(c, left, true) },
-			Events:  [2]string{"lpush"},
+			Event:   "lpush",
 		},
 		{
 			Name: "rpushx", Like: "lpush",
 			Since:   "2.2.0",
 			Summary: "Adds elements at the tail of a list if it exists.",
 			Do:      func(c *command.Call) { pushElements(c, right, true) },
-			Events:  [2]string{"rpush"},
+			Event:   "rpush",
 		},
 	}
 }
@@ -106,7 +106,7 @@ func pushCommands() []*command.Spec {
 func popCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "lpop", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access delete",
+			Name: "lpop", Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
 			Summary:     "Removes elements from the head of a list and returns them.",
@@ -119,7 +119,7 @@ func popCommands() []*command.Spec {
 			Do:      func(c *command.Call) { popElements(c, right) },
 		},
 		{
-			Name: "lmpop", Arity: -4, Flags: command.FlagWrite,
+			Name: "lmpop", Flags: command.FlagWrite,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
 			FindKeys: parse.FindNumberedKeys(1), Since: "7.0.0",
 			Complexity:  "O(N + M), N being the number of keys and M the number of elements returned",
@@ -130,7 +130,7 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmove", Arity: 5, Flags: command.GrowingWrite,
+			Name: "lmove", Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "6.2.0", Complexity: "O(1)",
@@ -142,21 +142,21 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmovem", Like: "lmove", Arity: -5,
+			Name: "lmovem", Like: "lmove",
 			Since: "8.10.0", Complexity: "O(N), N being the number of elements moved",
 			Syntax:  moveSyntax + batchSyntax,
 			Summary: "Moves several elements from one end of a list to an end of another list, and returns them.",
 			Do:      func(c *command.Call) { moveBatch(c, c.Args[5:]) },
 		},
 		{
-			Name: "rpoplpush", Arity: 3, Flags: command.GrowingWrite,
+			Name: "rpoplpush", Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "RW insert",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
 			Summary: "Moves the last element of a list to the head of another list, " +
 				"or of the same, and returns it.",
-			Do:          doRPopLPush,
-			Events:      [2]string{"rpop", "lpush"},
+			Do:    doRPopLPush,
+			Event: "rpop", OtherEvent: "lpush",
 			ReturnsData: true,
 		},
 	}

@@ -17,24 +17,24 @@ func waitingListCommands() []*command.Spec {
 	multiPop := collection.WaitNumbered(store.KindList)
 	specs := []*command.Spec{
 		{
-			Name: "blpop", Arity: -3, Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
+			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
 			Summary: "Removes the first element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
-			Wait:        pop,
-			Do:          collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, left) }),
-			Events:      [2]string{"lpop", "lpop"},
+			Wait:  pop,
+			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, left) }),
+			Event: "lpop", OtherEvent: "lpop",
 			ReturnsData: true,
 		},
 		{
 			Name: "brpop", Like: "blpop",
 			Summary: "Removes the last element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
-			Do:     collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, right) }),
-			Events: [2]string{"rpop", "rpop"},
+			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, right) }),
+			Event: "rpop", OtherEvent: "rpop",
 		},
 		{
-			Name: "blmpop", Like: "lmpop", Arity: -5, Flags: flags, FindKeys: parse.FindNumberedKeys(2),
+			Name: "blmpop", Like: "lmpop", Flags: flags, FindKeys: parse.FindNumberedKeys(2),
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Syntax:    "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
@@ -42,13 +42,13 @@ func waitingListCommands() []*command.Spec {
 			Wait:      multiPop, Do: collection.CheckTimeout(multiPop, collection.SkipTimeout(doLMPop)),
 		},
 		{
-			Name: "blmove", Like: "lmove", Arity: 6, Flags: flags | command.FlagDenyOOM,
+			Name: "blmove", Like: "lmove", Flags: flags | command.FlagDenyOOM,
 			Syntax:  moveSyntax + " timeout",
 			Summary: "LMOVE that waits until the source has an element.",
 			Wait:    move, Do: collection.CheckTimeout(move, doLMove),
 		},
 		{
-			Name: "blmovem", Like: "lmovem", Arity: -6, Flags: flags | command.FlagDenyOOM,
+			Name: "blmovem", Like: "lmovem", Flags: flags | command.FlagDenyOOM,
 			Unbounded: command.AlwaysUnbounded,
 			Syntax:    moveSyntax + " timeout" + batchSyntax,
 			Summary:   "LMOVEM that waits until the source has an element, or with EXACTLY enough of them.",
@@ -56,7 +56,7 @@ func waitingListCommands() []*command.Spec {
 			Do:        collection.CheckTimeout(batch, func(c *command.Call) { moveBatch(c, c.Args[6:]) }),
 		},
 		{
-			Name: "brpoplpush", Like: "rpoplpush", Arity: 4, Flags: flags | command.FlagDenyOOM,
+			Name: "brpoplpush", Like: "rpoplpush", Flags: flags | command.FlagDenyOOM,
 			Since: "2.2.0", Syntax: "source:key destination:key timeout",
 			Summary: "RPOPLPUSH that waits until the source has an element.",
 			Wait:    move, Do: collection.CheckTimeout(move, doRPopLPush),

@@ -17,7 +17,6 @@ func setCombinations() []*command.Spec {
 	read := func(name, complexity, summary string, combine combination) *command.Spec {
 		return &command.Spec{
 			Name:       name,
-			Arity:      -2,
 			Flags:      command.FlagReadOnly,
 			KeyFlags:   "RO access",
 			LastKey:    -1,
@@ -25,13 +24,13 @@ func setCombinations() []*command.Spec {
 			Complexity: complexity,
 			Syntax:     "key...",
 			Summary:    "Returns " + summary,
-			Tips:       []string{"nondeterministic_output_order"},
+			Tips:       "nondeterministic_output_order",
 			Do:         func(c *command.Call) { replyCombination(c, combine) },
 		}
 	}
 	write := func(name, complexity, summary string, combine combination) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -3, Flags: command.GrowingWrite, LastKey: -1,
+			Name: name, Flags: command.GrowingWrite, LastKey: -1,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "1.0.0", Complexity: complexity, Syntax: "destination:key key...", Summary: "Stores " + summary,
 			Do:     func(c *command.Call) { storeCombination(c, combine) },
@@ -48,7 +47,7 @@ func setCombinations() []*command.Spec {
 		write("sdiffstore", all,
 			"the members of the first set that no other set has, and returns their number.", difference),
 		{
-			Name: "sintercard", Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			Name: "sintercard", Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    "7.0.0", Complexity: smallest, Syntax: "numkeys:integer key... [LIMIT limit:integer]",
 			Summary: "Returns how many members several sets have in common.",

@@ -16,56 +16,56 @@ func streamCommands() []*command.Spec {
 	)
 	specs := []*command.Spec{
 		{
-			Name: "xadd", Arity: -5, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
+			Name: "xadd", Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(log(N)), N being the number of entries",
 			Syntax: "key [NOMKSTREAM] " + refs + " idmp:[IDMPAUTO pid [FORCE] | IDMP pid iid [FORCE]] trim:[" +
 				bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones. With IDMP, a retry adds nothing.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      doXAdd, Unbounded: trimsReferences,
 		},
 		{
-			Name: "xtrim", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Name: "xtrim", Flags: command.FlagWrite, KeyFlags: "RW delete",
 			Since: "5.0.0", Complexity: "O(log(N)), with DELREF and ACKED O(N), N being the number of removed entries",
 			Syntax:  "key trim:(" + bounds + ") [LIMIT count] " + refs,
 			Summary: "Removes the oldest entries of a stream.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      doXTrim,
 		},
 		{
-			Name: "xdel", Arity: -3, Flags: write, KeyFlags: "RW delete",
+			Name: "xdel", Flags: write, KeyFlags: "RW delete",
 			Since: "5.0.0", Complexity: "O(log(N)) for each entry", Syntax: "key id...",
 			Summary: "Removes entries from a stream.",
 			Do:      doXDel,
 		},
 		{
-			Name: "xdelex", Arity: -5, Flags: write, KeyFlags: "RW delete",
+			Name: "xdelex", Flags: write, KeyFlags: "RW delete",
 			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key " + refs + ids,
 			Summary: "Removes entries from a stream, and decides about their pending entries in groups.",
 			Do:      doXDelEx, Unbounded: command.AlwaysUnbounded,
-			Events: [2]string{"xdel"},
+			Event: "xdel",
 		},
 		{
-			Name: "xackdel", Like: "xdelex", Arity: -6, KeyFlags: "RW update delete",
+			Name: "xackdel", Like: "xdelex", KeyFlags: "RW update delete",
 			Syntax:  "key group " + refs + ids,
 			Summary: "Acknowledges entries of a group and removes them from the stream.",
 			Do:      doXAckDel,
 		},
 		{
-			Name: "xsetid", Arity: -3, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
+			Name: "xsetid", Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(1)",
 			Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 			Summary: "Sets the last ID of a stream. It is for tools that copy streams.",
 			Do:      doXSetID,
 		},
 		{
-			Name: "xlen", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "xlen", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "5.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of entries in a stream.",
 			Do:      collection.Len(store.KindStream),
 		},
 		{
-			Name: "xrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "xrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries",
 			Syntax:  "key start end [COUNT count]",
 			Summary: "Returns the entries of a stream between two IDs.",
@@ -78,7 +78,7 @@ func streamCommands() []*command.Spec {
 			Do:      doXRevRange,
 		},
 		{
-			Name: "xread", Arity: -4, Flags: command.FlagReadOnly | command.FlagBlocking, FindKeys: streamReadKeys,
+			Name: "xread", Flags: command.FlagReadOnly | command.FlagBlocking, FindKeys: streamReadKeys,
 			KeySpecs: []command.KeySpec{
 				{Flags: "RO access", Index: 1, Keyword: "STREAMS", Last: -1, Step: 1, Share: 2},
 			},
@@ -88,7 +88,7 @@ func streamCommands() []*command.Spec {
 			Do:      doXRead, Wait: waitForStreams,
 		},
 		{
-			Name: "xreadgroup", Arity: -7, Flags: command.FlagWrite | command.FlagBlocking, FindKeys: streamReadKeys,
+			Name: "xreadgroup", Flags: command.FlagWrite | command.FlagBlocking, FindKeys: streamReadKeys,
 			KeySpecs: []command.KeySpec{
 				{Flags: "RO access", Index: 4, Keyword: "STREAMS", Last: -1, Step: 1, Share: 2},
 			},
@@ -98,35 +98,35 @@ func streamCommands() []*command.Spec {
 				"[CLAIM min-idle-time:integer] [NOACK] STREAMS streams:(key... id...)",
 			Summary: "Delivers entries of streams to a consumer of a group.",
 			Do:      doXRead, Wait: waitForStreams,
-			Events:      [2]string{command.Silent, command.Silent},
+			Event: command.Silent, OtherEvent: command.Silent,
 			ReturnsData: true,
 		},
 		{
-			Name: "xack", Arity: -4, Flags: write, KeyFlags: "RW update",
+			Name: "xack", Flags: write, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(log(N)) for each entry", Syntax: "key group id...",
 			Summary: "Acknowledges entries that a group has delivered, and returns how many were pending.",
 			Do:      doXAck,
-			Events:  [2]string{command.Silent},
+			Event:   command.Silent,
 		},
 		{
-			Name: "xpending", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "xpending", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries or consumers",
 			Syntax:  "key group filters:[[IDLE min-idle-time:integer] start end count [consumer]]",
 			Summary: "Returns the entries that a group has delivered and that were not acknowledged.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      doXPending,
 		},
 		{
-			Name: "xclaim", Arity: -6, Flags: write, KeyFlags: "RW update",
+			Name: "xclaim", Flags: write, KeyFlags: "RW update",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "5.0.0", Complexity: "O(log(N)) for each entry",
 			Syntax: "key group consumer min-idle-time id... " +
 				"[IDLE ms:integer] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] " +
 				"[LASTID lastid]",
 			Summary:     "Gives pending entries to a consumer.",
-			Tips:        []string{"nondeterministic_output"},
+			Tips:        "nondeterministic_output",
 			Do:          doXClaim,
-			Events:      [2]string{command.Silent},
+			Event:       command.Silent,
 			ReturnsData: true,
 		},
 		{
@@ -147,23 +147,23 @@ func recentCommands() []*command.Spec {
 	const write = command.FastWrite
 	return []*command.Spec{
 		{
-			Name: "xnack", Arity: -7, Flags: write, KeyFlags: "RW update",
+			Name: "xnack", Flags: write, KeyFlags: "RW update",
 			Since: "8.8.0", Complexity: "O(log(N)) for each entry",
 			Syntax: "key group mode:(SILENT | FAIL | FATAL) IDS ids:(numids:integer id...) " +
 				"[RETRYCOUNT count] [FORCE]",
 			Summary: "Takes pending entries from their consumer, so that others can claim them at once.",
 			Do:      doXNack,
-			Events:  [2]string{command.Silent},
+			Event:   command.Silent,
 		},
 		{
-			Name: "xcfgset", Like: "xnack", Arity: -2,
+			Name: "xcfgset", Like: "xnack",
 			Since: "8.6.0", Complexity: "O(log(N))",
 			Syntax:  "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
 			Summary: "Sets for how many seconds a stream remembers idempotent requests, and how many of each producer.",
 			Do:      doXCfgSet,
 		},
 		{
-			Name: "xidmprecord", Like: "xnack", Arity: 5, Flags: write | command.FlagDenyOOM,
+			Name: "xidmprecord", Like: "xnack", Flags: write | command.FlagDenyOOM,
 			Since: "8.6.2", Complexity: "O(log(N))", Syntax: "key pid iid stream-id",
 			Summary: "Records which idempotent request has added an entry. It is for tools that copy streams.",
 			Do:      doXIdmpRecord,
@@ -181,7 +181,7 @@ func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec 
 		}
 	}
 	return &command.Spec{
-		Name: name, Arity: -2, Since: "5.0.0", Complexity: "Depends on the subcommand", Summary: summary,
+		Name: name, Since: "5.0.0", Summary: summary,
 		Subs: append(subs, command.HelpSubcommand("5.0.0")),
 	}
 }
@@ -191,18 +191,16 @@ func groupCommand() *command.Spec {
 	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
 		&command.Spec{
 			Name:       "create",
-			Arity:      -5,
 			Flags:      flags | command.FlagDenyOOM,
 			KeyFlags:   "RW insert",
 			Complexity: logarithmic,
 			Syntax:     "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 			Summary:    "Creates a group, which begins after an ID, or with $ after the last entry.",
 			Do:         doXGroupCreate,
-			Events:     [2]string{"xgroup-create"},
+			Event:      "xgroup-create",
 		},
 		&command.Spec{
 			Name:       "createconsumer",
-			Arity:      5,
 			Flags:      flags | command.FlagDenyOOM,
 			KeyFlags:   "RW insert",
 			Complexity: logarithmic,
@@ -210,29 +208,28 @@ func groupCommand() *command.Spec {
 			Syntax:     "key group consumer",
 			Summary:    "Creates a consumer of a group.",
 			Do:         doXGroupCreateConsumer,
-			Events:     [2]string{"xgroup-createconsumer"},
+			Event:      "xgroup-createconsumer",
 		},
 		&command.Spec{
 			Name:       "delconsumer",
-			Arity:      5,
 			Flags:      flags,
 			KeyFlags:   "RW delete",
 			Complexity: "O(M*log(N)), M being the number of the consumer's pending entries",
 			Syntax:     "key group consumer",
 			Summary:    "Removes a consumer with its pending entries, and returns their number.",
 			Do:         doXGroupDelConsumer,
-			Events:     [2]string{"xgroup-delconsumer"},
+			Event:      "xgroup-delconsumer",
 		},
 		&command.Spec{
-			Name: "destroy", Arity: 4, Flags: flags, KeyFlags: "RW delete", Complexity: logarithmic,
+			Name: "destroy", Flags: flags, KeyFlags: "RW delete", Complexity: logarithmic,
 			Syntax: "key group", Summary: "Removes a group.", Do: doXGroupDestroy,
-			Events: [2]string{"xgroup-destroy"},
+			Event: "xgroup-destroy",
 		},
 		&command.Spec{
-			Name: "setid", Arity: -5, Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
+			Name: "setid", Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
 			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
-			Events: [2]string{"xgroup-setid"},
+			Event: "xgroup-setid",
 		},
 	)
 }
@@ -242,18 +239,16 @@ func infoCommand() *command.Spec {
 	return streamContainer("xinfo", "Commands that describe a stream.",
 		&command.Spec{
 			Name:       "consumers",
-			Arity:      4,
 			Flags:      flags,
 			KeyFlags:   "RO access",
 			Complexity: "O(M*log(N)), M being the number of consumers",
 			Syntax:     "key group",
 			Summary:    "Lists the consumers of a group.",
-			Tips:       []string{"nondeterministic_output"},
+			Tips:       "nondeterministic_output",
 			Do:         doXInfoConsumers,
 		},
 		&command.Spec{
 			Name:       "groups",
-			Arity:      3,
 			Flags:      flags,
 			KeyFlags:   "RO access",
 			Complexity: "O(M*log(N)), M being the number of groups",
@@ -263,7 +258,6 @@ func infoCommand() *command.Spec {
 		},
 		&command.Spec{
 			Name:       "stream",
-			Arity:      -3,
 			Flags:      flags,
 			KeyFlags:   "RO access",
 			Complexity: "O(log(N)), with FULL also the number of returned entries",

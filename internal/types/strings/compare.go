@@ -20,14 +20,14 @@ func comparingCommands() []*command.Spec {
 	const compared = "O(N), N being the length of the value"
 	return []*command.Spec{
 		{
-			Name: "digest", Arity: 2, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "digest", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "8.4.0", Complexity: compared, Syntax: "key",
 			Summary:   "Returns the hash (XXH3) of a value, for the options IFDEQ and IFDNE.",
 			Do:        doDigest,
 			Unbounded: command.AlwaysUnbounded,
 		},
 		{
-			Name: "delex", Arity: -2, Flags: command.FastWrite,
+			Name: "delex", Flags: command.FastWrite,
 			KeyFlags: "RW delete variable_flags", KeyFlagsOf: delEXKeyFlags,
 			Since: "8.4.0", Complexity: "O(1); with a digest " + compared,
 			Syntax:    "key condition:[" + testSyntax + "]",
@@ -36,7 +36,7 @@ func comparingCommands() []*command.Spec {
 			Unbounded: func(args [][]byte) bool { return len(args) > 2 && testOf(args[2]).hasDigest() },
 		},
 		{
-			Name: "delifeq", Arity: 3, Flags: command.FastWrite, KeyFlags: "RW delete",
+			Name: "delifeq", Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since: "9.0.0", Complexity: "O(1)", Syntax: "key value",
 			Summary: "Removes a key if it has this value, as in Valkey.",
 			Do:      doDelIfEqual,

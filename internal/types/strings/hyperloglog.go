@@ -12,7 +12,6 @@ func hyperloglogCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name:       "pfadd",
-			Arity:      -2,
 			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW insert",
 			Since:      "2.8.9",
@@ -24,7 +23,6 @@ func hyperloglogCommands() []*command.Spec {
 		},
 		{
 			Name:       "pfcount",
-			Arity:      -2,
 			Flags:      command.FlagReadOnly,
 			KeyFlags:   "RW access",
 			LastKey:    -1,
@@ -37,7 +35,6 @@ func hyperloglogCommands() []*command.Spec {
 		},
 		{
 			Name:     "pfmerge",
-			Arity:    -2,
 			Flags:    command.GrowingWrite,
 			LastKey:  -1,
 			KeyFlags: "RW access insert", OtherKeyFlags: "RO access",
@@ -46,7 +43,7 @@ func hyperloglogCommands() []*command.Spec {
 			Syntax:     "destination:key [key...]",
 			Summary:    "Adds the elements of several HyperLogLogs to another one.",
 			Do:         doPFMerge,
-			Events:     [2]string{"pfadd"},
+			Event:      "pfadd",
 			Growth:     command.GrowthOfResult,
 		},
 	}

@@ -10,7 +10,7 @@ func moreStringCommands() []*command.Spec {
 	const every = "O(N), N being the number of keys"
 	return []*command.Spec{
 		{
-			Name: "setrange", Arity: 4, Flags: command.GrowingWrite, KeyFlags: "RW update",
+			Name: "setrange", Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since: "2.2.0", Complexity: "O(N), N being the number of bytes written", Syntax: "key offset:integer value",
 			Summary: "Overwrites a part of a string, which grows with zero bytes if needed.",
 			Do:      doSetRange,
@@ -22,33 +22,33 @@ func moreStringCommands() []*command.Spec {
 			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
 		},
 		{
-			Name: "incrbyfloat", Arity: 3, Flags: command.FastGrowingWrite,
+			Name: "incrbyfloat", Flags: command.FastGrowingWrite,
 			KeyFlags: "RW access update",
 			Since:    "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
 			Summary: "Adds a floating-point number to the number at a key.",
 			Do:      doIncrByFloat,
 		},
 		{
-			Name: "msetnx", Arity: -3, Flags: command.GrowingWrite, KeyFlags: "OW insert",
+			Name: "msetnx", Flags: command.GrowingWrite, KeyFlags: "OW insert",
 			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
 			Summary: "Sets the values of several keys if none of them exists.",
 			Do:      doMSetNX,
-			Events:  [2]string{"set", "set"},
+			Event:   "set", OtherEvent: "set",
 		},
 		{
-			Name: "msetex", Arity: -4, Flags: command.GrowingWrite, FindKeys: msetexKeys,
-			Tips:     []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+			Name: "msetex", Flags: command.GrowingWrite, FindKeys: msetexKeys,
+			Tips:     "request_policy:multi_shard response_policy:all_succeeded",
 			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
 			Since:    "8.4.0", Complexity: every,
 			Syntax: "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" +
 				parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the values of several keys, optionally with a condition and an expiry for all.",
 			Do:      doMSetEX,
-			Events:  [2]string{"set", "set"},
+			Event:   "set", OtherEvent: "set",
 		},
 		{
-			Name: "lcs", Arity: -3, Flags: command.FlagReadOnly,
+			Name: "lcs", Flags: command.FlagReadOnly,
 			KeyFlags: "RO access", LastKey: 2,
 			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
 			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",

@@ -13,7 +13,6 @@ func sortedAdditions() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name:       "zadd",
-			Arity:      -4,
 			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW update",
 			Since:      "1.2.0",
@@ -27,7 +26,6 @@ func sortedAdditions() []*command.Spec {
 		},
 		{
 			Name:       "zincrby",
-			Arity:      4,
 			Flags:      command.FastGrowingWrite,
 			KeyFlags:   "RW access update",
 			Since:      "1.2.0",
@@ -35,7 +33,7 @@ func sortedAdditions() []*command.Spec {
 			Syntax:     "key increment member",
 			Summary:    "Adds a number to the score of a member, which is 0 if the member is new, and returns the sum.",
 			Do:         func(c *command.Call) { doZAdd(c, addition{increment: true}) },
-			Events:     [2]string{"zincr"},
+			Event:      "zincr",
 			Element:    -1,
 		},
 	}

@@ -17,7 +17,7 @@ const (
 func sortedRanges() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "zrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "1.2.0", Complexity: rangeReads,
 			Syntax: "key start stop sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count] [WITHSCORES]",
 			Summary: "Returns the members in a range of ranks, " +
@@ -25,7 +25,7 @@ func sortedRanges() []*command.Spec {
 			Do: func(c *command.Call) { replyRange(c, sortedRange{}, true) },
 		},
 		{
-			Name: "zrangestore", Arity: -5, Flags: command.GrowingWrite,
+			Name: "zrangestore", Flags: command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "OW update", OtherKeyFlags: "RO access",
 			Since: "6.2.0", Complexity: rangeReads,
@@ -35,13 +35,13 @@ func sortedRanges() []*command.Spec {
 			Growth:  command.GrowthOfResult,
 		},
 		{
-			Name: "zcount", Arity: 4, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zcount", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: rangeCounts, Syntax: "key min:double max:double",
 			Summary: "Returns how many members have a score in a range.",
 			Do:      func(c *command.Call) { countRange(c, byScore) },
 		},
 		{
-			Name: "zlexcount", Arity: 4, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zlexcount", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.8.9", Complexity: rangeCounts, Syntax: "key min max",
 			Summary: "Returns how many members are in a range of members, if all scores are equal.",
 			Do:      func(c *command.Call) { countRange(c, byMember) },
@@ -56,7 +56,6 @@ func sortedRangeForms() []*command.Spec {
 	form := func(name, since, syntax, summary string, r sortedRange) *command.Spec {
 		return &command.Spec{
 			Name:       name,
-			Arity:      -4,
 			Flags:      command.FlagReadOnly,
 			KeyFlags:   "RO access",
 			Since:      since,
@@ -84,7 +83,6 @@ func sortedRangeRemovals() []*command.Spec {
 	removal := func(name, since, syntax, summary string, unit rangeUnit) *command.Spec {
 		return &command.Spec{
 			Name:       name,
-			Arity:      4,
 			Flags:      command.FlagWrite,
 			KeyFlags:   "RW delete",
 			Since:      since,

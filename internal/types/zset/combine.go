@@ -29,7 +29,7 @@ func sortedCombinations() []*command.Spec {
 	)
 	read := func(name, since, complexity, syntax, summary string, do func(c *command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			Name: name, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: do,
 		}
@@ -37,7 +37,6 @@ func sortedCombinations() []*command.Spec {
 	write := func(name, since, complexity, syntax, summary string, op setOperation) *command.Spec {
 		return &command.Spec{
 			Name:       name,
-			Arity:      -4,
 			Flags:      command.GrowingWrite,
 			FindKeys:   parse.FindNumberedKeys(2, 1),
 			KeySpecs:   []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},

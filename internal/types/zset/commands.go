@@ -17,7 +17,7 @@ func sortedMembers() []*command.Spec {
 	const logarithmic = "O(log N), N being the size of the sorted set"
 	return []*command.Spec{
 		{
-			Name: "zrem", Arity: -3, Flags: command.FastWrite, KeyFlags: "RW delete",
+			Name: "zrem", Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since:      "1.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key member...",
@@ -26,26 +26,26 @@ func sortedMembers() []*command.Spec {
 			Element:    2,
 		},
 		{
-			Name: "zcard", Arity: 2, Flags: command.FastRead, KeyFlags: "RO",
+			Name: "zcard", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the number of members in a sorted set.",
 			Do:      collection.Len(store.KindSorted),
 		},
 		{
-			Name: "zscore", Arity: 3, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zscore", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "key member",
 			Summary: "Returns the score of a member.",
 			Do:      doZScore,
 			Element: 2,
 		},
 		{
-			Name: "zmscore", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zmscore", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
 			Summary: "Returns the scores of several members.",
 			Do:      doZMScore,
 		},
 		{
-			Name: "zrank", Arity: -3, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zrank", Flags: command.FastRead, KeyFlags: "RO access",
 			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
 			Summary: "Returns the rank of a member: 0 for the lowest score.",
 			Do:      func(c *command.Call) { rankMember(c, false) },
@@ -57,19 +57,19 @@ func sortedMembers() []*command.Spec {
 			Do:      func(c *command.Call) { rankMember(c, true) },
 		},
 		{
-			Name: "zrandmember", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zrandmember", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
 			Syntax: "key options:[count [WITHSCORES]]",
 			Summary: "Returns random members of a sorted set; " +
 				"with a negative count, a member may be returned several times.",
-			Tips: []string{"nondeterministic_output"},
+			Tips: "nondeterministic_output",
 			Do:   doZRandMember,
 		},
 		{
-			Name: "zscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zscan", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 			Summary: "Lists the members of a sorted set and their scores page by page.",
-			Tips:    []string{"nondeterministic_output"},
+			Tips:    "nondeterministic_output",
 			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
 		},
 	}

@@ -15,22 +15,22 @@ import (
 func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "geoadd", Arity: -5, Flags: command.GrowingWrite, KeyFlags: "RW update",
+			Name: "geoadd", Flags: command.GrowingWrite, KeyFlags: "RW update",
 			Since:      "3.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
 			Summary:    "Adds members with places on the earth to a sorted set, or changes their places.",
 			Do:         doGeoAdd,
-			Events:     [2]string{"zadd"},
+			Event:      "zadd",
 		},
 		{
-			Name: "geodist", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "geodist", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "3.2.0", Complexity: "O(1)", Syntax: "key member1 member2 unit:[M | KM | FT | MI]",
 			Summary: "Returns the distance between two members.",
 			Do:      doGeoDist,
 		},
 		{
-			Name: "geohash", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "geohash", Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "3.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key [member...]",
 			Summary: "Returns the geohashes of members: texts that other programs understand.",
 			Do:      doGeoHash,

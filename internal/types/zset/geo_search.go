@@ -36,47 +36,47 @@ func geoSearches() []*command.Spec {
 		point  = "key longitude:double latitude:double radius:double" + unit + with + count + order
 		member = "key member radius:double" + unit + with + count + order
 	)
-	write := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
+	write := func(name, since, syntax, summary string, form geoForm) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: arity, Flags: command.GrowingWrite, KeyFlags: "RW access update",
+			Name: name, Flags: command.GrowingWrite, KeyFlags: "RW access update",
 			Since: since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: form.do,
 			Growth: command.GrowthOfResult,
 		}
 	}
-	read := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
-		s := write(name, since, syntax, summary, arity, form)
+	read := func(name, since, syntax, summary string, form geoForm) *command.Spec {
+		s := write(name, since, syntax, summary, form)
 		s.Flags, s.KeyFlags = command.FlagReadOnly, "RO access"
 		s.Growth = nil
 		return s
 	}
 	specs := []*command.Spec{
 		read("geosearch", "6.2.0", "key"+area+order+count+with,
-			"Returns the members in a circle, box or polygon.", -7, geoForm{source: 1, options: 2, modern: true}),
+			"Returns the members in a circle, box or polygon.", geoForm{source: 1, options: 2, modern: true}),
 		write("geosearchstore", "6.2.0", "destination:key source:key"+area+order+count+" [STOREDIST]",
-			"Stores the members in a circle, box or polygon and returns their number.", -8,
+			"Stores the members in a circle, box or polygon and returns their number.",
 			geoForm{source: 2, options: 3, modern: true, stores: true}),
 		write("georadius", "3.2.0", point+stored, "Returns or stores the members in a circle around a place.",
-			-6, geoForm{source: 1, options: 6, stores: true}),
+			geoForm{source: 1, options: 6, stores: true}),
 		read("georadius_ro", "3.2.10", point,
-			"Returns the members in a circle around a place.", -6, geoForm{source: 1, options: 6}),
+			"Returns the members in a circle around a place.", geoForm{source: 1, options: 6}),
 		write("georadiusbymember", "3.2.0", member+stored, "Returns or stores the members in a circle around a member.",
-			-5, geoForm{source: 1, options: 5, member: true, stores: true}),
+			geoForm{source: 1, options: 5, member: true, stores: true}),
 		read("georadiusbymember_ro", "3.2.10", member, "Returns the members in a circle around a member.",
-			-5, geoForm{source: 1, options: 5, member: true}),
+			geoForm{source: 1, options: 5, member: true}),
 	}
-	specs[1].FirstKey = 1
 	specs[1].LastKey = 2
-	specs[1].KeyStep = 1
 	specs[1].KeyFlags, specs[1].OtherKeyFlags = "OW update", "RO access"
-	for _, i := range []int{2, 4} { // GEORADIUS and GEORADIUSBYMEMBER only read if they have no STORE
+	// GEORADIUS and GEORADIUSBYMEMBER only read if they have no STORE. The map has the place of each
+	// in specs, and the argument at which its options begin.
+	for i, options := range map[int]int{2: 6, 4: 5} {
 		s, reader := specs[i], specs[i+1]
-		s.Events[1] = "georadiusstore"
+		s.OtherEvent = "georadiusstore"
 		s.KeySpecs = []command.KeySpec{
 			command.KeyAt(1, "RO access"),
-			{Flags: "OW update", Index: -s.Arity, Keyword: "STORE", Step: 1},
-			{Flags: "OW update", Index: -s.Arity, Keyword: "STOREDIST", Step: 1},
+			{Flags: "OW update", Index: options, Keyword: "STORE", Step: 1},
+			{Flags: "OW update", Index: options, Keyword: "STOREDIST", Step: 1},
 		}
-		s.FindKeys = findStoreKey(-s.Arity)
+		s.FindKeys = findStoreKey(options)
 		s.Variant = &command.Spec{Flags: reader.Flags, KeyFlags: reader.KeyFlags, Do: s.Do}
 		s.UseVariant = func(args [][]byte) bool { return len(s.FindKeys(args)) == 1 }
 	}

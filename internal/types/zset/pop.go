@@ -12,7 +12,7 @@ func sortedPops() []*command.Spec {
 	const complexity = "O(M log N), M being the number of members returned and N the size of the sorted set"
 	return []*command.Spec{
 		{
-			Name: "zpopmin", Arity: -2, Flags: command.FastWrite, KeyFlags: "RW access delete",
+			Name: "zpopmin", Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary:     "Removes the members with the lowest scores and returns them.",
@@ -26,7 +26,6 @@ func sortedPops() []*command.Spec {
 		},
 		{
 			Name:     "zmpop",
-			Arity:    -4,
 			Flags:    command.FlagWrite,
 			FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},

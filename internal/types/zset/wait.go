@@ -16,7 +16,6 @@ func waitingSortedCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name:       "bzpopmin",
-			Arity:      -3,
 			Flags:      flags | command.FlagFast,
 			KeyFlags:   "RW access delete",
 			LastKey:    -2,
@@ -25,21 +24,20 @@ func waitingSortedCommands() []*command.Spec {
 			Syntax:     "key... timeout",
 			Summary: "Removes the member with the lowest score from " +
 				"the first sorted set that has any. Waits until there is one.",
-			Wait:        pop,
-			Do:          collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, lowest) }),
-			Events:      [2]string{"zpopmin", "zpopmin"},
+			Wait:  pop,
+			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, lowest) }),
+			Event: "zpopmin", OtherEvent: "zpopmin",
 			ReturnsData: true,
 		},
 		{
 			Name: "bzpopmax", Like: "bzpopmin",
 			Summary: "Removes the member with the highest score from " +
 				"the first sorted set that has any. Waits until there is one.",
-			Do:     collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, highest) }),
-			Events: [2]string{"zpopmax", "zpopmax"},
+			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, highest) }),
+			Event: "zpopmax", OtherEvent: "zpopmax",
 		},
 		{
 			Name: "bzmpop", Like: "zmpop",
-			Arity:     -5,
 			Flags:     flags,
 			FindKeys:  parse.FindNumberedKeys(2),
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
