@@ -17,7 +17,7 @@ func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\nCLIENT SETNAME me\r\nSLOWLOG RESET\r\n")
 	c.send("SET k " + long + "\r\nRPUSH l" + strings.Repeat(" e", 40) + "\r\nCONFIG SET save secret\r\nCONFIG SET slowlog-log-slower-than -1\r\nGET k\r\n")
 	var got []string
-	for _, s := range c.ses.Shared.SlowCommands() {
+	for _, s := range c.ses.Shared.SlowLog.Commands() {
 		got = append(got, strings.Join(s.Args, " "))
 	}
 	want := []string{

@@ -179,13 +179,13 @@ func (s *Server) Draining() bool { return s.shared.Draining() }
 func (s *Server) Stats() metrics.Stats { return s.shared.Stats() }
 
 // SlowCommands returns the last slow commands, the newest first.
-func (s *Server) SlowCommands() []metrics.LoggedCommand { return s.shared.SlowCommands() }
+func (s *Server) SlowCommands() []metrics.LoggedCommand { return s.shared.SlowLog.Commands() }
 
 // Audited returns the last administrative commands after a time in unix ms, the oldest first.
 func (s *Server) Audited(since int64) []metrics.Event { return s.shared.Audited.Since(since) }
 
 // HotKeys returns the keys that clients use most; see metrics.HotKeys.Top.
-func (s *Server) HotKeys() []metrics.HotKey { return s.shared.HotKeys() }
+func (s *Server) HotKeys() []metrics.HotKey { return s.shared.HotKeySampler.Top(s.shared.NowMs()) }
 
 // RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.
 func (s *Server) RestoreFunctions(ctx context.Context, sources [][]byte) error {

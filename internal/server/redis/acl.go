@@ -9,14 +9,13 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func aclHandlers() map[string]handler {
 	listing := func(text func(*auth.User) string) handler {
-		return func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		return func(s *frontEnd, _ call) {
 			users := s.shared.Users.All()
 			s.out.Array(len(users))
 			for _, u := range users {
@@ -25,7 +24,7 @@ func aclHandlers() map[string]handler {
 		}
 	}
 	return map[string]handler{
-		"acl|whoami": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"acl|whoami": func(s *frontEnd, _ call) {
 			s.out.BulkString(cmp.Or(s.conn.Login.User, &auth.User{}).Name) // nil: removed during its EXEC
 		},
 		"acl|users":   listing(func(u *auth.User) string { return u.Name }),
@@ -48,8 +47,8 @@ func errACLArguments(args [][]byte) *resp.Error {
 
 // handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
 // selectors only if the user is limited to databases.
-func handleACLGetUser(s *frontEnd, _ *command.Spec, args [][]byte) {
-	u, w := s.shared.Users.Find(string(args[2])), s.out
+func handleACLGetUser(s *frontEnd, cmd call) {
+	u, w := s.shared.Users.Find(string(cmd.args[2])), s.out
 	if u == nil {
 		w.Null()
 		return
@@ -88,29 +87,29 @@ func writeRules(w *resp.Writer, name string, rules ...string) {
 	w.BulkString(strings.Join(rules, " "))
 }
 
-func handleACLCat(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if len(args) > 3 {
-		s.out.Error(errACLArguments(args))
+func handleACLCat(s *frontEnd, cmd call) {
+	if len(cmd.args) > 3 {
+		s.out.Error(errACLArguments(cmd.args))
 		return
 	}
 	names := s.shared.Table.Categories()
-	if len(args) > 2 {
+	if len(cmd.args) > 2 {
 		var known bool
-		if names, known = s.shared.Table.NamesInCategory(strings.ToLower(string(args[2]))); !known {
-			s.out.Errorf("ERR", "Unknown category '%s'", args[2])
+		if names, known = s.shared.Table.NamesInCategory(strings.ToLower(string(cmd.args[2]))); !known {
+			s.out.Errorf("ERR", "Unknown category '%s'", cmd.args[2])
 			return
 		}
 	}
 	s.out.Strings(names)
 }
 
-func handleACLDryRun(s *frontEnd, _ *command.Spec, args [][]byte) {
-	u := s.shared.Users.Find(string(args[2]))
+func handleACLDryRun(s *frontEnd, cmd call) {
+	u := s.shared.Users.Find(string(cmd.args[2]))
 	if u == nil {
-		s.out.Errorf("ERR", "User '%s' not found", args[2])
+		s.out.Errorf("ERR", "User '%s' not found", cmd.args[2])
 		return
 	}
-	asked := slices.Clone(args[3:])
+	asked := slices.Clone(cmd.args[3:])
 	spec, err := s.shared.Table.Resolve(asked)
 	switch known := s.shared.Table.Lookup(asked[0]); {
 	case known == nil, len(known.Subs) > 0 && len(asked) > 1 && known.Sub(asked[1]) == nil:
@@ -129,14 +128,14 @@ func handleACLDryRun(s *frontEnd, _ *command.Spec, args [][]byte) {
 	s.out.OK()
 }
 
-func handleACLGenPass(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if len(args) > 3 {
-		s.out.Error(errACLArguments(args))
+func handleACLGenPass(s *frontEnd, cmd call) {
+	if len(cmd.args) > 3 {
+		s.out.Error(errACLArguments(cmd.args))
 		return
 	}
 	bits := int64(256)
-	if len(args) > 2 {
-		n, ok := resp.ParseInt(args[2])
+	if len(cmd.args) > 2 {
+		n, ok := resp.ParseInt(cmd.args[2])
 		if !ok {
 			s.out.Error(request.ErrNotInteger)
 			return

@@ -18,9 +18,9 @@ import (
 // The commands that change users. A change is stored for the whole cluster. On a node that keeps its data
 // in memory, it lasts until the node stops.
 
-func handleACLSetUser(s *frontEnd, spec *command.Spec, args [][]byte) {
-	words := asStrings(args[2:])
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+func handleACLSetUser(s *frontEnd, cmd call) {
+	words := asStrings(cmd.args[2:])
+	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		w.OK()
 		return users.SetUser(ctx, by, words[0], words[1:])
 	})
@@ -28,28 +28,28 @@ func handleACLSetUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 
 var errDefaultUser = resp.Err("The 'default' user cannot be removed")
 
-func handleACLDelUser(s *frontEnd, spec *command.Spec, args [][]byte) {
-	names := asStrings(args[2:])
+func handleACLDelUser(s *frontEnd, cmd call) {
+	names := asStrings(cmd.args[2:])
 	if slices.Contains(names, auth.DefaultName) {
 		s.out.Error(errDefaultUser)
 		return
 	}
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		deleted, err := users.Delete(ctx, by, names)
 		w.Int(int64(deleted))
 		return err
 	})
 }
 
-func handleACLLoad(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
+func handleACLLoad(s *frontEnd, cmd call) {
+	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		w.OK()
 		return users.Load(ctx, by)
 	})
 }
 
-func handleACLSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, _ *auth.User) error {
+func handleACLSave(s *frontEnd, cmd call) {
+	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, _ *auth.User) error {
 		w.OK()
 		return users.Save(ctx)
 	})

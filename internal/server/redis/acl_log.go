@@ -32,18 +32,18 @@ func DescribeClient(conn *session.Session) string {
 	return strings.TrimSpace(c.Line(conn.Shared.NowMs()))
 }
 
-func handleACLLog(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleACLLog(s *frontEnd, cmd call) {
 	count := int64(10)
 	switch {
-	case len(args) > 3:
-		s.out.Error(errACLArguments(args))
+	case len(cmd.args) > 3:
+		s.out.Error(errACLArguments(cmd.args))
 		return
-	case len(args) == 3 && resp.EqualFold(args[2], "reset"):
+	case len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset"):
 		s.shared.Refusals.Reset()
 		s.out.OK()
 		return
-	case len(args) == 3:
-		n, ok := resp.ParseInt(args[2])
+	case len(cmd.args) == 3:
+		n, ok := resp.ParseInt(cmd.args[2])
 		if !ok {
 			s.out.Error(request.ErrNotInteger)
 			return

@@ -68,15 +68,15 @@ func newAnswers(table *command.Table) []answer {
 }
 
 // handleQuestion is the handler of the commands that have only an answer.
-func handleQuestion(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleQuestion(s *frontEnd, cmd call) {
 	// The reply to COMMAND grows by kilobytes with each name in the request.
 	request.BeginLimit(s.out, &s.limit, s.shared.Live.Current().OutputLimit, s.conn.Client())
 	q := question{
-		Command: request.Command{Spec: spec, Args: args},
+		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,
 		now:     s.shared.Options.Clock(),
 	}
-	s.service.answers[spec.ID](s.service, s.out, q)
+	s.service.answers[cmd.spec.ID](s.service, s.out, q)
 	request.EndLimit(s.out, &s.limit)
 }
 

@@ -61,13 +61,15 @@ func broadcastHandlers() map[string]handler {
 	return all
 }
 
-func handleBroadcast(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if c := broadcastOf(spec); !s.conn.UsesProxy() && !(c.kills && s.conn.Clustered) {
-		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, spec, args, false)
+func handleBroadcast(s *frontEnd, cmd call) {
+	if c := broadcastOf(cmd.spec); !s.conn.UsesProxy() && !(c.kills && s.conn.Clustered) {
+		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, cmd.spec, cmd.args, false)
 		return
 	}
-	own, user := request.CloneArgs(args), s.conn.Login.User
-	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.service.Broadcast(ctx, w, user, spec, own, true) }, nil)
+	own, user := request.CloneArgs(cmd.args), s.conn.Login.User
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+		s.service.Broadcast(ctx, w, user, cmd.spec, own, true)
+	}, nil)
 }
 
 // Broadcast executes a broadcastCommand on this node, or on all that answer.
@@ -96,13 +98,15 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	if !s.HasNode() {
 		c.here(s, &resp.Writer{}, spec, args) // a router has a script cache, too
 	}
-	replies, err := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{
-		Op:   wire.OpCommand,
-		Body: proxy.CommandBody(w.Proto, args),
-	})
+	replies, err := s.Options.Cluster.ForwardToAll(ctx, commandRequest(w.Proto, args))
 	if err != nil {
 		proxy.WriteError(w, err)
 		return
 	}
 	w.Buf = append(w.Buf, c.join(replies)...)
+}
+
+// commandRequest wraps a command for other nodes, which then reply in this version of RESP.
+func commandRequest(proto int, args [][]byte) *wire.Request {
+	return &wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(proto, args)}
 }

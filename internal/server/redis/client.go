@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -77,9 +76,9 @@ func clientScope(s *frontEnd) clients.Scope {
 	return clients.Scope{Now: s.shared.NowMs(), Self: s.conn.ID, HasUser: s.service.hasUser}
 }
 
-func handleClientList(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleClientList(s *frontEnd, cmd call) {
 	s.publishWork()
-	clients.WriteList(s.out, args, clientScope(s), func() (all []clients.Entry) {
+	clients.WriteList(s.out, cmd.args, clientScope(s), func() (all []clients.Entry) {
 		for _, o := range s.shared.Sessions.Open() {
 			if !o.Disconnecting.Load() { // its driver is about to close it
 				all = append(all, Describe(o))
@@ -90,18 +89,18 @@ func handleClientList(s *frontEnd, _ *command.Spec, args [][]byte) {
 }
 
 // handleClientUnblock executes CLIENT UNBLOCK.
-func handleClientUnblock(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleClientUnblock(s *frontEnd, cmd call) {
 	event := uint32(eventLate)
-	if len(args) > 3 {
+	if len(cmd.args) > 3 {
 		switch {
-		case len(args) > 4, !resp.EqualFold(args[3], "timeout") && !resp.EqualFold(args[3], "error"):
+		case len(cmd.args) > 4, !resp.EqualFold(cmd.args[3], "timeout") && !resp.EqualFold(cmd.args[3], "error"):
 			s.out.Error(errUnblockReason)
 			return
-		case resp.EqualFold(args[3], "error"):
+		case resp.EqualFold(cmd.args[3], "error"):
 			event = eventUnblocked
 		}
 	}
-	id, ok := resp.ParseInt(args[2])
+	id, ok := resp.ParseInt(cmd.args[2])
 	if !ok {
 		s.out.Error(request.ErrNotInteger)
 		return

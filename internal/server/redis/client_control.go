@@ -15,8 +15,8 @@ import (
 
 // handleClientSwitch checks the argument of a command that needs no action: VegaDB disconnects no
 // clients to free memory, and reads change nothing but one bit for each key.
-func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if !resp.EqualFold(args[2], "on") && !resp.EqualFold(args[2], "off") {
+func handleClientSwitch(s *frontEnd, cmd call) {
+	if !resp.EqualFold(cmd.args[2], "on") && !resp.EqualFold(cmd.args[2], "off") {
 		s.out.Error(request.ErrSyntax)
 		return
 	}
@@ -25,8 +25,8 @@ func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
 
 // handleClientCapa records the capabilities of a client for CLIENT LIST, and ignores unknown ones. Valkey
 // sends REDIRECT to such clients at a replica; the client port forwards their requests instead.
-func handleClientCapa(s *frontEnd, _ *command.Spec, args [][]byte) {
-	for _, capability := range args[2:] {
+func handleClientCapa(s *frontEnd, cmd call) {
+	for _, capability := range cmd.args[2:] {
 		s.followsRedirects = s.followsRedirects || resp.EqualFold(capability, "redirect")
 	}
 	s.publishInfo()
@@ -34,21 +34,21 @@ func handleClientCapa(s *frontEnd, _ *command.Spec, args [][]byte) {
 }
 
 // handleImportSource answers as Valkey does without import-mode, which VegaDB cannot turn on.
-func handleImportSource(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if !resp.EqualFold(args[2], "off") {
+func handleImportSource(s *frontEnd, cmd call) {
+	if !resp.EqualFold(cmd.args[2], "off") {
 		s.out.Errorf("ERR", "Server is not in import mode")
 		return
 	}
 	s.out.OK()
 }
 
-func handleClientPause(s *frontEnd, _ *command.Spec, args [][]byte) {
-	d, err := parseTimeout(args[2])
-	all := len(args) == 3 || resp.EqualFold(args[3], "all")
+func handleClientPause(s *frontEnd, cmd call) {
+	d, err := parseTimeout(cmd.args[2])
+	all := len(cmd.args) == 3 || resp.EqualFold(cmd.args[3], "all")
 	switch {
-	case len(args) > 4:
+	case len(cmd.args) > 4:
 		s.out.Error(request.ErrSyntax)
-	case !all && !resp.EqualFold(args[3], "write"):
+	case !all && !resp.EqualFold(cmd.args[3], "write"):
 		s.out.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
 	case err != nil:
 		s.out.Error(err)
@@ -61,9 +61,9 @@ func handleClientPause(s *frontEnd, _ *command.Spec, args [][]byte) {
 // hasUser reports whether there is a user with this name.
 func (s *Service) hasUser(name string) bool { return s.Users.Find(name) != nil }
 
-func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
-	old := len(args) == 3 // CLIENT KILL 127.0.0.1:4000
-	filter, err := clients.ParseKill(args[2:], clientScope(s))
+func handleClientKill(s *frontEnd, cmd call) {
+	old := len(cmd.args) == 3 // CLIENT KILL 127.0.0.1:4000
+	filter, err := clients.ParseKill(cmd.args[2:], clientScope(s))
 	if err != nil {
 		s.out.Error(err)
 		return
@@ -103,8 +103,8 @@ const (
 	replyOff
 )
 
-func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
-	switch strings.ToLower(string(args[2])) {
+func handleClientReply(s *frontEnd, cmd call) {
+	switch strings.ToLower(string(cmd.args[2])) {
 	case "on":
 		s.replyMode, s.conn.Muted = replyOn, false
 		s.out.OK()
@@ -143,8 +143,8 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 // errNoDebugger refuses SCRIPT DEBUG YES.
 var errNoDebugger = resp.Err("there is no debugger for scripts")
 
-func handleScriptDebug(s *frontEnd, _ *command.Spec, args [][]byte) {
-	switch strings.ToLower(string(args[2])) {
+func handleScriptDebug(s *frontEnd, cmd call) {
+	switch strings.ToLower(string(cmd.args[2])) {
 	case "no":
 		s.out.OK()
 	case "yes", "sync":

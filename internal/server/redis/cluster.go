@@ -3,7 +3,6 @@ package redis
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -11,13 +10,11 @@ import (
 // clusterHandlers answer as a Redis Cluster does. The client port and a router show one shard.
 func clusterHandlers() map[string]handler {
 	return map[string]handler{
-		"asking":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.OK() },
-		"readonly":        func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.out.OK() },
-		"readwrite":       func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.out.OK() },
-		"cluster|keyslot": handleQuestion,
-		"cluster|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.out.BulkString(s.service.MyRedisID())
-		},
+		"asking":                  func(s *frontEnd, _ call) { s.out.OK() },
+		"readonly":                func(s *frontEnd, _ call) { s.fromReplicas = true; s.out.OK() },
+		"readwrite":               func(s *frontEnd, _ call) { s.fromReplicas = false; s.out.OK() },
+		"cluster|keyslot":         handleQuestion,
+		"cluster|myid":            handleMyID,
 		"cluster|myshardid":       fromView(clusterView.WriteMyShardID),
 		"cluster|info":            fromView(clusterView.WriteInfo),
 		"cluster|nodes":           unlessStandalone(fromView(clusterView.WriteNodes)),
@@ -37,12 +34,12 @@ func clusterHandlers() map[string]handler {
 // Redis server does. Clients that support both kinds of server find out the kind with such a command.
 // If it succeeds, they refuse keys of several slots in one request.
 func unlessStandalone(h handler) handler {
-	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+	return func(s *frontEnd, cmd call) {
 		if !s.conn.RedisCluster && !s.service.mayHavePeers() {
 			s.out.Errorf("ERR", "This instance has cluster support disabled")
 			return
 		}
-		h(s, spec, args)
+		h(s, cmd)
 	}
 }
 
@@ -64,12 +61,12 @@ func viewOf(s *frontEnd) clusterView {
 
 // fromView returns the handler for a subcommand without arguments.
 func fromView(write func(clusterView, *resp.Writer)) handler {
-	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(viewOf(s), s.out) }
+	return func(s *frontEnd, _ call) { write(viewOf(s), s.out) }
 }
 
 // handleClusterShards names this node as the master at the client port. Clients that detect a cluster by
 // themselves send this command. Their users have named one server, so they should stay at it.
-func handleClusterShards(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleClusterShards(s *frontEnd, _ call) {
 	view := viewOf(s)
 	self := slices.IndexFunc(view.Topology.Nodes, func(n wire.TopologyNode) bool { return n.ID == view.Self })
 	if !s.conn.RedisCluster && self >= 0 {
@@ -78,6 +75,8 @@ func handleClusterShards(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	view.WriteShards(s.out)
 }
 
-func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {
-	viewOf(s).WriteReplicas(s.out, args[2])
+func handleClusterReplicas(s *frontEnd, cmd call) {
+	viewOf(s).WriteReplicas(s.out, cmd.args[2])
 }
+
+func handleMyID(s *frontEnd, _ call) { s.out.BulkString(s.service.MyRedisID()) }

@@ -49,17 +49,16 @@ func (v clusterView) WriteInfo(w *resp.Writer) {
 	if leaderless+failed > 0 {
 		state = "fail"
 	}
-	var b strings.Builder
-	field := func(name string, value any) { fmt.Fprintf(&b, "%s:%v\r\n", name, value) }
-	field("cluster_state", state)
-	field("cluster_slots_assigned", ring.Slots)
-	field("cluster_slots_ok", ring.Slots-leaderless-failed)
-	field("cluster_slots_pfail", leaderless)
-	field("cluster_slots_fail", failed)
-	field("cluster_known_nodes", len(t.Nodes))
-	field("cluster_size", len(shardsOf(t).shards))
-	field("cluster_current_epoch", t.Epoch)
-	field("cluster_my_epoch", t.Epoch)
+	var b infoText
+	b.Field("cluster_state", state)
+	b.Field("cluster_slots_assigned", ring.Slots)
+	b.Field("cluster_slots_ok", ring.Slots-leaderless-failed)
+	b.Field("cluster_slots_pfail", leaderless)
+	b.Field("cluster_slots_fail", failed)
+	b.Field("cluster_known_nodes", len(t.Nodes))
+	b.Field("cluster_size", len(shardsOf(t).shards))
+	b.Field("cluster_current_epoch", t.Epoch)
+	b.Field("cluster_my_epoch", t.Epoch)
 	w.Verbatim("txt", b.String())
 }
 

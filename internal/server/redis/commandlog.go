@@ -3,7 +3,6 @@ package redis
 import (
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -19,13 +18,13 @@ func commandLogHandlers() map[string]handler {
 			w.OK()
 		},
 	} {
-		handlers["slowlog|"+name] = func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			execute(s.out, &s.shared.SlowLog.CommandLog, args[2:])
+		handlers["slowlog|"+name] = func(s *frontEnd, cmd call) {
+			execute(s.out, &s.shared.SlowLog.CommandLog, cmd.args[2:])
 		}
-		handlers["commandlog|"+name] = func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			last := len(args) - 1
-			if log := s.service.commandLog(args[last]); log != nil {
-				execute(s.out, log, args[2:last])
+		handlers["commandlog|"+name] = func(s *frontEnd, cmd call) {
+			last := len(cmd.args) - 1
+			if log := s.service.commandLog(cmd.args[last]); log != nil {
+				execute(s.out, log, cmd.args[2:last])
 			} else {
 				s.out.Errorf("ERR", "type should be one of the following: slow, large-request, large-reply")
 			}

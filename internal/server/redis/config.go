@@ -11,12 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if !s.shared.HasNode() && !s.withinExec && len(s.service.nodeParameters(args)) > 0 {
-		handleBroadcast(s, spec, args)
+func handleConfigGet(s *frontEnd, cmd call) {
+	if !s.shared.HasNode() && !s.withinExec && len(s.service.nodeParameters(cmd.args)) > 0 {
+		handleBroadcast(s, cmd)
 		return
 	}
-	pairs := s.shared.Options.Parameters(matchSettings(args))
+	pairs := s.shared.Options.Parameters(matchSettings(cmd.args))
 	for i, p := range pairs {
 		if p.Name == "databases" && s.conn.RedisCluster { // some clients tell the kind of server by it
 			pairs[i].Value = "1"
@@ -25,18 +25,18 @@ func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
 	writeSettings(s.out, pairs)
 }
 
-func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
-	pairs, err := parseSettings(args)
+func handleConfigSet(s *frontEnd, cmd call) {
+	pairs, err := parseSettings(cmd.args)
 	switch {
 	case err != nil:
 	case s.shared.HasNode() && slices.ContainsFunc(pairs, isRequirePass):
-		setRequirePass(s, spec, pairs)
+		setRequirePass(s, cmd.spec, pairs)
 		return
 	default:
 		measured, began := s.conn.Meter.TimesEach(), time.Now()
 		err = s.service.acceptSettings(pairs)
 		if !measured && s.conn.Meter.TimesEach() { // the new limit applies to this command too
-			noteIfSlow(s, spec, args, time.Since(began))
+			noteIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
 	}
 	switch {
@@ -47,7 +47,7 @@ func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
 		s.out.OK()
 	default:
 		srv := s.service
-		s.async(spec, func(ctx context.Context, w *resp.Writer) { writeOKOr(w, srv.sender.Send(ctx, pairs)) }, nil)
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) { writeOKOr(w, srv.sender.Send(ctx, pairs)) }, nil)
 	}
 }
 
@@ -56,11 +56,13 @@ func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 	return settingError(s.Live.Set(pairs, s.applySettings))
 }
 
-func handleConfigRewrite(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleConfigRewrite(s *frontEnd, cmd call) {
 	srv, user := s.service, s.conn.Login.User
 	toAll := s.conn.UsesProxy()
-	args = request.CloneArgs(args)
-	s.async(spec, func(ctx context.Context, w *resp.Writer) { srv.Broadcast(ctx, w, user, spec, args, toAll) }, nil)
+	args := request.CloneArgs(cmd.args)
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+		srv.Broadcast(ctx, w, user, cmd.spec, args, toAll)
+	}, nil)
 }
 
 // rewriteHere executes CONFIG REWRITE for this node.

@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -116,8 +115,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 		if err := x.Execute(ctx, args, true); err != nil || len(get) == 2 {
 			return err
 		}
-		req := wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(2, get)}
-		values, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, &req)
+		values, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, commandRequest(2, get))
 		switch {
 		case proxy.IsDenied(err):
 			return nil // the user of a router may set, but not read
@@ -133,10 +131,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 // Execute sends a command whose reply is OK to all nodes. If all is set, it is an error if a
 // node does not answer.
 func (x *settingsSender) Execute(ctx context.Context, args [][]byte, all bool) *resp.Error {
-	replies, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, &wire.Request{
-		Op:   wire.OpCommand,
-		Body: proxy.CommandBody(2, args),
-	})
+	replies, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, commandRequest(2, args))
 	if err != nil {
 		return x.sendError(err)
 	}
@@ -188,8 +183,7 @@ func proxyError(err error) *resp.Error {
 
 // Get returns the reply of one node to a CONFIG GET.
 func (x *settingsSender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
-	req := wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(2, args)}
-	replies, err := x.Shared.Options.Cluster.ForwardToAll(ctx, &req)
+	replies, err := x.Shared.Options.Cluster.ForwardToAll(ctx, commandRequest(2, args))
 	if err != nil {
 		return nil, proxyError(err)
 	}

@@ -14,25 +14,25 @@ import (
 
 // handlePing answers in the form of a message while a RESP2 client listens to channels, because it
 // expects nothing else then.
-func handlePing(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handlePing(s *frontEnd, cmd call) {
 	if !s.subscribed() || s.out.Proto > 2 {
-		writePing(s.out, spec, args)
+		writePing(s.out, cmd.spec, cmd.args)
 		return
 	}
 	var message []byte
-	if len(args) > 1 {
-		message = args[1]
+	if len(cmd.args) > 1 {
+		message = cmd.args[1]
 	}
 	s.out.List("pong", message)
 }
 
-func handleQuit(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleQuit(s *frontEnd, _ call) {
 	s.out.OK()
 	s.conn.Fail(metrics.ClosedByPeer, nil)
 }
 
 // handleReset sets the connection back to its initial state.
-func handleReset(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleReset(s *frontEnd, _ call) {
 	resetPubSub(s)
 	s.out.Proto = 2
 	s.names.Name = "" // the library's name stays, as in Redis
@@ -46,15 +46,15 @@ func handleReset(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.Simple("RESET")
 }
 
-func handleAuth(s *frontEnd, spec *command.Spec, args [][]byte) {
-	name, password, err := parseAuth(args)
+func handleAuth(s *frontEnd, cmd call) {
+	name, password, err := parseAuth(cmd.args)
 	switch {
 	case err != nil:
 		s.out.Error(err)
-	case len(args) == 2 && s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name) != nil:
+	case len(cmd.args) == 2 && s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name) != nil:
 		s.out.Error(errNoPassword)
 	default:
-		authenticate(s, spec, name, password, (*resp.Writer).OK)
+		authenticate(s, cmd.spec, name, password, (*resp.Writer).OK)
 	}
 }
 
@@ -86,8 +86,8 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 }
 
 // handleHello sets the protocol version. It can also log the user in and set the connection's name.
-func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
-	h, err := parseHello(args, s.out.Proto)
+func handleHello(s *frontEnd, cmd call) {
+	h, err := parseHello(cmd.args, s.out.Proto)
 	if err != nil {
 		s.out.Error(err)
 		return
@@ -103,7 +103,7 @@ func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
 	}
 	switch {
 	case h.User != nil:
-		authenticate(s, spec, string(h.User), string(h.Password), finish)
+		authenticate(s, cmd.spec, string(h.User), string(h.Password), finish)
 	case s.conn.Login.User == nil && s.conn.Login.Early:
 		s.out.Error(errNoUsers)
 	case s.conn.Login.User == nil:
@@ -207,8 +207,7 @@ func loginError(err error) *resp.Error {
 	if err == auth.ErrLoading {
 		return errNoUsers
 	}
-	var limited *auth.LimitedError
-	if errors.As(err, &limited) {
+	if limited, ok := errors.AsType[*auth.LimitedError](err); ok {
 		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s",
 			int(limited.RetryAfter.Seconds())+1)
 	}

@@ -6,25 +6,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-func handleMove(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleMove(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errorf("ERR", "MOVE is not allowed in cluster mode")
 		return
 	}
-	_, invalid := request.RewriteMove(s.shared.Table, args) // dispatch has rewritten every valid MOVE
+	_, invalid := request.RewriteMove(s.shared.Table, cmd.args) // dispatch has rewritten every valid MOVE
 	s.out.Error(invalid)
 }
 
-func handleSwap(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleSwap(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
 		return
 	}
-	handleOnBackend(s, spec, args)
+	handleOnBackend(s, cmd)
 }
 
-func handleSelect(s *frontEnd, _ *command.Spec, args [][]byte) {
-	db, err := parseSelect(s, args)
+func handleSelect(s *frontEnd, cmd call) {
+	db, err := parseSelect(s, cmd.args)
 	if err != nil {
 		s.out.Error(err)
 		return

@@ -8,18 +8,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/catalog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/redis/clients"
 )
 
 // handler executes a command of kind KindServer. It writes the reply to s.w, or starts an asynchronous
 // reply.
-type handler func(s *frontEnd, spec *command.Spec, args [][]byte)
+type handler func(s *frontEnd, cmd call)
+
+// call is a command as the client has sent it. args[0] is its name.
+type call struct {
+	spec *command.Spec
+	args [][]byte
+}
 
 // handlers holds the handlers by Spec.ID.
 type handlers []handler
 
 // serve calls the handler of spec.
-func (h handlers) serve(s *frontEnd, spec *command.Spec, args [][]byte) { h[spec.ID](s, spec, args) }
+func (h handlers) serve(s *frontEnd, spec *command.Spec, args [][]byte) {
+	h[spec.ID](s, call{spec, args})
+}
 
 // newHandlers assigns the handlers to the KindServer commands. If a command or a handler has no partner,
 // all tests of this package fail.
@@ -38,7 +45,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 	}
 	if !hasNode {
 		for name, refusal := range nodeCommands() {
-			named[name] = func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Error(refusal) }
+			named[name] = func(s *frontEnd, _ call) { s.out.Error(refusal) }
 		}
 	}
 	h := make(handlers, table.MaxID()+1)
@@ -53,7 +60,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 			h[id] = named[name]
 			delete(named, name)
 		case spec.Parent != nil && spec.Name == "help":
-			h[id] = func(s *frontEnd, spec *command.Spec, _ [][]byte) { catalog.WriteHelp(s.out, spec.Parent) }
+			h[id] = func(s *frontEnd, cmd call) { catalog.WriteHelp(s.out, cmd.spec.Parent) }
 		case answers[id] != nil:
 			h[id] = handleQuestion
 		case len(spec.Subs) > 0: // Resolve returns one of them, or an error
@@ -80,24 +87,25 @@ func basicHandlers() map[string]handler {
 		"swapdb": handleSwap,
 
 		// CLIENT and MONITOR
-		"client|setname": func(s *frontEnd, _ *command.Spec, args [][]byte) { finishNaming(s, s.names.SetName(args)) },
-		"client|setinfo": func(s *frontEnd, _ *command.Spec, args [][]byte) { finishNaming(s, s.names.SetInfo(args)) },
-		"client|getname": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.names.WriteName(s.out) },
-		"client|id":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Int(int64(s.conn.ID)) },
-		"client|info": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"client|setname": func(s *frontEnd, cmd call) { finishNaming(s, s.names.SetName(cmd.args)) },
+		"client|setinfo": func(s *frontEnd, cmd call) { finishNaming(s, s.names.SetInfo(cmd.args)) },
+		"client|getname": func(s *frontEnd, _ call) { s.names.WriteName(s.out) },
+		"client|id":      func(s *frontEnd, _ call) { s.out.Int(int64(s.conn.ID)) },
+		"client|info": func(s *frontEnd, _ call) {
 			s.publishWork()
-			clients.WriteInfo(s.out, Describe(s.conn), s.shared.NowMs())
+			own := Describe(s.conn)
+			s.out.Verbatim("txt", own.Line(s.shared.NowMs()))
 		},
 		"client|list":     handleClientList,
 		"client|unblock":  handleClientUnblock,
 		"client|tracking": handleTracking,
-		"client|caching": func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			writeOKOr(s.out, s.tracker.Choose(args[2]))
+		"client|caching": func(s *frontEnd, cmd call) {
+			writeOKOr(s.out, s.tracker.Choose(cmd.args[2]))
 		},
-		"client|trackinginfo": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.tracker.WriteInfo(s.out) },
-		"client|getredir":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.out.Int(s.tracker.Redirect()) },
+		"client|trackinginfo": func(s *frontEnd, _ call) { s.tracker.WriteInfo(s.out) },
+		"client|getredir":     func(s *frontEnd, _ call) { s.out.Int(s.tracker.Redirect()) },
 		"client|kill":         handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
-		"client|unpause": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"client|unpause": func(s *frontEnd, _ call) {
 			s.service.Hooks.unpause()
 			s.out.OK()
 		},
@@ -112,17 +120,17 @@ func basicHandlers() map[string]handler {
 		"config|set":     handleConfigSet,
 		"config|rewrite": handleConfigRewrite,
 		"bgrewriteaof":   handleRewrite,
-		"lolwut": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"lolwut": func(s *frontEnd, _ call) {
 			s.out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
 		},
-		"module|list": func(s *frontEnd, _ *command.Spec, _ [][]byte) { writeModules(s.out) },
-		"config|resetstat": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"module|list": func(s *frontEnd, _ call) { writeModules(s.out) },
+		"config|resetstat": func(s *frontEnd, _ call) {
 			s.shared.Counters.Reset()
 			s.out.OK()
 		},
 		"shutdown": handleShutdown,
-		"replconf": func(s *frontEnd, _ *command.Spec, args [][]byte) { s.download.Configure(s.out, args) },
-		"sync":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.download.Begin(s.conn) },
+		"replconf": func(s *frontEnd, cmd call) { s.download.Configure(s.out, cmd.args) },
+		"sync":     func(s *frontEnd, _ call) { s.download.Begin(s.conn) },
 
 		// Channels
 		"subscribe": subscribeHandler(pubsub.Channel), "unsubscribe": unsubscribeHandler(pubsub.Channel),

@@ -3,7 +3,6 @@ package redis
 import (
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
 )
@@ -35,8 +34,8 @@ func hotKeysHandlers() map[string]handler {
 			}
 		},
 	} {
-		handlers["hotkeys|"+name] = func(s *frontEnd, _ *command.Spec, args [][]byte) {
-			execute(s, args[2:], s.shared.Options.Clock())
+		handlers["hotkeys|"+name] = func(s *frontEnd, cmd call) {
+			execute(s, cmd.args[2:], s.shared.Options.Clock())
 			s.service.Hooks.followProfiler(&s.service.hotKeys)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -57,19 +56,19 @@ func infoSections(s *Service) []infoSection {
 	return all
 }
 
-func handleInfo(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleInfo(s *frontEnd, cmd call) {
 	if s.shared.Engine != nil {
 		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // it counts keys
 	}
 	view := infoView{Service: s.service, asCluster: s.conn.RedisCluster, viaProxy: s.conn.UsesProxy()}
-	withSizes := asksForKeySizes(args) && s.shared.Engine != nil && s.shared.Local.Ready()
-	ofCluster := s.conn.UsesProxy() && wantedSections(args).include(infoSection{Name: "Keyspace"})
+	withSizes := asksForKeySizes(cmd.args) && s.shared.Engine != nil && s.shared.Local.Ready()
+	ofCluster := s.conn.UsesProxy() && wantedSections(cmd.args).include(infoSection{Name: "Keyspace"})
 	if s.withinExec || !withSizes && !ofCluster {
-		writeInfo(s.out, args, view, infoSections(s.service))
+		writeInfo(s.out, cmd.args, view, infoSections(s.service))
 		return
 	}
-	own := request.CloneArgs(args)
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+	own := request.CloneArgs(cmd.args)
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		if ofCluster {
 			view.databases = view.countInCluster(ctx)
 		}

@@ -27,7 +27,7 @@ type monitor struct {
 	lines   []byte // guarded by mu
 }
 
-func handleMonitor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleMonitor(s *frontEnd, _ call) {
 	if s.monitor == nil {
 		m := &monitor{s: s}
 		m.arrived = s.conn.NewSignal(m.deliver)

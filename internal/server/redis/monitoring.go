@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -39,7 +40,7 @@ func (s *Service) replicationRole(replica string) string {
 	return "master"
 }
 
-func handleRole(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleRole(s *frontEnd, _ call) {
 	if s.shared.IsStandby() { // only its follower knows the source's address and the state of the link
 		s.out.List("slave", "", 0, "unknown", s.service.logOffset())
 		return
@@ -85,22 +86,22 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 	return time.Duration(min(ms, longest.Milliseconds())) * time.Millisecond, nil
 }
 
-func handleWait(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if _, ok := resp.ParseInt(args[1]); !ok {
+func handleWait(s *frontEnd, cmd call) {
+	if _, ok := resp.ParseInt(cmd.args[1]); !ok {
 		s.out.Error(request.ErrNotInteger)
 		return
 	}
-	if _, err := parseTimeout(args[2]); err != nil {
+	if _, err := parseTimeout(cmd.args[2]); err != nil {
 		s.out.Error(err)
 		return
 	}
 	s.out.Int(s.service.acknowledgedReplicas())
 }
 
-func handleWaitAOF(s *frontEnd, spec *command.Spec, args [][]byte) {
-	local, ok1 := resp.ParseInt(args[1])
-	replicas, ok2 := resp.ParseInt(args[2])
-	timeout, err := parseTimeout(args[3])
+func handleWaitAOF(s *frontEnd, cmd call) {
+	local, ok1 := resp.ParseInt(cmd.args[1])
+	replicas, ok2 := resp.ParseInt(cmd.args[2])
+	timeout, err := parseTimeout(cmd.args[3])
 	policy := s.shared.Local.DurabilityName()
 	switch {
 	case !ok1 || !ok2:
@@ -122,7 +123,7 @@ func handleWaitAOF(s *frontEnd, spec *command.Spec, args [][]byte) {
 	case local == 0 || s.conn.InCluster():
 		s.out.List(0, 0) // nobody knows when the others have synced
 	default:
-		waitForDisk(s, spec, timeout)
+		waitForDisk(s, cmd.spec, timeout)
 	}
 }
 
@@ -154,7 +155,7 @@ func slowMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) }
 // latencies returns the events since the last LATENCY RESET, the oldest first.
 func (s *Service) latencies() []metrics.LoggedCommand {
 	since := s.SlowLog.Forgotten.Load()
-	all := slices.DeleteFunc(s.SlowCommands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
+	all := slices.DeleteFunc(s.SlowLog.Commands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
 	slices.Reverse(all)
 	return all
 }
@@ -166,7 +167,7 @@ func longest(all []metrics.LoggedCommand) (ms int64) {
 	return ms
 }
 
-func handleLatencyLatest(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleLatencyLatest(s *frontEnd, _ call) {
 	all := s.service.latencies()
 	if len(all) == 0 {
 		s.out.Array(0)
@@ -177,9 +178,9 @@ func handleLatencyLatest(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.List(latencyEvent, last.At/1000, slowMs(*last), longest(all))
 }
 
-func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleLatencyHistory(s *frontEnd, cmd call) {
 	var all []metrics.LoggedCommand
-	if string(args[2]) == latencyEvent {
+	if string(cmd.args[2]) == latencyEvent {
 		all = s.service.latencies()
 	}
 	s.out.Array(len(all))
@@ -188,9 +189,9 @@ func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 }
 
-func handleLatencyReset(s *frontEnd, _ *command.Spec, args [][]byte) {
-	named := len(args) == 2 ||
-		slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent })
+func handleLatencyReset(s *frontEnd, cmd call) {
+	named := len(cmd.args) == 2 ||
+		slices.ContainsFunc(cmd.args[2:], func(event []byte) bool { return string(event) == latencyEvent })
 	all := s.service.latencies()
 	if !named || len(all) == 0 {
 		s.out.Int(0)
@@ -200,20 +201,20 @@ func handleLatencyReset(s *frontEnd, _ *command.Spec, args [][]byte) {
 	s.out.Int(1)
 }
 
-func handleLatencyDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleLatencyDoctor(s *frontEnd, _ call) {
 	all := s.service.latencies()
 	if len(all) == 0 {
 		s.out.Verbatim("txt", "No command has taken 100 ms or more.")
 		return
 	}
 	last := &all[len(all)-1]
-	s.out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+
-		". The longest took "+strconv.FormatInt(longest(all), 10)+" ms. The last one was "+last.Command+
-		" at "+time.UnixMilli(last.At).UTC().Format(time.RFC3339)+
-		". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.")
+	s.out.Verbatim("txt", fmt.Sprintf(
+		"Commands that have taken 100 ms or more: %d. The longest took %d ms. The last one was %s at %s"+
+			". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.",
+		len(all), longest(all), last.Command, time.UnixMilli(last.At).UTC().Format(time.RFC3339)))
 }
 
-func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleLatencyHistogram(s *frontEnd, cmd call) {
 	var all []stats.Command
 	for _, c := range s.shared.Stats().Commands {
 		asked := func(name []byte) bool {
@@ -221,7 +222,7 @@ func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
 			return strings.EqualFold(string(name), c.Name) || strings.EqualFold(string(name), container)
 		}
 		if c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") &&
-			(len(args) == 2 || slices.ContainsFunc(args[2:], asked)) {
+			(len(cmd.args) == 2 || slices.ContainsFunc(cmd.args[2:], asked)) {
 			all = append(all, c)
 		}
 	}
@@ -248,7 +249,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 	w.Pairs(pairs...)
 }
 
-func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleMemoryStats(s *frontEnd, _ call) {
 	all, m := s.shared.Local.Stats(), s.service.memoryFigures()
 	st := all.Memory
 	s.out.Pairs(
@@ -269,7 +270,7 @@ func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	)
 }
 
-func handleMemoryDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleMemoryDoctor(s *frontEnd, _ call) {
 	st := s.shared.Local.Stats().Memory
 	text := "The data takes " + strconv.FormatInt(st.UsedBytes, 10) + " bytes"
 	switch {
@@ -283,8 +284,8 @@ func handleMemoryDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.Verbatim("txt", text)
 }
 
-func handleMemoryPurge(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	s.async(spec, func(_ context.Context, w *resp.Writer) {
+func handleMemoryPurge(s *frontEnd, cmd call) {
+	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) {
 		debug.FreeOSMemory()
 		w.OK()
 	}, nil)

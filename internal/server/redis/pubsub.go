@@ -34,22 +34,22 @@ func refuseWhileSubscribed(spec *command.Spec) error {
 
 func subscribeHandler(kind pubsub.Kind) handler {
 	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
-	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
-		if kind == pubsub.Sharded && s.conn.RedisCluster && spanSlots(args[1:]) {
+	return func(s *frontEnd, cmd call) {
+		if kind == pubsub.Sharded && s.conn.RedisCluster && spanSlots(cmd.args[1:]) {
 			s.out.Error(request.ErrCrossSlot)
 			return
 		}
 		client := s.pubsub()
-		if slices.ContainsFunc(args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
-			s.retrySoon(args)
+		if slices.ContainsFunc(cmd.args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
+			s.retrySoon(cmd.args)
 			return
 		}
-		for _, name := range args[1:] {
+		for _, name := range cmd.args[1:] {
 			if err := client.Subscribe(kind, name); err != nil {
 				request.WriteError(s.out, err)
 				continue
 			}
-			client.Confirm(s.out, spec.Name, kind, name)
+			client.Confirm(s.out, cmd.spec.Name, kind, name)
 		}
 		s.conn.State.Input++ // later reads must see the writes whose messages the client has missed
 		s.conn.Status.Subscribed.Store(client.Subscribed())
@@ -64,8 +64,8 @@ func spanSlots(channels [][]byte) bool {
 }
 
 func unsubscribeHandler(kind pubsub.Kind) handler {
-	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
-		client, names := s.pubsub(), args[1:]
+	return func(s *frontEnd, cmd call) {
+		client, names := s.pubsub(), cmd.args[1:]
 		if len(names) == 0 {
 			names = client.Names(kind)
 		}
@@ -74,10 +74,10 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			if !s.withinExec { // otherwise the messages follow the reply to EXEC
 				client.WriteMessages(s.out)
 			}
-			client.Confirm(s.out, spec.Name, kind, name)
+			client.Confirm(s.out, cmd.spec.Name, kind, name)
 		}
 		if len(names) == 0 {
-			client.ConfirmNone(s.out, spec.Name, kind)
+			client.ConfirmNone(s.out, cmd.spec.Name, kind)
 		}
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
@@ -95,13 +95,13 @@ func resetPubSub(s *frontEnd) {
 }
 
 func publishHandler(kind pubsub.Kind) handler {
-	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+	return func(s *frontEnd, cmd call) {
 		if !s.conn.InCluster() {
-			s.out.Int(int64(s.shared.Hub.Publish(kind, args[1], args[2], s.conn.Gate.Until)))
+			s.out.Int(int64(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until)))
 			return
 		}
-		channel, message := string(args[1]), append([]byte(nil), args[2]...)
-		s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		channel, message := string(cmd.args[1]), append([]byte(nil), cmd.args[2]...)
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 			n, err := s.shared.Options.Cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
 			if err != nil {
 				proxy.WriteError(w, err)

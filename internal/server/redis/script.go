@@ -8,13 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-func handleScriptLoad(s *frontEnd, spec *command.Spec, args [][]byte) {
-	source := string(args[2])
-	s.async(spec, func(_ context.Context, w *resp.Writer) { s.service.loadScript(w, source) }, nil)
+func handleScriptLoad(s *frontEnd, cmd call) {
+	source := string(cmd.args[2])
+	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) { s.service.loadScript(w, source) }, nil)
 }
 
-func handleScriptShow(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if loaded := s.shared.Scripts.Find(args[2]); loaded != nil {
+func handleScriptShow(s *frontEnd, cmd call) {
+	if loaded := s.shared.Scripts.Find(cmd.args[2]); loaded != nil {
 		s.out.BulkString(loaded.Source())
 	} else {
 		s.out.Error(request.ErrNoScript)

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -32,7 +31,7 @@ func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"sentinel|failover":                handleFailover,
 		"sentinel|get-master-addr-by-name": handleMasterAddr,
-		"sentinel|masters": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+		"sentinel|masters": func(s *frontEnd, _ call) {
 			names := s.service.sentinelNames()
 			s.out.Array(len(names))
 			for _, name := range names {
@@ -44,17 +43,15 @@ func sentinelHandlers() map[string]handler {
 		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.out.Array(0) }),
 		"sentinel|sentinels": ofMaster(func(s *frontEnd, _ string) { writeSentinels(s) }),
 		"sentinel|ckquorum":  ofMaster(func(s *frontEnd, _ string) { checkQuorum(s) }),
-		"sentinel|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
-			s.out.BulkString(s.service.MyRedisID())
-		},
+		"sentinel|myid":      handleMyID,
 	}
 	for name, h := range handlers {
-		handlers[name] = func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		handlers[name] = func(s *frontEnd, cmd call) {
 			if len(s.service.sentinelNames()) == 0 {
 				s.out.Error(errNoSentinel)
 				return
 			}
-			h(s, spec, args)
+			h(s, cmd)
 		}
 	}
 	return handlers
@@ -62,8 +59,8 @@ func sentinelHandlers() map[string]handler {
 
 // ofMaster returns a handler for a subcommand about one name.
 func ofMaster(answer func(s *frontEnd, name string)) handler {
-	return func(s *frontEnd, _ *command.Spec, args [][]byte) {
-		if name := string(args[2]); slices.Contains(s.service.sentinelNames(), name) {
+	return func(s *frontEnd, cmd call) {
+		if name := string(cmd.args[2]); slices.Contains(s.service.sentinelNames(), name) {
 			answer(s, name)
 		} else {
 			s.out.Error(errNoMaster)
@@ -120,8 +117,8 @@ func (s *Service) publishSwitch(from, to string) {
 	}
 }
 
-func handleMasterAddr(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if !slices.Contains(s.service.sentinelNames(), string(args[2])) {
+func handleMasterAddr(s *frontEnd, cmd call) {
+	if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
 		s.out.NullArray()
 		return
 	}
@@ -189,8 +186,8 @@ func checkQuorum(s *frontEnd) {
 
 // handleFailover transfers the leadership of the first partition to another node, and replies when that node
 // leads. AnnounceMaster then tells the clients.
-func handleFailover(s *frontEnd, spec *command.Spec, args [][]byte) {
-	if !slices.Contains(s.service.sentinelNames(), string(args[2])) {
+func handleFailover(s *frontEnd, cmd call) {
+	if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
 		s.out.Error(errNoMaster)
 		return
 	}
@@ -200,7 +197,7 @@ func handleFailover(s *frontEnd, spec *command.Spec, args [][]byte) {
 		return
 	}
 	admin, first := s.shared.Local.Admin, t.Partitions[0]
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		var err error = errNoReplica
 		for _, replica := range first.Replicas {
 			if replica == first.Leader || t.Nodes[replica].State == wire.StateDown {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -18,8 +17,8 @@ func (s *Service) lastSaveUnix() int64 {
 	return s.Counters.StartedAt.Unix()
 }
 
-func handleSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+func handleSave(s *frontEnd, cmd call) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		if err := s.shared.Local.Snapshots.Write(ctx); err != nil {
 			request.WriteError(w, err)
 			return
@@ -29,7 +28,7 @@ func handleSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
 }
 
 // handleRewrite starts snapshots, after which the files have no old deleted values.
-func handleRewrite(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleRewrite(s *frontEnd, _ call) {
 	if err := s.shared.Local.Snapshots.Erase(); err != nil {
 		request.WriteError(s.out, err)
 		return
@@ -37,8 +36,8 @@ func handleRewrite(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.Simple("Background append only file rewriting started")
 }
 
-func handleBGSave(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if len(args) == 2 && resp.EqualFold(args[1], "cancel") {
+func handleBGSave(s *frontEnd, cmd call) {
+	if len(cmd.args) == 2 && resp.EqualFold(cmd.args[1], "cancel") {
 		if s.shared.Local.Snapshots.Cancel() {
 			s.out.Simple("Background saving cancelled")
 		} else {
@@ -46,11 +45,11 @@ func handleBGSave(s *frontEnd, _ *command.Spec, args [][]byte) {
 		}
 		return
 	}
-	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule") {
+	if len(cmd.args) > 2 || len(cmd.args) == 2 && !strings.EqualFold(string(cmd.args[1]), "schedule") {
 		s.out.Error(request.ErrSyntax)
 		return
 	}
-	if s.shared.Local.Snapshots.Status().Running && len(args) == 1 {
+	if s.shared.Local.Snapshots.Status().Running && len(cmd.args) == 1 {
 		s.out.Errorf("ERR", "Background save already in progress")
 		return
 	}

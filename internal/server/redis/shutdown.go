@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -17,9 +16,9 @@ import (
 // handleShutdown stops the process like SIGTERM does. Acknowledged writes are already safe. SAVE only
 // writes a snapshot, so that the next start is faster; NOSAVE does not. A node always transfers its
 // leaderships before it stops, so FAILOVER needs no action.
-func handleShutdown(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
-	for _, arg := range args[1:] {
+	for _, arg := range cmd.args[1:] {
 		name := strings.ToLower(string(arg))
 		if !slices.Contains([]string{"save", "nosave", "now", "force", "safe", "failover", "abort"}, name) {
 			s.out.Error(request.ErrSyntax)
@@ -31,7 +30,7 @@ func handleShutdown(s *frontEnd, spec *command.Spec, args [][]byte) {
 		s.out.Error(err)
 		return
 	}
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		if options["save"] {
 			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !errors.Is(err, nodeapi.ErrNotPersistent) {
 				request.WriteError(w, err)

@@ -16,20 +16,20 @@ func writeOKOr(w *resp.Writer, err *resp.Error) {
 }
 
 // handleTracking executes CLIENT TRACKING.
-func handleTracking(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleTracking(s *frontEnd, cmd call) {
 	client := s.pubsub()
 	var err *resp.Error
 	switch {
-	case resp.EqualFold(args[2], "off"):
+	case resp.EqualFold(cmd.args[2], "off"):
 		client.StopTracking()
-	case resp.EqualFold(args[2], "on"):
+	case resp.EqualFold(cmd.args[2], "on"):
 		var options pubsub.TrackingOptions
-		options, err = pubsub.ParseTracking(args[3:], s.redirectTarget)
+		options, err = pubsub.ParseTracking(cmd.args[3:], s.redirectTarget)
 		if err != nil {
 			break
 		}
 		if !client.JoinCluster() {
-			s.retrySoon(args)
+			s.retrySoon(cmd.args)
 			return
 		}
 		err = client.StartTracking(options)

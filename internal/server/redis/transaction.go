@@ -196,7 +196,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec) bool {
 	return spec.Name == "exec" && !t.broken && len(t.queue) > 0 && t.keyless+len(t.watched) == 0
 }
 
-func handleMulti(s *frontEnd, spec *command.Spec, _ [][]byte) {
+func handleMulti(s *frontEnd, cmd call) {
 	if s.transaction.open {
 		s.out.Error(errNestedMulti)
 		return
@@ -206,11 +206,11 @@ func handleMulti(s *frontEnd, spec *command.Spec, _ [][]byte) {
 	s.writer().OK()
 	if w := s.conn.Queue.Tail; w != nil {
 		w.Reply.Waited = true // its time is that of the earlier requests
-		s.annotate(w, spec)
+		s.annotate(w, cmd.spec)
 	}
 }
 
-func handleDiscard(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleDiscard(s *frontEnd, _ call) {
 	if !s.transaction.open {
 		s.out.Error(errDiscardWithoutMulti)
 		return
@@ -219,7 +219,7 @@ func handleDiscard(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	s.out.OK()
 }
 
-func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleExec(s *frontEnd, cmd call) {
 	t := &s.transaction
 	switch {
 	case !t.open:
@@ -249,11 +249,11 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued
 	}
 	if err != nil && s.conn.Queue.Head != nil { // the error comes after the earlier replies
-		s.retrySoon(args)
+		s.retrySoon(cmd.args)
 		return
 	}
 	if err != nil {
-		noteDenied(s, err, spec)
+		noteDenied(s, err, cmd.spec)
 		refuseExec(s, err)
 		return
 	}
@@ -272,7 +272,7 @@ func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
 		}
 		return
 	}
-	submitExec(s, spec, args, finish)
+	submitExec(s, cmd.spec, cmd.args, finish)
 }
 
 // submitExec executes the admitted Request of the transaction, and ends the transaction.

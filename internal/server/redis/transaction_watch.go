@@ -26,24 +26,24 @@ func redirects(code string) bool {
 }
 
 // handleWatch asks the backend for the versions of keys.
-func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
+func handleWatch(s *frontEnd, cmd call) {
 	t := &s.transaction
 	size := 0
-	for _, key := range args[1:] {
+	for _, key := range cmd.args[1:] {
 		size += len(key) + argOverhead
 	}
 	switch {
 	case t.open:
 		s.out.Error(errWatchInMulti)
 		return
-	case len(t.watched)+len(args) > maxWatchedKeys:
+	case len(t.watched)+len(cmd.args) > maxWatchedKeys:
 		s.out.Error(errTooManyWatched)
 		return
 	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes):
 		s.out.Error(errTransactionTooLarge)
 		return
 	}
-	keys := request.CloneArgs(args[1:])
+	keys := request.CloneArgs(cmd.args[1:])
 	r := s.newRequest(request.Single)
 	r.User = nil // the user may run WATCH, but perhaps not the command that it needs
 	r.AtLeader = true
@@ -51,13 +51,13 @@ func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
 		Spec: s.shared.Table.Find("vega|version"),
 		Args: append([][]byte{[]byte("vega"), []byte("version")}, keys...),
 	}}
-	if err := admitWatch(s, r, spec, args); err != nil {
+	if err := admitWatch(s, r, cmd.spec, cmd.args); err != nil {
 		request.WriteError(s.out, err)
 		return
 	}
 	slots, tracked := s.conn.Backend.Slots(), s.tracked
 	s.tracked = nil // the client has not read the keys
-	s.submit(spec, args, func(start int) { finishWatch(s, keys, size, slots, start) })
+	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, size, slots, start) })
 	s.tracked = tracked
 	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
 		s.stopUntil(s.conn.Queue.Tail, nil)
@@ -96,7 +96,7 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 	s.out.OK()
 }
 
-func handleUnwatch(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleUnwatch(s *frontEnd, _ call) {
 	if !s.withinExec {
 		s.transaction.reset()
 	}

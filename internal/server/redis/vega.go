@@ -4,19 +4,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
-	if len(args) == 2 {
+func handleVegaConsistency(s *frontEnd, cmd call) {
+	if len(cmd.args) == 2 {
 		s.out.BulkString(s.readLevel().String())
 		return
 	}
-	chosen, err := parseReadLevel(args)
+	chosen, err := parseReadLevel(cmd.args)
 	if err != nil {
 		s.out.Error(err)
 		return
@@ -37,7 +36,7 @@ func (s *frontEnd) readLevel() readLevel {
 	return level
 }
 
-func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
+func handleVegaInfo(s *frontEnd, _ call) {
 	t, _ := s.shared.Local.Topology()
 	st := s.shared.Local.Stats().Node
 	nodeID, clusterID := s.shared.Identity()
@@ -104,11 +103,11 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 }
 
 // handleVegaTrace sets the trace that the next commands of the connection belong to.
-func handleVegaTrace(s *frontEnd, _ *command.Spec, args [][]byte) {
+func handleVegaTrace(s *frontEnd, cmd call) {
 	var parent *otlp.Parent
-	if len(args) == 3 {
+	if len(cmd.args) == 3 {
 		var err error
-		if parent, err = otlp.ParseParent(string(args[2])); err != nil {
+		if parent, err = otlp.ParseParent(string(cmd.args[2])); err != nil {
 			s.out.Error(resp.Err(err.Error()))
 			return
 		}

@@ -1,8 +1,6 @@
 package session
 
-import (
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
-)
+import "github.com/prakashpandey/vegadb/internal/server/metrics"
 
 // Stats returns the server's statistics.
 func (s *Shared) Stats() metrics.Stats {
@@ -18,12 +16,6 @@ func (s *Shared) Stats() metrics.Stats {
 	st.SlowCommands = s.SlowLog.Count()
 	return st
 }
-
-// SlowCommands returns the last slow commands, the newest first.
-func (s *Shared) SlowCommands() []metrics.LoggedCommand { return s.SlowLog.Commands() }
-
-// HotKeys returns the keys that clients use most; see metrics.HotKeys.Top.
-func (s *Shared) HotKeys() []metrics.HotKey { return s.HotKeySampler.Top(s.NowMs()) }
 
 // CountBlocked returns the number of clients that wait for keys.
 func (s *Shared) CountBlocked() int64 {

@@ -99,9 +99,6 @@ func (c *Entry) Line(now int64) string {
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
 
-// WriteInfo answers CLIENT INFO.
-func WriteInfo(w *resp.Writer, c Entry, now int64) { w.Verbatim("txt", c.Line(now)) }
-
 // WriteList answers CLIENT LIST. all returns the open connections in any order.
 func WriteList(w *resp.Writer, args [][]byte, x Scope, all func() []Entry) {
 	x.badID = errListedID
