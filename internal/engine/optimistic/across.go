@@ -245,7 +245,7 @@ func (b *batch) deferBlockedJobs(n int, refused *remote.Refusal) (runnable int) 
 	var retry *remote.Delay
 	return b.moveToFront(n, func(j *job) bool {
 		switch {
-		case j.failed && !j.storesError:
+		case j.outcome.isFinal():
 			return true
 		case j.delayIfStalled(view):
 		case refused != nil && j.isRefused(view, refused):

@@ -134,7 +134,7 @@ func (b *batch) confirmEach() (ended int) {
 	return b.moveToFront(len(b.jobs), func(j *job) bool {
 		failure := err
 		changed := len(stale) > 0 && slices.ContainsFunc(j.used, func(key string) bool { return stale[key] })
-		if failure == nil && changed && !j.failed {
+		if failure == nil && changed && j.outcome == outcomeOpen {
 			if j.delayIfStalled(ws.view) {
 				return false
 			}

@@ -193,10 +193,10 @@ func (b *batch) answerEarly(n int) {
 func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64, err error) {
 	for _, j := range jobs {
 		j.position = max(j.position, position)
-		if err != nil && (!j.failed || j.storesError) {
+		if err != nil && !j.outcome.isFinal() {
 			j.fail(err)
 		}
-		if j.err == nil {
+		if j.outcome != outcomeRefused {
 			j.reportKeys(func(key []byte) uint64 { return indexOfWrite(jobs, outcomes, e.Partition(key)) })
 		}
 	}
@@ -281,7 +281,7 @@ func (b *batch) attempt(most int) (n int, again bool) {
 		if n > 0 && (time.Since(began) > limit || !b.mayJoin(n)) {
 			break
 		}
-		if j.failed {
+		if j.outcome != outcomeOpen {
 			continue
 		}
 		b.running = n
@@ -302,7 +302,9 @@ func (b *batch) attempt(most int) (n int, again bool) {
 			j.fail(err)
 			// In a cluster, any partition could execute a late attempt of a job without keys.
 			known := j.partition != nil || !ws.runner.Node.Clustered() || j.slot != request.NoSlot && ws.view != nil
-			j.storesError = j.session != nil && j.err == nil && !j.readOnly && known
+			if j.outcome == outcomeFailed && j.session != nil && !j.readOnly && known {
+				j.outcome = outcomeErrorToStore
+			}
 			ws.messages = ws.messages[:messages]
 			if ws.writes != writes {
 				return n + 1, true

@@ -52,7 +52,7 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	}
 	e.lanes.add(j)
 	<-j.answered // always, also when the engine stops
-	if !j.failed {
+	if j.outcome == outcomeOpen {
 		return nil
 	}
 	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))

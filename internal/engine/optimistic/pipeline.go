@@ -174,7 +174,7 @@ func (p *pipeline) end(f *inFlightBatch) {
 	p.failed = p.failed || f.err != nil
 	switch {
 	case f.err == nil:
-		markStored(f.jobs, true, false)
+		setOutcomes(f.jobs, outcomeStored)
 		e.publish(f.messages, f.position)
 	case !errors.Is(f.err, node.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
 		if first { // the others have only failed with it
