@@ -35,7 +35,8 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 
 // basePiece returns a part of a base.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
-	base := changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
+	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
+	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
 	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase

@@ -1,29 +1,26 @@
 package optimistic
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lookUpSessions answers the jobs that were executed before, those whose replies have no room, and those
-// whose predecessor is neither executed nor earlier in the batch. The error is errRunAgain then.
+// lookUpSessions answers the jobs that must not be executed: retries of executed requests, jobs whose replies
+// cannot be stored, and jobs whose predecessor is neither executed nor earlier in the batch. If there are any,
+// the error is errRunAgain.
 //
-// The partitions check the first point again when they vote. The predecessor needs no second check: an
-// executed write stays executed, and the batch is committed after this lookup.
-func (b *batch) lookUpSessions() (err error) {
+// The partitions check for retries again when they vote. The predecessor needs no second check: an executed
+// write stays executed, and the batch is committed after this lookup.
+func (c *clusterCommitter) lookUpSessions() (err error) {
 	var lookups []remote.Lookup
 	var asking []int // for each lookup, the index of its job
-	for i, j := range b.jobs {
-		// A job that only reads needs no entry. But it may share one, and its repetition is a conflict then.
+	for i, j := range c.jobs {
+		// A job that only reads needs no entry, and so no lookup. But it may share the entry of other jobs. If it
+		// is a retry, that entry fails with a conflict, and the next attempt looks it up.
 		if !j.storesReply() || j.readOnly && j.conflicts == 0 {
 			continue
 		}
@@ -31,17 +28,17 @@ func (b *batch) lookUpSessions() (err error) {
 		own.Session.After = 0
 		lookups, asking = append(lookups, own), append(asking, i)
 		if j.key.After != 0 && !mutant.On(mutant.OrphanAcross) {
-			other := b.ws.runner.Partitions[j.request.Frame.AfterPartition]
+			other := c.runner.Partitions[j.request.Frame.AfterPartition]
 			lookups, asking = append(lookups, remote.Lookup{Partition: other, Session: j.key}), append(asking, i)
 		}
 	}
-	if err := b.ws.view.LookUp(lookups); err != nil {
+	if err := c.LookUp(lookups); err != nil {
 		return err
 	}
 	for n, i := range asking {
-		switch j, l := b.jobs[i], &lookups[n]; {
-		case !j.storesReply(): // its first lookup has answered it
-		case l.Session.After != 0 && (l.New || slices.ContainsFunc(b.jobs[:i], j.follows)):
+		switch j, l := c.jobs[i], &lookups[n]; {
+		case !j.storesReply(): // the job's first lookup has answered it
+		case l.Session.After != 0 && (l.New || slices.ContainsFunc(c.jobs[:i], j.follows)):
 		case !l.New:
 			j.answerWith(&l.Result)
 			err = errRunAgain
@@ -52,99 +49,41 @@ func (b *batch) lookUpSessions() (err error) {
 	return err
 }
 
-// prepareEntries commits the entries of the jobs by two-phase commit.
-func (b *batch) prepareEntries() error {
-	parts := b.entries()
-	var indexes []uint64
-	if len(b.jobs) == 1 && b.jobs[0].request.Tracker != nil {
-		indexes = make([]uint64, len(parts))
-	}
-	err := b.ws.view.Commit(parts, b.ws.listed, indexes)
-	b.countCommit(err)
-	b.outcomes = make([]commitOutcome, len(indexes))
-	for i, index := range indexes {
-		b.outcomes[i].partition, b.outcomes[i].index = parts[i].Partition, index
-	}
-	refusal, refused := errors.AsType[*wire.Error](err)
-	switch {
-	case errors.Is(err, coordinator.ErrConflict), refused && refusal.Status == wire.VersionMismatch:
-		return errConflict
-	case refused && refusal.Status == wire.TooLarge:
-		return wal.ErrTooLarge
-	case refused && refusal.Status == wire.NoSpace:
-		return wal.ErrNoSpace
-	case refused && refusal.Status == wire.MemoryLimit:
-		return memory.ErrLimit
-	case refused && refusal.Status == wire.ReadOnly:
-		return standby.ErrReadOnly
-	}
-	return err
-}
-
-// reads returns the used keys for the second step of a read.
-func (v *clusterView) reads() []remote.Read {
-	ws := v.ws
-	reads := make([]remote.Read, len(ws.used))
-	for i := range ws.used {
-		k := &ws.used[i]
+// reads returns the used keys with their versions, for the second step of a read.
+func (c *clusterCommitter) reads() []remote.Read {
+	reads := make([]remote.Read, len(c.used))
+	for i := range c.used {
+		k := &c.used[i]
 		reads[i] = remote.Read{Key: k.key, Partition: k.Partition.Number, Version: k.version}
 	}
 	return reads
 }
 
-// confirmAll is confirmReads for Coordinated jobs.
-func (b *batch) confirmAll() error {
-	ws := b.ws
-	// If the clocks disagree about an expiry, only an entry with the time of the batch ends the conflicts.
-	hopeless := func(j *job) bool { return j.conflicts > 2*reservePartitionsAfter }
-	if len(ws.used) > 0 && slices.ContainsFunc(b.jobs, hopeless) {
-		if err := b.prepareEntries(); !errors.Is(err, standby.ErrReadOnly) {
-			return err
-		}
-	}
-	_, current, err := ws.view.Confirm(ws.view.reads(), ws.listed)
-	switch {
-	case err != nil, current:
-		return err
-	case ws.view.HasStalls() && slices.ContainsFunc(b.jobs, ws.view.needsStalled):
-		return remote.ErrStalled
-	}
-	return errConflict
-}
-
-func (v *clusterView) needsStalled(j *job) bool {
-	for partition := range j.partitions(v.Slots) {
-		if v.DelayOf(partition) != nil {
-			return true
-		}
-	}
-	return false
-}
-
-// confirmEach is the second step for TwoStep jobs. They do not depend on each other, so only those with a
-// changed key run again. It moves the others to the front, and returns their number.
-func (b *batch) confirmEach() (ended int) {
-	ws := b.ws
-	ws.dropCopies(true)
+// confirmEach is the second step for TwoStep jobs. They do not depend on each other, so only the jobs with a
+// changed key run again. confirmEach moves the others to the front, and returns their number.
+func (c *clusterCommitter) confirmEach() (ended int) {
+	c.dropCopies(true)
 	var stale map[string]bool
 	var err error
-	if slices.ContainsFunc(b.jobs, func(j *job) bool { return j.request.Level != wire.Local }) {
-		stale, _, err = ws.view.Confirm(ws.view.reads(), false)
+	if slices.ContainsFunc(c.jobs, func(j *job) bool { return j.request.Level != wire.Local }) {
+		stale, _, err = c.Confirm(c.reads(), false)
 	}
-	return b.moveToFront(len(b.jobs), func(j *job) bool {
-		failure := err
+	return c.moveToFront(len(c.jobs), func(j *job) bool {
 		changed := len(stale) > 0 && slices.ContainsFunc(j.used, func(key string) bool { return stale[key] })
-		if failure == nil && changed && j.outcome == outcomeOpen {
-			if j.delayIfStalled(ws.view) {
-				return false
-			}
+		switch {
+		case j.outcome != outcomeOpen:
+		case err != nil:
+			j.fail(err)
+		case !changed:
+		case j.delayIfStalled(c.View):
+			return false
+		default:
 			j.conflicts++
 			if j.conflicts < maxReadAttempts {
 				return false
 			}
-			failure = request.ErrNeedsCoordinator
+			j.fail(request.ErrNeedsCoordinator)
 		}
-		ws.runner.endJobs([]*job{j}, nil, 0, failure)
 		return true
 	})
 }

@@ -8,15 +8,15 @@ import (
 )
 
 // countCommit adds a two-phase commit of the jobs, which has returned err, to the node's statistics.
-func (b *batch) countCommit(err error) {
-	counters := &b.ws.runner.Node.Transactions().Crossings
-	counters.CountAttempt(len(b.jobs))
-	if err == nil && len(b.jobs) > 0 {
-		counters.CountCommit(len(b.jobs), func(sample int) wire.CrossPartitionRequest { return b.jobs[sample].describe() })
+func (c *clusterCommitter) countCommit(err error) {
+	counters := &c.runner.Node.Transactions().Crossings
+	counters.CountAttempt(len(c.jobs))
+	if err == nil && len(c.jobs) > 0 {
+		counters.CountCommit(len(c.jobs), func(i int) wire.CrossPartitionRequest { return c.jobs[i].describe() })
 	}
 }
 
-// describe returns the kind of a job across partitions, by the keys that it has really used.
+// describe returns the kind of a job across partitions for the statistics, by the keys that it has really used.
 func (j *job) describe() wire.CrossPartitionRequest {
 	var keys []string
 	for _, stored := range j.used[:min(len(j.used), crossing.MaxKeys)] {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
@@ -15,32 +14,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The strategy "optimistic": run jobs in a workspace, then commit their writes with a check of each
-// key that they have used. After a conflict they run again, and soon with a reservation.
+// The plain path of the optimistic strategy: run jobs on copies, and then commit their writes together with a
+// check of each key that they have used. After a conflict the jobs run again, soon with a reservation.
 
 const (
-	// A batch ends after this time, or when its writes have this size.
+	// A batch takes no further job after batchTime, or when it has batchBytes or batchJobs.
 	batchTime  = 2 * time.Millisecond
 	batchBytes = 1 << 20
 	batchJobs  = 512
-	// longBatchTime replaces batchTime across partitions, where each commit has a high fixed cost, and for a
-	// stream, whose client waits for all its replies anyway.
+	// longBatchTime replaces batchTime across partitions, where each commit has a high fixed cost. It also does
+	// for a stream, whose client waits for all its replies anyway.
 	longBatchTime = 50 * time.Millisecond
 
 	// slowAfter is how long a job may delay the other jobs of its lane.
 	slowAfter = 20 * time.Millisecond
-	// slowSteps is work that takes about as long: see command.Limits.
+	// slowSteps is an amount of work that takes about as long: see command.Limits.
 	slowSteps = 250_000
 
-	// A job reserves its keys after so many conflicts, and then its partitions.
+	// A job reserves its keys after reserveKeysAfter conflicts, and its partitions after reservePartitionsAfter.
 	reserveKeysAfter       = 2
 	reservePartitionsAfter = 3
-	// maxConflicts ends a job that even reservations do not help. They do not stop expiry and eviction.
+	// maxConflicts ends a job that even reservations do not help, because they do not stop expiry and eviction.
 	maxConflicts = 100
 )
 
@@ -49,7 +47,7 @@ var (
 	errConflict = errors.New("a key has changed")
 	// errKeyReserved is the conflict of jobs that have written a key which another job has reserved.
 	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
-	// errPostponed ends the attempt of a job that goes back to its lane.
+	// errPostponed ends an attempt whose jobs go back to their lane, and run later.
 	errPostponed = errors.New("the job runs later")
 	// errRunAgain ends an attempt whose jobs run again at once.
 	errRunAgain = errors.New("the jobs run again")
@@ -57,139 +55,184 @@ var (
 	errTooManyConflicts = resp.NewError("TRYAGAIN", "other clients change the script's keys too often")
 )
 
-// batch is the work of a lane's goroutine in one workspace.
+// batch runs the jobs of a lane together, on one set of copies, until they have committed. It is the supervisor
+// of its workspace (batch_slow.go). The goroutine that serves a lane borrows a batch from lanes.batches.
 type batch struct {
-	ws   *workspace
-	lane *lane
-	// taken are the jobs that it has taken from the lane. The first ones run, and the others go back.
-	taken []*job
-	// running is the index of the present job in taken.
-	running int
-	// leftLane is set if the first job is slow, and another goroutine serves the lane.
-	leftLane bool
+	copySet
+	batchState
+	local   localCommitter
+	cluster clusterCommitter
 
-	jobs     []*job          // of the present attempt, which share its commit
-	outcomes []commitOutcome // of that commit
-
-	// Reservations last for all attempts. nil: none.
-	keys       *reserve.Keys
-	partitions *reserve.Partitions
+	budget    bufferBudget
+	scriptRun scriptRun
 }
 
-// execute executes the first jobs together, and repeats them while other clients interfere. It
-// returns how many have their replies. If it leaves them to the pipeline instead, it removes them from
-// taken. Batches remain in flight only then, or if there is no job.
+// batchState is the part of a batch that is cleared when it takes new jobs.
+type batchState struct {
+	lane      *lane
+	committer committer
+	// taken are the jobs that the batch has taken from the lane. The first ones run, and the others go back.
+	taken []*job
+	// The next attempt runs at most maxJobs, and starts no further job after timeLimit.
+	maxJobs   int
+	timeLimit time.Duration
+	// leftLane is set if the first job is slow, and another goroutine serves the lane meanwhile.
+	leftLane bool
+
+	running      int           // the index of the running job in taken
+	jobBegan     time.Time     // when that job began
+	waitedBefore time.Duration // committer.waited at that time
+
+	jobs     []*job          // the jobs of the last attempt, which share its commit
+	outcomes []commitOutcome // one for each entry of that commit
+
+	// The batch keeps its reservations over all its attempts. keys is in the table reservations. Both keys and
+	// partitions are nil if there is none.
+	reservations *reserve.Table
+	keys         *reserve.Keys
+	partitions   *reserve.Partitions
+}
+
+// committer has the steps of batch.runAttempts that depend on where the keys are. localCommitter writes to the
+// log of this node, and clusterCommitter uses two-phase commit.
+type committer interface {
+	// beginAttempt prepares empty copies. It may lower batch.maxJobs, also to 0, and reorder batch.taken.
+	beginAttempt()
+	// mayJoin reports whether a job can share the commit of the jobs that have run in this attempt.
+	mayJoin(j *job) bool
+	// beginJob and endJob surround the run of a job. endJob gets the job's error, and may replace it.
+	beginJob(j *job) error
+	endJob(j *job, err error) error
+	// waited returns how long the attempt has waited for other nodes.
+	waited() time.Duration
+	// commit makes batch.jobs take effect. If again is set, their copies are useless, and it only prepares the
+	// next attempt. The error may be errConflict, errRunAgain or errPostponed.
+	commit(again bool) error
+	// resolveConflict follows errConflict. It returns errRunAgain, errPostponed, or the error of the jobs.
+	resolveConflict(conflict error) error
+
+	keyScanner
+}
+
+func newBatch(e *Runner) *batch {
+	b := &batch{budget: bufferBudget{runner: e}}
+	b.budget.account.Open(e.Buffers)
+	ws := newWorkspace(e, b, &b.budget)
+	b.init(ws)
+	b.local.batch = b
+	b.cluster.batch = b
+	b.cluster.View = e.remote.NewView(&b.cluster)
+
+	in := &ws.scriptInput
+	in.Elsewhere = ws.memory.outsideLua
+	in.Log = e.Running.log
+	in.Stopped = func() error { return e.Running.whyStop(b, b.scriptRun.Since) }
+	in.Elapsed = func() time.Duration {
+		ws.noteVaryingInput()
+		return e.Running.elapsed()
+	}
+	return b
+}
+
+// execute executes the first of the taken jobs, and returns how many of them have their replies. If it passes
+// the jobs to the pipeline instead, it removes them from taken and returns 0. Unless it does that or has no
+// job, execute waits for all earlier commits.
+//
+// This is the one place that chooses the source and the committer of a job.
 func (b *batch) execute() (ended int) {
-	ws := b.ws
-	if len(b.taken) == 0 || !b.mayFollowInFlight() && !ws.pipeline.drain() {
+	if len(b.taken) == 0 {
 		return 0
 	}
-	b.adoptReservation(b.taken[0])
-	commit := b.commitHere
-	if b.taken[0].scope != OnePartition {
-		ws.view = ws.spareView
-		commit = b.commitAcross
-		if ended := b.failUnreachable(); ended > 0 {
-			return ended
-		}
+	if b.taken[0].scope == OnePartition {
+		return b.local.execute()
 	}
-	for most := b.prepareAttempt(batchJobs); most > 0; most = b.prepareAttempt(most) {
-		began := ws.view.ownTime()
-		n, again := b.attempt(most)
-		tookLong := ws.view.ownTime().Sub(began) > slowAfter
-		most = n
+	return b.cluster.execute()
+}
+
+// runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
+func (b *batch) runAttempts(c committer) (ended int) {
+	b.committer = c
+	b.maxJobs = batchJobs
+	for b.maxJobs > 0 && b.mayRunFirstJob() {
+		b.maxJobs = min(b.maxJobs, len(b.taken))
+		c.beginAttempt()
+		if b.maxJobs == 0 {
+			break
+		}
+		began, waited := time.Now(), c.waited()
+		n, again := b.attempt()
+		tookLong := time.Since(began)-(c.waited()-waited) > slowAfter
+		b.maxJobs = n
 		b.jobs = b.taken[:n]
 		b.outcomes = nil
-		err := commit(again)
-		switch {
-		case errors.Is(err, errConflict):
-			err = b.prepareRetry(err, tookLong)
-			if !ws.inCluster() { // on a single node, a shorter batch gives others less time to interfere
-				most = (n + 1) / 2
+
+		err := c.commit(again)
+		if errors.Is(err, errConflict) {
+			if n == 1 && tookLong {
+				b.leaveLane()
 			}
-		case n > 1 && b.isRefusal(err):
-			most = n / 2 // only the jobs that are its cause get the error
-			continue
-		case err == nil && b.jobs[0].scope == TwoStep:
-			return b.confirmEach()
+			err = c.resolveConflict(err)
+		} else if isRefusal(err) {
+			err = b.halve(err)
 		}
 		if errors.Is(err, errPostponed) {
-			return 0
+			break
 		}
 		if !errors.Is(err, errRunAgain) {
-			ws.runner.endJobs(b.jobs, b.outcomes, ws.position, err)
-			return n
+			b.runner.endJobs(b.jobs, b.outcomes, b.position, err)
+			return len(b.jobs)
 		}
 	}
 	return 0
 }
 
-// commitHere ends an attempt in one partition, or on a single node. again is the result of attempt. The
-// error is errPostponed also if the pipeline has taken the jobs.
-func (b *batch) commitHere(again bool) error {
-	ws, n := b.ws, len(b.jobs)
-	again = again || b.refuseOverReplyBudget()
-	if !again && b.mayBeInFlight() && ws.pipeline.propose(b) {
-		b.taken = b.taken[n:]
-		return errPostponed
-	}
-	if !again && mutant.On(mutant.UncommittedRead) && !ws.pipeline.empty() && !b.needsEntry() {
-		b.answerEarly(n) // bug: the writes that these jobs have seen may still fail
-		return errPostponed
-	}
-	// A new attempt needs that, too: this one may have changed the copies of batches in flight.
-	if !ws.pipeline.drain() {
-		return errPostponed
-	}
-	if again {
-		return errRunAgain
-	}
-	err := b.commit()
-	if errors.Is(err, wal.ErrTooLarge) && n == 1 && b.jobs[0].hasEffects && !ws.runner.Node.Clustered() {
-		b.jobs[0].hasEffects = false // the log of a single node takes no larger record for a reply
-		return b.commit()
-	}
-	return err
-}
-
-// isRefusal reports whether a leader has refused a batch for its content, or for its own state.
-func (b *batch) isRefusal(err error) bool {
-	_, coded := errors.AsType[*wire.Error](err)
-	return coded && b.ws.view != nil && err != errSplitMeanwhile ||
-		errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, standby.ErrReadOnly) ||
+// isRefusal reports whether a leader has refused a commit for its size, or for the state of the leader.
+func isRefusal(err error) bool {
+	return errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, standby.ErrReadOnly) ||
 		errors.Is(err, memory.ErrLimit) || errors.Is(err, remote.ErrValueTooLarge)
 }
 
-// mayFollowInFlight reports whether the first job can run while earlier batches are in flight.
-func (b *batch) mayFollowInFlight() bool {
-	j := b.taken[0]
-	return j.partition == b.ws.pipeline.partition && !j.slow && j.reservation == nil
+// halve repeats a refused commit with half of its jobs. So in the end only the job that has caused the refusal
+// gets the error.
+func (b *batch) halve(refusal error) error {
+	if len(b.jobs) <= 1 {
+		return refusal
+	}
+	b.maxJobs = len(b.jobs) / 2
+	return errRunAgain
 }
 
-// mayBeInFlight reports whether the lane can go on without the outcome of the present attempt.
-func (b *batch) mayBeInFlight() bool {
-	ws := b.ws
+// countConflict adds a conflict to each job, and returns the highest count. It returns an error if the jobs
+// must give up.
+func (b *batch) countConflict() (conflicts int, err error) {
+	if b.keys != nil && b.keys.Expired() || b.partitions != nil && b.partitions.Expired() {
+		return 0, reserve.ErrTooLong
+	}
+	for _, j := range b.jobs {
+		j.conflicts++
+		conflicts = max(conflicts, j.conflicts)
+	}
+	if conflicts >= maxConflicts {
+		return 0, errTooManyConflicts
+	}
+	return conflicts, nil
+}
+
+// mayBeInFlight reports whether the lane can run its next batch before this one has its outcome.
+func (c *localCommitter) mayBeInFlight() bool {
 	switch {
-	case ws.partition == nil, ws.pipeline.failed, !b.needsEntry():
+	case c.partition == nil, c.pipeline.failed, !c.needsEntry():
 		return false
-	case b.leftLane, b.keys != nil, b.partitions != nil, b.writesReservedKey():
+	case c.leftLane, c.keys != nil, c.partitions != nil, c.writesReservedKey():
 		return false
-	case ws.claim != memory.Claim{}, len(ws.sideloads) > 0, ws.memory.bytes > maxInFlightBytes:
+	case c.claim != memory.Claim{}, len(c.sideloads) > 0, c.ws.memory.bytes > maxInFlightBytes:
 		return false
 	}
-	return !slices.ContainsFunc(b.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
+	return !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
 }
 
-// answerEarly is the mutant UncommittedRead.
-func (b *batch) answerEarly(n int) {
-	for _, j := range b.taken[:n] {
-		b.ws.runner.lanes.answer(j)
-	}
-	b.taken = b.taken[n:]
-}
-
-// endJobs completes the outcome of jobs whose commit has returned err. Their replies depend on the log
-// up to position.
+// endJobs completes the outcome of jobs whose commit has returned err. Their replies depend on the log up to
+// position.
 func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64, err error) {
 	for _, j := range jobs {
 		j.position = max(j.position, position)
@@ -202,46 +245,6 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 	}
 }
 
-// prepareRetry handles a conflict. It returns errRunAgain, errPostponed, or the error of the jobs.
-func (b *batch) prepareRetry(conflict error, tookLong bool) (err error) {
-	ws, first := b.ws, b.jobs[0]
-	across := ws.view != nil
-	if len(b.jobs) == 1 && tookLong {
-		b.leaveLane()
-	}
-	switch {
-	case across:
-		ws.runner.noteConflict()
-	case ws.runner.answerRepeated(b.jobs): // that was the conflict
-		return errRunAgain
-	case first.slow && errors.Is(conflict, errKeyReserved): // another attempt would be wasted
-		first.conflicts = max(first.conflicts, reserveKeysAfter-1)
-	}
-	if b.reservationExpired() || across && ws.view.Overdue(true) {
-		return reserve.ErrTooLong
-	}
-	conflicts := 0
-	for _, j := range b.jobs {
-		j.conflicts++
-		conflicts = max(conflicts, j.conflicts)
-	}
-	switch {
-	case conflicts >= maxConflicts:
-		err = errTooManyConflicts
-	case across && first.slow: // the other jobs of the coordinator must leave its keys alone, too
-		ws.view.End()
-		err = b.reserveUsedKeys(first)
-	case across: // prepareAttempt asks the leaders for the reservations
-	case conflicts >= reservePartitionsAfter:
-		b.releaseKeys()
-		b.running = len(b.jobs) - 1
-		err = b.reservePartitions()
-	case conflicts >= reserveKeysAfter:
-		err = b.reserveUsedKeys(first)
-	}
-	return cmp.Or(err, errRunAgain)
-}
-
 // answerRepeated answers the jobs that were executed before, and reports whether there are any.
 func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 	for i, j := range jobs {
@@ -252,8 +255,8 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 	return found
 }
 
-// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before.
-// It refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
+// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
+// also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
 func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
 	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
@@ -264,21 +267,21 @@ func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bo
 	return true
 }
 
-// attempt runs up to most jobs on new copies, and returns how many have run. If again is true, the
-// copies are of no use: then n jobs must run again.
-func (b *batch) attempt(most int) (n int, again bool) {
+// attempt runs up to maxJobs jobs, one after the other, and returns how many belong to the commit. If again is
+// true, the copies contain the writes of a job that has not ended well. The n jobs must then run again on new
+// copies.
+func (b *batch) attempt() (n int, again bool) {
 	ws := b.ws
-	ws.begin(b.taken[0].partition)
-	if b.taken[0].slow && !b.continueAsSlow() {
+	if !b.mayRunFirstJob() {
 		return 0, true
 	}
-	began, limit := time.Now(), batchTime
-	if ws.view != nil || b.taken[0].request.InStream() {
+	began, limit := time.Now(), b.timeLimit
+	if b.taken[0].request.InStream() {
 		limit = longBatchTime
 	}
-	for ; n < min(most, len(b.taken)); n++ {
+	for ; n < min(b.maxJobs, len(b.taken)); n++ {
 		j := b.taken[n]
-		if n > 0 && (time.Since(began) > limit || !b.mayJoin(n)) {
+		if n > 0 && (time.Since(began) > limit || !b.mayShareCommit(n)) {
 			break
 		}
 		if j.outcome != outcomeOpen {
@@ -290,19 +293,17 @@ func (b *batch) attempt(most int) (n int, again bool) {
 		switch {
 		case err == nil:
 		case errors.Is(err, errPostponed), errors.Is(err, errRolledBack) && n > 0:
-			return n, true // its writes are mixed with those of the others
+			return n, true // the writes of this job are mixed with those of the earlier ones
 		case errors.Is(err, errRolledBack):
-			if !ws.pipeline.drain() { // it may have changed their copies
+			if !b.pipeline.drain() { // the job may have changed the copies of batches in flight
 				return 1, true
 			}
-			ws.dropWrites()
+			b.dropWrites()
 			j.awaitsCommit = true
 			return 1, false
 		default:
 			j.fail(err)
-			// In a cluster, any partition could execute a late attempt of a job without keys.
-			known := j.partition != nil || !ws.runner.Node.Clustered() || j.slot != request.NoSlot && ws.view != nil
-			if j.outcome == outcomeFailed && j.session != nil && !j.readOnly && known {
+			if j.outcome == outcomeFailed && j.mayStoreError() {
 				j.outcome = outcomeErrorToStore
 			}
 			ws.messages = ws.messages[:messages]
@@ -314,71 +315,78 @@ func (b *batch) attempt(most int) (n int, again bool) {
 	return n, false
 }
 
-// mayJoin reports whether the job at index n can share a commit with those before it.
-func (b *batch) mayJoin(n int) bool {
-	ws, j := b.ws, b.taken[n]
+// mayShareCommit reports whether the job at index n can share a commit with the jobs before it.
+func (b *batch) mayShareCommit(n int) bool {
+	j := b.taken[n]
 	switch {
-	case j.slow, j.reservation != nil, j.request.IsReplay(), b.taken[0].request.IsReplay():
+	case j.runsAlone(), j.request.IsReplay(), b.taken[0].request.IsReplay(), !b.committer.mayJoin(j):
 		return false
-	case j.partition != ws.partition: // without declared keys, ws.home is known after the first job
+	case b.ws.memory.bytes > batchBytes:
 		return false
-	case ws.memory.bytes > batchBytes:
-		return false
-	case ws.claim != memory.Claim{}: // the job must not fail for the memory that the others need
+	case b.claim != memory.Claim{}: // the job must not fail because the other jobs need the memory
 		return false
 	}
 	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
 }
 
-// leaveLane lets the other jobs of the lane go on while the first one runs.
+// mayJoin implements committer. One commit can include any partitions.
+func (c *clusterCommitter) mayJoin(*job) bool { return true }
+
+// mayJoin implements committer.
+func (c *localCommitter) mayJoin(j *job) bool { return j.partition == c.partition }
+
+// leaveLane lets another goroutine run the other jobs of the lane, while this one stays with the first job.
 func (b *batch) leaveLane() {
 	if b.leftLane {
 		return
 	}
 	b.leftLane = true
 	b.taken[0].slow = true
-	b.ws.runner.lanes.handOver(b.lane, b.taken)
+	b.runner.lanes.handOver(b.lane, b.taken)
 	b.taken = b.taken[:1:1]
 }
 
-// MayContinue implements command.Checkpoint. It is also called for other work of a job. steps may be
-// still to come. After false, the attempt ends without a write.
-func (ws *workspace) MayContinue(steps int) bool {
-	if ws.direct != nil { // only its reads have a Checkpoint
-		return ws.call.Used().Work <= ws.call.Limits.Work
-	}
-	if steps < slowSteps && !ws.runsLong() {
+// MayContinue implements supervisor. Only reads call it; the limits of a write stop that write.
+func (a *inPlaceAttempt) MayContinue(int) bool { return a.ws.call.Used().Work <= a.ws.call.Limits.Work }
+
+// MayContinue implements supervisor. steps is the work that the job is about to do.
+func (b *batch) MayContinue(steps int) bool {
+	if steps < slowSteps && !b.runsLong() {
 		return true
 	}
-	err := ws.batch.noteSlow()
-	if ws.runner.Ctx.Err() != nil {
+	err := b.noteSlow()
+	if b.runner.Ctx.Err() != nil {
 		err = dataset.ErrShuttingDown
 	}
-	return ws.endAttempt(err) == nil
+	return b.ws.endAttempt(err) == nil
 }
 
-// runsLong reports whether the present job has run for longer than slowAfter.
-func (ws *workspace) runsLong() bool { return time.Since(ws.began)-ws.view.excused() > slowAfter }
+// runsLong reports whether the running job has run for longer than slowAfter. A short wait for another node
+// does not count, because it would delay any other job just as much.
+func (b *batch) runsLong() bool {
+	excused := min(b.committer.waited()-b.waitedBefore, longBatchTime)
+	return time.Since(b.jobBegan)-excused > slowAfter
+}
 
-// noteSlow is called while the present job has run for longer than slowAfter. It returns errPostponed
-// if earlier jobs wait for their commit, or if the job must wait for its turn.
+// noteSlow is called when the running job has become slow. It returns errPostponed if the job must start again
+// later: because earlier jobs of the batch wait for their commit, or because too many slow jobs are running.
 func (b *batch) noteSlow() error {
 	if b.running > 0 {
 		b.taken[b.running].slow = true
 		return errPostponed
 	}
-	if !b.ws.pipeline.drain() || !b.continueAsSlow() {
+	if !b.pipeline.drain() || !b.continueAsSlow() {
 		return errPostponed
 	}
 	return nil
 }
 
-// continueAsSlow is leaveLane, unless the first job must wait for its turn. A job with a reservation does
-// not, because other writes wait for it.
+// continueAsSlow leaves the lane, unless the first job must wait for the semaphore of slow jobs. A job with a
+// reservation does not wait for it, because other writes wait for that job.
 func (b *batch) continueAsSlow() bool {
-	ws, j := b.ws, b.taken[0]
+	j := b.taken[0]
 	j.slow = true
-	if !b.leftLane && b.keys == nil && b.partitions == nil && !ws.runner.lanes.semaphoreOf(j).tryAcquire(j) {
+	if !b.leftLane && b.keys == nil && b.partitions == nil && !b.runner.lanes.semaphoreOf(j).tryAcquire(j) {
 		return false
 	}
 	b.leaveLane()
@@ -387,51 +395,43 @@ func (b *batch) continueAsSlow() bool {
 
 // runJob runs one job on the copies.
 func (b *batch) runJob(j *job) error {
-	ws := b.ws
+	ws, c := b.ws, b.committer
 	ws.job = j
 	ws.caller = j.request.Caller
-	ws.caller.User = ws.runner.Users.Current(j.request.User) // the job may have waited
+	ws.caller.User = b.runner.Users.Current(j.request.User) // the rights may have changed while the job waited
 	if j.request.User != nil && ws.caller.User == nil {
 		return request.ErrUserRemoved
 	}
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
-	ws.jobState = jobState{began: time.Now()}
-	ws.applier.SetCheckpoint(ws)
-	if ws.view != nil {
-		ws.view.beginJob(j)
-		defer ws.view.endJob(j)
-	}
-	if err := b.takeSnapshotForReader(); err != nil {
+	ws.jobState = jobState{}
+	ws.applier.SetCheckpoint(b)
+	b.jobBegan, b.waitedBefore = time.Now(), c.waited()
+	if err := c.beginJob(j); err != nil {
 		return err
 	}
 
 	writes, messages := ws.writes, len(ws.messages)
-	ws.sample.Begin(j.request.Clustered && ws.view == nil)
-	err := j.run(ws, j)
-	ws.sample.End(ws.runner.Dataset, &j.request.Request)
+	err := j.run(b)
+	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
-		return cmp.Or(ws.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // without its writes
+		return cmp.Or(b.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // either error drops its writes
 	}
 	if err == nil {
 		err = ws.chargeReply(j)
 	}
-	if err == nil && ws.view == nil && ws.partition == nil && j.session != nil && len(ws.messages) != messages {
-		// A partition must remember the job, or a retry would publish again.
-		err = ws.pinPartition(ws.runner.Partitions[0], 0)
-	}
 	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
-	if ws.listed && b.listingExpired() {
+	if b.listed && c.listingExpired() {
 		ws.abortErr = reserve.ErrTooLong
 	}
 	if ws.abortErr != nil && (err == nil || errors.Is(err, errRolledBack) || endsAttempt(ws.abortErr)) {
 		err = ws.abortErr
 	}
 	if err == nil && ws.writes != writes {
-		err = ws.claimMemory()
+		err = b.claimMemory()
 	}
-	if ws.wasSplit(j) {
-		return errSplitMeanwhile
-	}
-	return err
+	return c.endJob(j, err)
 }
+
+// runRequest is job.run for all jobs except VEGA REPLAY and the steps of MIGRATE.
+func (b *batch) runRequest() error { return b.ws.runRequest() }

@@ -10,29 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// reservations returns the table in which the jobs of a batch reserve keys.
-func (b *batch) reservations() *reserve.Table {
-	if b.ws.view != nil {
-		return b.ws.runner.coordinatorKeys
-	}
-	return b.ws.runner.reservations
-}
-
-// reserveUsedKeys reserves the keys of the last attempt. If another job has one of them, first must
-// wait in its lane for its turn, and the error is errPostponed.
-func (b *batch) reserveUsedKeys(first *job) error {
-	ws := b.ws
+// reserveUsedKeys reserves the keys of the last attempt. They are in partition p, which is nil on a single node
+// and across partitions. If another job has reserved one of them, the first job takes the request back to its
+// lane and waits there. The error is errPostponed then.
+func (b *batch) reserveUsedKeys(p *node.Partition) error {
 	b.releaseKeys()
-	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(ws.used)), Partition: ws.partition}
+	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(b.used)), Partition: p}
 	bytes := 0
-	for i := range ws.used {
-		b.keys.Names[ws.used[i].key] = struct{}{}
-		bytes += reservedKeyBytes + len(ws.used[i].key)
+	for i := range b.used {
+		b.keys.Names[b.used[i].key] = struct{}{}
+		bytes += reservedKeyBytes + len(b.used[i].key)
 	}
-	b.reservations().Add(b.keys)
+	b.reservations.Add(b.keys)
 	if b.keys.Granted() {
 		return b.awaitEarlierWrites()
 	}
+	first := b.jobs[0]
 	if !first.conn.client.Take(bytes) {
 		return request.ErrBuffersFull
 	}
@@ -42,10 +35,10 @@ func (b *batch) reserveUsedKeys(first *job) error {
 	return errPostponed
 }
 
-// reservedKeyBytes is the memory of a key in a reservation, beside its name.
+// reservedKeyBytes is the memory of a key in a reservation, without its name.
 const reservedKeyBytes = 48
 
-// takeReservation removes the reservation for which a job has waited; nil: there is none.
+// takeReservation removes the reservation for which a job has waited, and returns it. It may return nil.
 func (j *job) takeReservation() *reserve.Keys {
 	k := j.reservation
 	if k != nil {
@@ -55,21 +48,21 @@ func (j *job) takeReservation() *reserve.Keys {
 	return k
 }
 
-// adoptReservation gives the workspace the reservation for which its first job has waited.
-func (b *batch) adoptReservation(first *job) {
-	// It may have expired while there was no workspace.
-	if k := first.takeReservation(); k != nil && !k.Ended() {
+// adoptReservation gives the batch the reservation for which its first job has waited.
+func (b *batch) adoptReservation() {
+	// The reservation may have expired while the lane waited for a free batch.
+	if k := b.taken[0].takeReservation(); k != nil && !k.Ended() {
 		b.keys = k
 		_ = b.awaitEarlierWrites() // the commit meets the same error
 	}
 }
 
-// awaitEarlierWrites waits for the writes that were on their way when the keys were reserved.
+// awaitEarlierWrites waits for the writes that Raft had not committed yet when the keys were reserved.
 func (b *batch) awaitEarlierWrites() error {
 	if b.keys.Partition == nil {
 		return nil
 	}
-	return b.ws.runner.Node.AwaitProposed(b.ws.runner.Ctx, b.keys.Partition)
+	return b.runner.Node.AwaitProposed(b.runner.Ctx, b.keys.Partition)
 }
 
 func (b *batch) releaseKeys() {
@@ -79,24 +72,23 @@ func (b *batch) releaseKeys() {
 	}
 }
 
-// reservePartitions makes all other writes wait, in a cluster those to the job's partition.
-func (b *batch) reservePartitions() (err error) {
-	ws := b.ws
-	if p := b.partitions; p != nil && p.Partition == ws.partition && p.Valid() {
+// reservePartitions makes all other writes to partition p wait. On a single node p is nil, and stands for all.
+func (b *batch) reservePartitions(p *node.Partition) (err error) {
+	if own := b.partitions; own != nil && own.Partition == p && own.Valid() {
 		return nil
 	}
 	b.releasePartitions()
-	ctx, table := ws.runner.Ctx, ws.runner.reservations
+	ctx := b.runner.Ctx
 	soon, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
-	b.partitions, err = table.AddPartitions(ctx, soon.Done(), ws.partition)
+	b.partitions, err = b.reservations.AddPartitions(ctx, soon.Done(), p)
 	if !errors.Is(err, reserve.ErrReserved) {
 		return err
 	}
-	if err := b.noteSlow(); err != nil { // the lane must not wait, too
+	if err := b.noteSlow(); err != nil { // the wait may be long, so the job must leave its lane first
 		return err
 	}
-	b.partitions, err = table.AddPartitions(ctx, ctx.Done(), ws.partition)
+	b.partitions, err = b.reservations.AddPartitions(ctx, ctx.Done(), p)
 	if errors.Is(err, reserve.ErrReserved) {
 		return request.ErrShutdown
 	}
@@ -108,81 +100,57 @@ func (b *batch) releasePartitions() {
 		b.partitions.Release()
 		b.partitions = nil
 	}
-	b.ws.listed = false
+	b.listed = false
 }
 
-// reservationExpired reports whether the jobs have run for longer than they may let others wait.
-func (b *batch) reservationExpired() bool {
-	return b.keys != nil && b.keys.Expired() || b.partitions != nil && b.partitions.Expired()
-}
-
-// listingExpired reports whether a job that has listed keys has lost its reservation for running too long.
-func (b *batch) listingExpired() bool {
-	if b.ws.view != nil {
-		return b.ws.view.Overdue(false)
-	}
-	return b.partitions.Expired()
-}
-
-// writeLock returns the node.Hold with which the commit passes the reservation of its partitions; nil: none.
-func (b *batch) writeLock() *node.Hold {
-	p := b.partitions
-	switch {
-	case p == nil:
-		return nil
-	case !b.ws.listed && (p.Partition != b.ws.partition || !p.Valid()):
-		b.releasePartitions() // the checks are enough
+// checkReservation returns errPostponed if the running job wants to write a key that another job has reserved.
+// The job then waits in its lane for the end of that reservation. A slow job goes on until writesReservedKey
+// stops it: it will need a reservation of its own, and must find out all its keys for that.
+func (b *batch) checkReservation(key []byte, write bool) error {
+	j := b.ws.job
+	if !write || j.slow || b.partitions != nil {
 		return nil
 	}
-	return p.Hold
-}
-
-// mayWriteKey returns errPostponed if another job has reserved a key. The present job then waits in
-// its lane for the end of that reservation. A slow job goes on until writesReservedKey stops it: it
-// needs a reservation of its own, and must know all its keys for that.
-func (b *batch) mayWriteKey(key []byte) error {
-	ws := b.ws
-	if ws.job.slow || b.partitions != nil {
-		return nil
-	}
-	other := b.reservations().OwnerOf(key, b.keys)
+	other := b.reservations.OwnerOf(key, b.keys)
 	if other == nil {
 		return nil
 	}
-	ws.job.waitsFor = other
-	ws.abort(errPostponed)
-	return errPostponed
+	j.waitsFor = other
+	return b.abort(errPostponed)
 }
+
+// listingExpired implements keyScanner.
+func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
+
+// listingExpired implements keyScanner.
+func (s *clusterSource) listingExpired() bool { return s.Overdue(false) }
 
 // writesReservedKey reports whether the commit would change a key that another job has reserved.
 func (b *batch) writesReservedKey() bool {
-	ws := b.ws
-	r := b.reservations()
-	if !r.Active() || ws.writes == 0 || b.partitions != nil {
+	if !b.reservations.Active() || b.ws.writes == 0 || b.partitions != nil {
 		return false
 	}
-	return slices.ContainsFunc(ws.used, func(k usedKey) bool {
-		return k.written && r.OwnerOf([]byte(k.key), b.keys) != nil
+	return slices.ContainsFunc(b.used, func(k usedKey) bool {
+		return k.written && b.reservations.OwnerOf([]byte(k.key), b.keys) != nil
 	})
 }
 
-// takeSnapshotForReader lets the writers go on while a job runs that cannot write. It copies the
-// reserved keys, confirms that they show one moment, and ends the reservation. If the job uses no
+// takeSnapshotForReader lets other writers go on while a job runs that has a reservation, but cannot write. It
+// copies the reserved keys, confirms that they show one moment, and ends the reservation. If the job uses no
 // other keys, it needs no further check.
-func (b *batch) takeSnapshotForReader() error {
-	ws := b.ws
-	alone := b.running == 0 && (len(b.taken) == 1 || ws.job.slow)
-	if b.keys == nil || ws.view != nil || !alone || !ws.job.readOnly && ws.userMayWrite() {
+func (c *localCommitter) takeSnapshotForReader(j *job) error {
+	alone := c.running == 0 && (len(c.taken) == 1 || j.slow)
+	if c.keys == nil || !alone || !j.readOnly && c.ws.userMayWrite() {
 		return nil
 	}
-	defer b.releaseKeys()
-	for key := range b.keys.Names {
-		if err := ws.copy([]byte(key)); err != nil {
+	defer c.releaseKeys()
+	for key := range c.keys.Names {
+		if err := c.use([]byte(key), false); err != nil {
 			return err
 		}
 	}
-	if ws.confirmCopies() == nil {
-		ws.confirmed = len(ws.used)
+	if c.confirmCopies() == nil {
+		c.confirmed = len(c.used)
 	}
 	return nil
 }

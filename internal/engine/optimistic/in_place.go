@@ -1,94 +1,100 @@
 package optimistic
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// On a single node, a request first gets one direct attempt: the connection's goroutine runs it at once,
-// in a workspace whose commands use the tables themselves (package inplace). The attempt holds locks, so
-// it handles only the plain case. It is undone, and the request becomes a job, if it runs long, meets a
-// lock or a reservation, uses a command that could wait, or if any command fails. So each error and each
-// limit has one implementation: that of the job.
+// SHORTCUT. On a single node, a request first gets one attempt in place: the connection's goroutine runs it at
+// once, on the tables themselves (inPlaceSource). That saves the copies, the second execution of each write,
+// and two hand-offs between goroutines. Without it, a short script costs two to three times the CPU.
+//
+// The plain path, a job, gives the same result. The attempt holds locks, so it handles only the easy case. It
+// is undone and the request becomes a job if it runs long, meets a lock or a reservation, uses a command that
+// could wait, or if any command fails. So each error and each limit has one implementation: that of the job.
 
 const (
-	// inPlaceSteps is the work of a direct attempt, in the steps of script.Quota: about a millisecond.
+	// inPlaceSteps is the work that an attempt may do, in the steps of script.Quota: about a millisecond.
 	inPlaceSteps = 100_000
-	// A command costs commandSteps, and elementSteps for each step of its command.Usage.Work.
+	// A command costs commandSteps, plus elementSteps for each step of its command.Usage.Work.
 	commandSteps = 50
 	elementSteps = 2
-	// inPlaceBytes limits the reply of each command, and the data that all of them add beyond their arguments.
+	// inPlaceBytes limits the reply of each command, and the data that all commands add beyond their arguments.
 	inPlaceBytes = 256 << 10
 	// maxRequestAgeMs limits how far the time of an attempt may be behind the clock: see Conn.timeIsOld.
 	maxRequestAgeMs = 10
 )
 
-// inPlaceAttempt is a workspace for direct attempts, with everything that an attempt needs.
+// inPlaceAttempt runs one request at a time in place. It is the supervisor of its workspace.
 type inPlaceAttempt struct {
 	ws     *workspace
 	tables *inplace.Transaction
 	job    job
 	reply  resp.Writer
 	quota  script.Quota
-	// failure is why the attempt must be undone; nil: it goes on.
-	failure error
 }
 
 func newInPlaceAttempt(e *Runner) *inPlaceAttempt {
-	d := &inPlaceAttempt{ws: newWorkspace(e), tables: inplace.New(e.Dataset)}
-	d.job.w = &d.reply
-	ws := d.ws
-	ws.direct = d
-	ws.job = &d.job
-	ws.memory.mayNotWait = true
-	ws.scriptInput = script.Input{
-		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elapsed: e.Running.elapsed,
-		Log:   func(int, string) { d.fail(inplace.ErrUnsuitable) }, // a line in the log cannot be undone
-		Quota: &d.quota,
-	}
-	return d
+	a := &inPlaceAttempt{tables: inplace.New(e.Dataset)}
+	a.job.w = &a.reply
+	ws := newWorkspace(e, a, noBudget{})
+	ws.source = &inPlaceSource{a.tables, ws, &a.quota}
+	ws.job = &a.job
+	ws.scriptInput.Elapsed = e.Running.elapsed
+	ws.scriptInput.Log = func(int, string) { _ = a.beforeSideEffect() } // the job will write the line
+	ws.scriptInput.Quota = &a.quota
+	a.ws = ws
+	return a
 }
 
+// noBudget is the script.Budget of an attempt in place, and refuses everything. Taking from buffer-limit can
+// mean waiting until other clients are closed, and the attempt must not wait with its locks.
+type noBudget struct{}
+
+func (noBudget) Take(int) error     { return inplace.ErrUnsuitable }
+func (noBudget) TakeSpare(int) bool { return false }
+func (noBudget) Give(int)           {}
+
 // TryInPlace executes a request on a single node at once, if that is possible. If it returns false, nothing
-// has changed, and Start must follow. No earlier request of the connection may be pending, unless r has
-// no order.
+// has changed, and the caller must call Start. If r is ordered, no earlier request of the connection may be
+// pending.
 func (c *Conn) TryInPlace(r *request.Request, out *request.Reply) (done bool) {
 	e := c.runner
-	// Eviction locks partitions, so it comes first. A job decides about requests at the limit.
+	// Eviction locks partitions, so it must happen before the attempt. At the memory limit, a job decides.
 	if e.Limiter.Full() || r.IsReplay() || c.timeIsOld(r) {
 		return false
 	}
-	d := e.inPlaceAttempts.Get().(*inPlaceAttempt)
-	d.begin(c, r)
-	d.reply.Proto = out.W.Proto
-	err := d.run(r)
+	a := e.inPlaceAttempts.Get().(*inPlaceAttempt)
+	a.begin(c, r)
+	a.reply.Proto = out.W.Proto
+	err := a.run(r)
 	if err == nil {
-		d.job.position, err = d.tables.Commit()
+		a.job.position, err = a.tables.Commit()
 	} else {
-		d.tables.Rollback()
+		a.tables.Rollback()
 	}
 	if err == nil {
-		d.finish(out)
-		c.uncheckedSteps += inPlaceSteps - d.quota.Steps
+		a.finish(out)
+		c.uncheckedSteps += inPlaceSteps - a.quota.Steps
 	} else {
 		e.undone.Add(1)
 	}
-	d.release()
-	e.inPlaceAttempts.Put(d)
+	a.release()
+	e.inPlaceAttempts.Put(a)
 	return err == nil
 }
 
-// timeIsOld reports whether earlier attempts have used up the time since a request arrived. All requests
-// of one read have the same time, so a long pipeline would set expiry times that have passed already.
-// A job gets a new time. The clock is read only after about a millisecond of work.
+// timeIsOld reports whether earlier attempts have taken so long that the time of a request is out of date. All
+// requests of one input get the same time. At the end of a long pipeline, SET k v PX 5 would therefore set an
+// expiry time that has passed already. A job gets a new time. To save the cost of the clock, timeIsOld reads
+// it only after about a millisecond of work.
 func (c *Conn) timeIsOld(r *request.Request) bool {
 	if c.uncheckedSteps < inPlaceSteps {
 		return false
@@ -100,19 +106,18 @@ func (c *Conn) timeIsOld(r *request.Request) bool {
 	return old
 }
 
-// UndoneAttempts returns how many direct attempts have become jobs.
+// UndoneAttempts returns how many attempts in place were undone and have become jobs.
 func (e *Runner) UndoneAttempts() uint64 { return e.undone.Load() }
 
-func (d *inPlaceAttempt) begin(c *Conn, r *request.Request) {
-	ws, j := d.ws, &d.job
+func (a *inPlaceAttempt) begin(c *Conn, r *request.Request) {
+	ws, j := a.ws, &a.job
 	j.conn = c
 	j.request.Request = *r
 	j.request.Tracker = trackerOf(r)
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
-	d.reply.Buf = d.reply.Buf[:0]
-	d.quota = script.Quota{Steps: inPlaceSteps, Time: slowAfter} // a few kinds of step are slow
-	d.failure = nil
-	d.tables.Begin(r)
+	a.reply.Buf = a.reply.Buf[:0]
+	a.quota = script.Quota{Steps: inPlaceSteps, Time: slowAfter} // the time matters for a few slow kinds of step
+	a.tables.Begin(r)
 
 	ws.caller = j.request.Caller
 	ws.jobState = jobState{}
@@ -122,45 +127,44 @@ func (d *inPlaceAttempt) begin(c *Conn, r *request.Request) {
 	ws.mayWrite = false
 }
 
-// run executes the request. After an error, its changes must be undone.
-func (d *inPlaceAttempt) run(r *request.Request) error {
-	ws, j := d.ws, &d.job
-	err := runRequest(ws, j)
-	switch {
-	case d.failure != nil:
-		return d.failure
-	case err != nil:
+// run executes the request. After an error, the caller must undo its changes.
+func (a *inPlaceAttempt) run(r *request.Request) error {
+	ws := a.ws
+	err := ws.runRequest()
+	if err = cmp.Or(ws.abortErr, err); err != nil {
 		return err
-	case len(d.reply.Buf) > budget.Small: // nothing has reserved memory for it
+	}
+	if len(a.reply.Buf) > budget.Small { // only a job can charge a larger reply to buffer-limit
 		return inplace.ErrUnsuitable
 	}
 	id, repeatable := r.IdempotencyKey()
 	if !repeatable || !ws.mayWrite {
 		return nil
 	}
-	sessionPartition := ws.runner.Partitions[0] // the same as that of a job
-	if key, ok := j.firstKey(); ok {
-		sessionPartition = ws.runner.Partition(key)
+	// A retry may run as a job, so the reply must be in the partition where a job would look for it.
+	p := ws.runner.Partitions[0]
+	if key, ok := a.job.firstKey(); ok {
+		p = ws.runner.Partition(key)
 	}
-	return d.tables.StoreReply(sessionPartition, id, d.reply.Buf)
+	return a.tables.StoreReply(p, id, a.reply.Buf)
 }
 
 // finish completes the reply of an attempt that has committed.
-func (d *inPlaceAttempt) finish(out *request.Reply) {
-	ws, j := d.ws, &d.job
+func (a *inPlaceAttempt) finish(out *request.Reply) {
+	ws, j := a.ws, &a.job
 	ws.runner.publish(ws.messages, j.position)
-	j.reportKeys(d.tables.VersionOf)
-	out.W.Buf = append(out.W.Buf, d.reply.Buf...)
+	j.reportKeys(a.tables.VersionOf)
+	out.W.Buf = append(out.W.Buf, a.reply.Buf...)
 	out.Position = j.position
 	j.report(out)
 }
 
-// release drops the references to the request.
-func (d *inPlaceAttempt) release() {
+// release drops the references to the request, and the buffers that have grown large.
+func (a *inPlaceAttempt) release() {
 	const keepKeys, keepBytes = 1 << 10, 2 * budget.Small
-	ws := d.ws
-	d.job.conn = nil
-	d.job.request.Request = request.Request{}
+	ws := a.ws
+	a.job.conn = nil
+	a.job.request.Request = request.Request{}
 	ws.caller = request.Caller{}
 	ws.memory.reset(0)
 	clear(ws.messages)
@@ -168,76 +172,27 @@ func (d *inPlaceAttempt) release() {
 	if cap(ws.scriptKeys) > keepKeys {
 		ws.scriptKeys = nil
 	}
-	if cap(d.reply.Buf) > keepBytes {
-		d.reply.Buf = nil
+	if cap(a.reply.Buf) > keepBytes {
+		a.reply.Buf = nil
 	}
 }
 
-// fail ends the attempt, also if a script catches the error. It returns the first reason.
-func (d *inPlaceAttempt) fail(err error) error {
-	if d.failure == nil {
-		d.failure = err
+// beforeSideEffect implements supervisor. The job that may follow the attempt would repeat the effect.
+func (a *inPlaceAttempt) beforeSideEffect() error { return a.abort(inplace.ErrUnsuitable) }
+
+// whyStop implements supervisor. The quota ends a long transaction, in endCommand.
+func (a *inPlaceAttempt) whyStop() error { return nil }
+
+// endCommand implements supervisor. It subtracts the command's work from the quota.
+func (a *inPlaceAttempt) endCommand(reply []byte) {
+	work := a.ws.work
+	a.ws.work = 0
+	if reply[0] == '-' || !a.quota.Charge(commandSteps+elementSteps*int(work)) {
+		_ = a.abort(inplace.ErrUnsuitable)
 	}
-	d.ws.abortErr = d.failure
-	d.quota.Cancel()
-	return d.failure
 }
 
-// use locks a key of a command.
-func (d *inPlaceAttempt) use(key []byte, write bool) error {
-	err := inplace.ErrBusy
-	if !write || d.ws.runner.reservations.OwnerOf(key, nil) == nil {
-		err = d.tables.Use(key, write)
-	}
-	if err != nil {
-		d.fail(err)
-	}
-	return err
-}
-
-// unchanged reports whether keys still have their versions.
-func (d *inPlaceAttempt) unchanged(checks []request.Check) (bool, error) {
-	e := &d.ws.entry
-	for _, check := range checks {
-		if err := d.use(check.Key, false); err != nil {
-			return false, err
-		}
-		if _, _, found := d.tables.Find(check.Key, e); !found {
-			e.Version = 0
-		}
-		if d.ws.runner.Node.VersionOffset().Version(e.Version) != check.Version {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-// admits returns false for a command that needs a job. It could wait, lock partitions, or have an
-// effect that cannot be undone.
-func (d *inPlaceAttempt) admits(cmd request.Command) bool {
-	spec := cmd.Spec
-	switch {
-	case spec.Access == command.AccessAdmin:
-		return false
-	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
-		return len(spec.PatternsOf(cmd.Args)) == 0
-	case spec.Name == "time":
-		if d.ws.time.IsZero() { // most scripts need no clock
-			d.ws.time = d.ws.runner.Clock()
-		}
-		return true
-	}
-	return spec.Name == "select" || spec.Name == "ping" || dataset.IsPublish(spec)
-}
-
-// limit lowers the limits of a command to those of an attempt.
-func (d *inPlaceAttempt) limit(l *command.Limits) {
-	l.Work = lowerLimit(l.Work, int64(d.quota.Steps/elementSteps))
-	l.Reply = lowerLimit(l.Reply, inPlaceBytes)
-	l.Growth = lowerLimit(l.Growth, inPlaceBytes-d.ws.spent.Growth)
-}
-
-// lowerLimit returns the smaller of two limits. Only the first one may be 0, which means none.
+// lowerLimit returns the smaller of two limits. Only in the first one, 0 means "no limit".
 func lowerLimit(limit, other int64) int64 {
 	if limit == 0 || other < limit {
 		return max(other, 1)
@@ -245,33 +200,24 @@ func lowerLimit(limit, other int64) int64 {
 	return limit
 }
 
-// executed charges a command, whose reply is given.
-func (d *inPlaceAttempt) executed(reply []byte) {
-	work := d.ws.work
-	d.ws.work = 0
-	if reply[0] == '-' || !d.quota.Charge(commandSteps+elementSteps*int(work)) {
-		d.fail(inplace.ErrUnsuitable)
-	}
-}
-
-// runLua is workspace.runLua without the means to stop a script from outside: the quota ends it first.
-func (d *inPlaceAttempt) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
-	e, id := d.ws.runner, scriptID(s)
+// runLua implements supervisor. SCRIPT KILL need not know the script, because the quota ends it first.
+func (a *inPlaceAttempt) runLua(w *resp.Writer, s *script.Script, in script.Input, _ request.Command) error {
+	e, id := a.ws.runner, scriptID(s)
 	backoff := &e.backoffs[id%uint64(len(e.backoffs))]
 	if backoff.skip(id) {
-		return d.fail(inplace.ErrUnsuitable)
+		return a.abort(inplace.ErrUnsuitable)
 	}
 	in.Seed = rand.Int32()
 	err := e.Scripts.Run(w, s, in)
-	// A script that fails by itself keeps its writes.
+	// A script that raises an error itself keeps its writes, as in Redis. So only these errors undo the attempt.
 	if _, stopped := err.(*script.StopError); stopped || err == script.ErrQuota {
-		d.fail(inplace.ErrUnsuitable)
+		_ = a.abort(inplace.ErrUnsuitable)
 	}
-	switch d.failure {
+	switch a.ws.abortErr {
 	case nil:
 		backoff.succeeded(id)
 	case inplace.ErrUnsuitable:
 		backoff.failed(id)
 	}
-	return d.failure
+	return a.ws.abortErr
 }

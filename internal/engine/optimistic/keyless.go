@@ -39,12 +39,10 @@ func (k *keylessState) seed(j *job) int32 {
 }
 
 // noteVaryingInput records that the job has got a value which another attempt may not get.
-func (k *keylessState) noteVaryingInput(ws *workspace) {
-	first := ws.partition
-	if ws.view != nil {
-		first = ws.job.sessionPartition
+func (ws *workspace) noteVaryingInput() {
+	if ws.source.sessionPartition() == nil {
+		ws.keyless.firstKeyVaries = true
 	}
-	k.firstKeyVaries = k.firstKeyVaries || first == nil
 }
 
 // mayHaveRunElsewhere reports whether another partition may have executed an earlier attempt of a job

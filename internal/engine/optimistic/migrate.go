@@ -46,8 +46,8 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	var failure error
 	j.answered = make(chan struct{})
 	j.w = &resp.Writer{Proto: 2}
-	j.run = func(ws *workspace, _ *job) error {
-		failure = step(migratingKeys{ws})
+	j.run = func(b *batch) error {
+		failure = step(migratingKeys{&b.copySet})
 		return failure
 	}
 	e.lanes.add(j)
@@ -59,16 +59,16 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 }
 
 // migratingKeys implements migrate.Keys.
-type migratingKeys struct{ ws *workspace }
+type migratingKeys struct{ *copySet }
 
-func (k migratingKeys) Version(key []byte) (uint64, error) { return k.ws.versionOf(key) }
+func (k migratingKeys) Version(key []byte) (uint64, error) { return k.versionOf(key) }
 
 func (k migratingKeys) Unchanged(key []byte, version uint64) (bool, error) {
-	return k.ws.unchanged([]request.Check{{Key: key, Version: version}})
+	return k.unchanged(request.Check{Key: key, Version: version})
 }
 
 func (k migratingKeys) Execute(name string, key []byte) (reply []byte) {
 	w := resp.Writer{Proto: 2}
-	k.ws.execute(&w, request.Command{Spec: k.ws.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
+	k.ws.execute(&w, request.Command{Spec: k.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
 	return w.Buf
 }

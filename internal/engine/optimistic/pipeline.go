@@ -201,11 +201,11 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 }
 
 // propose passes the entry of a batch to Raft. If it returns false, nothing was proposed.
-func (p *pipeline) propose(b *batch) bool {
-	ws := b.ws
+func (p *pipeline) propose(c *localCommitter) bool {
+	b, ws := c.batch, c.ws
 	f := p.numbered(p.proposed)
 	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
-	f.outcome[0].partition = ws.partition
+	f.outcome[0].partition = c.partition
 	if p.empty() {
 		p.grown = 0
 	} else {
@@ -215,25 +215,25 @@ func (p *pipeline) propose(b *batch) bool {
 		b.checkChainKey(before.chainKey, before.index.Load())
 	}
 	if mutant.On(mutant.PredictedIndex) { // bug: other entries may be on their way, too
-		f.index.Store(p.runner.Node.Applied(ws.partition) + 1 + p.proposed - p.ended)
+		f.index.Store(p.runner.Node.Applied(c.partition) + 1 + p.proposed - p.ended)
 	}
-	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: b.entries()}
+	s := c.submission()
 	s.Parts[0].Sink = f
 	if _, err := p.runner.Commit(&s); err != nil {
 		return false
 	}
 
-	ws.partition.CountJobs(len(b.jobs))
+	c.partition.CountJobs(len(b.jobs))
 	f.jobs = append(f.jobs, b.jobs...)
 	f.messages = append(f.messages, ws.messages...)
-	f.position = ws.position
+	f.position = b.position
 	f.bytes = ws.memory.bytes
 	chainKey, changes := b.noteChanges(p.changed, p.proposed)
 	f.chainKey = chainKey
 	if changes || slices.ContainsFunc(b.jobs, func(j *job) bool { return j.request.Ordered() }) {
 		p.dependOn = p.proposed + 1
 	}
-	p.partition = ws.partition
+	p.partition = c.partition
 	p.bytes += f.bytes
 	p.grown += ws.memory.grown
 	p.proposed++
@@ -281,29 +281,27 @@ func (f *inFlightBatch) Failed(err error) {
 }
 
 // checkChainKey makes sure that the entry checks a key whose version is the index of the entry before it.
-func (b *batch) checkChainKey(chainKey usedKey, index uint64) {
-	ws := b.ws
-	for i := range ws.used {
-		if ws.used[i].inFlight && ws.used[i].version == index {
+func (c *copySet) checkChainKey(chainKey usedKey, index uint64) {
+	for i := range c.used {
+		if c.used[i].inFlight && c.used[i].version == index {
 			return
 		}
 	}
 	chainKey.version = index
-	ws.used = append(ws.used, chainKey)
+	c.used = append(c.used, chainKey)
 }
 
 // noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It
 // returns the key that will be a witness for the longest time, and whether any key was changed.
-func (b *batch) noteChanges(changed map[string]uint64, number uint64) (chainKey usedKey, changes bool) {
-	ws := b.ws
+func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (chainKey usedKey, changes bool) {
 	var until uint64
-	for i := range ws.used {
-		k, e := &ws.used[i], &ws.entry
+	for i := range c.used {
+		k, e := &c.used[i], &c.ws.entry
 		if !k.written {
 			continue
 		}
-		_, _, found := ws.Find([]byte(k.key), e)
-		if found && e.Version <= ws.unwritten || !found && k.version == 0 {
+		_, _, found := c.lookUp([]byte(k.key), e)
+		if found && e.Version <= c.unwritten || !found && k.version == 0 {
 			continue
 		}
 		changed[k.key] = number

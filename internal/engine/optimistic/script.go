@@ -5,11 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/inplace"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -29,48 +27,28 @@ const compileSteps = 4
 // runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
 // script begins in the database of its keys.
 func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
+	if err := ws.source.admit(cmd); err != nil {
+		return err
+	}
 	e, args := ws.runner, cmd.Args
-	function := ""
 	db, keys, invalid := countScriptKeys(args)
 	var s *script.Script
 	var err error
 	switch {
-	case strings.HasPrefix(cmd.Spec.Name, "fcall"): // the first error is that of a missing function
-		if ws.direct != nil && ws.direct.tables.HoldsLocks() { // Find may compile a library
-			return ws.direct.fail(inplace.ErrUnsuitable)
-		}
+	case callsFunction(cmd.Spec): // as in Redis, a missing function is reported before a wrong number of keys
 		s, err = e.Functions.Find(e.Ctx, args[1])
-		if err == nil {
-			function = s.Digest()
-		}
 		if errors.Is(invalid, request.ErrNotInteger) {
 			invalid = errBadKeyNumber
 		}
 	case invalid != nil:
 	case strings.HasPrefix(cmd.Spec.Name, "evalsha"):
-		// It is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
+		// The script is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
 		s = e.Scripts.Find(args[1])
 		if s == nil {
 			return ws.answerUnknownScript(w)
 		}
-	case ws.direct != nil: // a job compiles a new script
-		if len(args[1]) <= inPlaceBytes {
-			s = e.Scripts.FindSource(args[1])
-		}
-		if s == nil {
-			return ws.direct.fail(inplace.ErrUnsuitable)
-		}
 	default:
-		s = e.Scripts.FindSource(args[1])
-		if s == nil && !ws.MayContinue(compileSteps*len(args[1])) {
-			return ws.abortErr
-		}
-		if s == nil {
-			s, err = e.Scripts.Load(string(args[1]))
-		}
-		if err != nil {
-			err = request.ScriptError(err)
-		}
+		s, err = ws.compile(args[1])
 	}
 	if err := cmp.Or(err, invalid); err != nil {
 		return err
@@ -101,18 +79,31 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.readOnly = readOnly || s.Flags().NoWrites
 	ws.allowOOM = s.Flags().AllowOOM
 	ws.mayWrite = ws.mayWrite || !ws.readOnly && ws.userMayWrite()
-	if ws.direct != nil {
-		err = ws.direct.runLua(w, s, in)
-	} else {
-		ws.scriptRun.Function, ws.scriptRun.Command = function, args
-		err = ws.runLua(w, s, in)
-	}
+	err = ws.supervisor.runLua(w, s, in, cmd)
 	// A transaction goes on with its own state.
 	ws.Database = outerDatabase
 	ws.inScript = false
 	ws.readOnly = false
 	ws.allowOOM = false
 	return err
+}
+
+// callsFunction reports whether a command is FCALL or FCALL_RO.
+func callsFunction(spec *command.Spec) bool { return strings.HasPrefix(spec.Name, "fcall") }
+
+// compile returns the script with this source from the cache, or compiles it.
+func (ws *workspace) compile(source []byte) (*script.Script, error) {
+	if s := ws.runner.Scripts.FindSource(source); s != nil {
+		return s, nil
+	}
+	if ws.supervisor.beforeSideEffect() != nil || !ws.supervisor.MayContinue(compileSteps*len(source)) {
+		return nil, ws.abortErr
+	}
+	s, err := ws.runner.Scripts.Load(string(source))
+	if err != nil {
+		return nil, request.ScriptError(err)
+	}
+	return s, nil
 }
 
 // countScriptKeys returns the number of keys of EVAL and its relatives, 0 after an error, and the
@@ -133,13 +124,12 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 
 // checkScriptFlags returns an error if the flags in a script's first line do not allow this call.
 func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
-	e := ws.runner
 	switch {
 	case !flags.Declared:
 		return nil
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
-	case !flags.NoWrites && !flags.AllowOOM && ws.direct == nil && e.Node.OverMemoryLimitIn(ws.partition):
+	case !flags.NoWrites && !flags.AllowOOM && ws.source.overMemoryLimit(command.KeyList{}):
 		return request.ErrOutOfMemory
 	case flags.NoCluster && ws.caller.RedisCluster:
 		return errNoClusterFlag
@@ -162,12 +152,16 @@ func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	return nil
 }
 
-// runLua runs a script once. A script that fails keeps its earlier writes, as in Redis. A script that
-// is killed does not.
-func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
-	e, m := ws.runner, &ws.memory
-	run, control := &ws.scriptRun, &ws.scriptRun.Control
-	run.Account = &m.account
+// runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
+// that is killed does not.
+func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
+	e, ws, m := b.runner, b.ws, &b.ws.memory
+	run, control := &b.scriptRun, &b.scriptRun.Control
+	run.Function, run.Command = "", call.Args
+	if callsFunction(call.Spec) {
+		run.Function = s.Digest()
+	}
+	run.Account = &b.budget.account
 	e.Running.begin(run)
 	m.control = control
 	m.before = m.bytes
@@ -194,18 +188,4 @@ func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input) e
 		return control.Cause()
 	}
 	return resp.Errorf("ERR", "%s", control.Cause())
-}
-
-// newScriptInput returns the part of a script's input that is the same for all scripts of a workspace.
-func (ws *workspace) newScriptInput() script.Input {
-	scripts := ws.runner.Running
-	return script.Input{
-		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elsewhere: ws.memory.outsideLua,
-		Log: scripts.log,
-		Elapsed: func() time.Duration {
-			ws.keyless.noteVaryingInput(ws)
-			return scripts.elapsed()
-		},
-		Stopped: func() error { return scripts.whyStop(ws, ws.scriptRun.Since) },
-	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
@@ -45,8 +44,8 @@ func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 
 // whyStop returns the reason to end the script of a workspace now, or nil. The script's goroutine calls
 // it now and then.
-func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
-	j, now := ws.job, time.Now()
+func (s *Scripts) whyStop(b *batch, since time.Time) error {
+	j, now := b.ws.job, time.Now()
 	client := j.conn.client.State()
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
@@ -55,8 +54,8 @@ func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 		return errTooLate
 	}
 	took, timeout := now.Sub(since), time.Duration(s.timeout.Load())
-	if ws.runsLong() || took > timeout {
-		if err := ws.batch.noteSlow(); err != nil {
+	if b.runsLong() || took > timeout {
+		if err := b.noteSlow(); err != nil {
 			return err
 		}
 	}
@@ -71,19 +70,6 @@ func (s *Scripts) whyStop(ws *workspace, since time.Time) error {
 		s.strictUntil.Store(now.Add(2 * timeout).UnixNano())
 	}
 	return errTooSlow
-}
-
-// whyStopTransaction is whyStop between the commands of a transaction. Each read has a work-limit of its own,
-// so nothing else bounds their time.
-func (ws *workspace) whyStopTransaction() error {
-	if ws.direct != nil || !ws.runsLong() {
-		return nil
-	}
-	err := ws.runner.Running.whyStop(ws, ws.began)
-	if err == nil || endsAttempt(err) {
-		return err
-	}
-	return resp.Errorf("ERR", "%s", err)
 }
 
 // othersWait reports whether the job of another client waits for a slow job, or for its workspace. A

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// spareWorkspaces is the number of workspaces beside those for slow jobs.
-const spareWorkspaces = 4
+// spareBatches is the number of workspaces beside those for slow jobs.
+const spareBatches = 4
 
 // slowSemaphore limits how many slow jobs run at once, so that workspaces remain for short jobs on other
 // keys. A job that gets no turn waits in its lane, and then begins again. It is safe for concurrent use.

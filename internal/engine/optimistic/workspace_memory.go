@@ -1,9 +1,10 @@
 package optimistic
 
 import (
+	"cmp"
+
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/inplace"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -26,19 +27,16 @@ const (
 
 var errWorkspaceFull = resp.Err("the values that the script uses and writes exceed 256 MiB")
 
-// jobMemory counts the memory of a workspace and of its running script, in bytes. It implements
-// script.Budget.
+// jobMemory counts the memory of a workspace and of its running script, in bytes.
 type jobMemory struct {
-	runner  *Runner
-	account budget.Account
-	// mayNotWait refuses all charges. A direct attempt holds locks while other clients give way.
-	mayNotWait bool
-	bytes      int // of copies, keys, writes, messages and replies
-	earlier    int // of the batches in flight
-	charged    int // the part of the account that covers bytes and earlier
-	copies     int // the size of the table of copies that bytes includes
-	grown      int // the part of copies that writes have added
-	borrowed   int // the part of bytes that only the present command uses
+	script.Budget // pays for that memory
+	runner        *Runner
+	bytes         int // of copies, keys, writes, messages and replies
+	earlier       int // of the batches in flight
+	charged       int // the part of the account that covers bytes and earlier
+	copies        int // the size of the table of copies that bytes includes
+	grown         int // the part of copies that writes have added
+	borrowed      int // the part of bytes that only the present command uses
 
 	// Of the running script.
 	control *script.Control // nil: none is running
@@ -46,29 +44,30 @@ type jobMemory struct {
 	largest int             // value among its arguments, copies and the replies that it got
 }
 
-// Take implements script.Budget.
-func (m *jobMemory) Take(n int) error {
-	if m.mayNotWait {
-		return inplace.ErrUnsuitable
-	}
-	return m.runner.Host.TakeBuffers(&m.account, n)
+// bufferBudget is the script.Budget of a batch. It charges the setting buffer-limit.
+type bufferBudget struct {
+	runner  *Runner
+	account budget.Account
 }
 
+// Take implements script.Budget. It may close other clients to get the memory.
+func (b *bufferBudget) Take(n int) error { return b.runner.Host.TakeBuffers(&b.account, n) }
+
 // TakeSpare implements script.Budget.
-func (m *jobMemory) TakeSpare(n int) bool {
-	buffers := m.runner.Buffers
-	return !m.mayNotWait && buffers.Used()+int64(n) < buffers.Limit()/4 && m.account.Take(n)
+func (b *bufferBudget) TakeSpare(n int) bool {
+	buffers := b.runner.Buffers
+	return buffers.Used()+int64(n) < buffers.Limit()/4 && b.account.Take(n)
 }
 
 // Give implements script.Budget.
-func (m *jobMemory) Give(n int) { m.account.Give(n) }
+func (b *bufferBudget) Give(n int) { b.account.Give(n) }
 
 // jobAccount is the resp.Account of the replies to a job's reads.
 type jobAccount struct{ ws *workspace }
 
 // Take counts the bytes as work, too: a few elements can make a reply of any size.
 func (a jobAccount) Take(n int) bool {
-	return a.ws.MayContinue(command.StepsOf(n)) && a.ws.memory.Take(n) == nil
+	return a.ws.supervisor.MayContinue(command.StepsOf(n)) && a.ws.memory.Take(n) == nil
 }
 
 func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
@@ -121,9 +120,9 @@ func (ws *workspace) charge(n int) error {
 		if ws.movesValue && n >= remote.LargeMoveBytes && (err == errWorkspaceFull || err == script.ErrMemory) {
 			err = remote.ErrValueTooLarge
 		}
-		ws.abort(err)
+		return ws.supervisor.abort(err)
 	}
-	return err
+	return nil
 }
 
 // borrow is charge for bytes that stay only until endCommand. It is store.Options.Admit for the copies.
@@ -140,28 +139,34 @@ func (m *jobMemory) endCommand() {
 	m.borrowed = 0
 }
 
-// abort ends the present job without a write, also if a script catches the error.
-func (ws *workspace) abort(err error) {
-	switch {
-	case ws.direct != nil:
-		ws.direct.fail(err)
-	case ws.memory.control != nil:
-		ws.memory.control.Stop(err)
-	default:
-		ws.abortErr = err
-	}
+// abort implements supervisor. The first reason counts.
+func (a *inPlaceAttempt) abort(err error) error {
+	a.ws.abortErr = cmp.Or(a.ws.abortErr, err)
+	a.quota.Cancel()
+	return a.ws.abortErr
 }
 
-// chargeGrowth counts what a write has added to the copies. That can be much more than the write
-// itself: SETBIT k 100000000 1.
-func (ws *workspace) chargeGrowth() error {
-	grown := int(ws.copiesSize.Used()) - ws.memory.copies
+// abort implements supervisor.
+func (b *batch) abort(err error) error {
+	if control := b.ws.memory.control; control != nil {
+		control.Stop(err)
+	} else {
+		b.ws.abortErr = err
+	}
+	return err
+}
+
+// chargeGrowth counts the memory that a write has added to the copies. That can be much more than the size of
+// the command: SETBIT k 100000000 1 adds 12 MB.
+func (c *copySet) chargeGrowth() error {
+	m := &c.ws.memory
+	grown := int(c.tableSize.Used()) - m.copies
 	if grown <= 0 {
 		return nil
 	}
-	ws.memory.copies += grown
-	ws.memory.grown += grown
-	return ws.charge(grown)
+	m.copies += grown
+	m.grown += grown
+	return c.ws.charge(grown)
 }
 
 // chargeReply counts the bytes that were added to the reply of a job.

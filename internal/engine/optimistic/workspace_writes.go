@@ -6,33 +6,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/engine/inplace"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// write executes a write on the copies, and keeps its ops for the commit.
+// write executes a write, and lets the source keep its ops for the commit.
 func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	e, spec := ws.runner, cmd.Spec
 	if spec.Merge != command.MergeNone {
 		return ws.writeEachKey(w, cmd)
 	}
 	if len(spec.PatternsOf(cmd.Args)) > 0 {
-		return ws.writeWithPatterns(w, cmd)
+		if err := ws.useKeys(cmd); err != nil {
+			return err
+		}
+		return ws.source.executeUndeclared(w, cmd)
 	}
 	keys := spec.KeysOf(cmd.Args)
-	// If the keys are in several partitions, none of them can execute the command alone. Then the log
-	// gets the command's steps, or the new value of each key.
-	several := false
-	for i := 1; i < keys.Len() && !several; i++ {
-		several = e.Partition(keys.At(i)) != e.Partition(keys.At(0))
+	op := writeOp{cmd: cmd, key: keys.At(0)}
+	for i := 1; i < keys.Len() && !op.spans; i++ {
+		op.spans = e.Partition(keys.At(i)) != e.Partition(op.key)
 	}
-	ws.movesValue = several && ws.view != nil
-	entry, err := ws.encode(spec, cmd.Args, w.Proto)
+	ws.movesValue = op.spans && ws.caller.Clustered
+	var err error
+	op.entry, err = ws.encode(spec, cmd.Args, w.Proto)
 	if err == nil {
-		err = ws.copyKeys(cmd)
+		err = ws.useKeys(cmd)
 	}
 	if err != nil {
 		return err
@@ -41,25 +42,19 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	if spec.Mode != nil {
 		ws.results.mode = spec.Mode(cmd.Args)
 	}
-	applied, err := ws.apply(w, cmd, keys.At(0), entry, several)
-	switch {
-	case !applied:
+	if applied, err := ws.apply(w, &op); !applied || !op.spans || !ws.results.changed {
 		return err
-	case !several && ws.direct != nil: // Apply has logged its effect
-		return nil
-	case !several:
-		ws.log(keys.At(0), entry)
-		return nil
-	case !ws.results.changed:
-		return nil
-	case ws.steps.Len() == 0:
+	}
+
+	// No partition can execute a command with keys of other partitions when it applies its entry. So the log gets
+	// the command's steps, such as the pop and the push of LMOVE, or else the new value of each key.
+	if ws.steps.Len() == 0 {
 		return ws.logValues(&keys)
 	}
 	for key, entry := range ws.steps.All() {
-		if err := ws.charge(2 * len(entry)); err != nil {
+		if err := ws.log(key, entry); err != nil {
 			return err
 		}
-		ws.log(key, entry)
 	}
 	return nil
 }
@@ -85,7 +80,7 @@ func (s *writeResults) Result(_ int, r *command.Result) {
 // writeEachKey executes a command that has an op for each key, such as MSET.
 func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 	spec := cmd.Spec
-	if err := ws.copyKeys(cmd); err != nil {
+	if err := ws.useKeys(cmd); err != nil {
 		return err
 	}
 	ws.results = writeResults{spec: spec}
@@ -94,47 +89,41 @@ func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 		if err != nil {
 			return err
 		}
-		if _, err := ws.apply(w, cmd, cmd.Args[at], entry, false); err != nil {
+		if _, err := ws.apply(w, &writeOp{cmd: cmd, key: cmd.Args[at], entry: entry}); err != nil {
 			return err
-		}
-		if ws.direct == nil {
-			ws.log(cmd.Args[at], entry)
 		}
 	}
 	ws.results.merged.Write(w, spec)
 	return nil
 }
 
-// writeWithPatterns executes a write that finds keys by patterns. If they may be in several
-// partitions, none of these could find them all, so the log gets the result instead of the command.
-func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) error {
-	if err := ws.copyKeys(cmd); err != nil {
-		return err
-	}
+// writeWithPatterns executes a write that finds keys by patterns. If they may be in several partitions, no
+// partition could find them all when it applies the entry. So the log gets the result instead of the command,
+// unless onePartition is set.
+func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePartition bool) error {
+	ws := c.ws
 	ws.writes++
 	ws.finder = finder{ws: ws, cmd: cmd}
-	ws.call.SetCheckpoint(ws)
+	ws.call.SetCheckpoint(ws.supervisor)
 	ws.call.Limits = ws.writeLimits(w)
-	maxValue := ws.runner.Live.Current().MaxValueBytes
+	maxValue := c.runner.Live.Current().MaxValueBytes
 	start := len(w.Buf)
-	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, ws.version())
+	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, c.version())
 	ws.spend(ws.call.Used())
-	if err := ws.finder.err; err != nil {
+	if err := cmp.Or(ws.finder.err, c.chargeGrowth()); err != nil {
 		ws.abortErr = err
 		return err
 	}
 	keys := cmd.Spec.KeysOf(cmd.Args)
-	onePartition := ws.partition != nil || ws.runner.Slots.Load().Len() == 1
-	if !onePartition || ws.direct != nil || w.Buf[start] == '-' {
-		return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
+	if !onePartition && c.runner.Slots.Load().Len() > 1 || w.Buf[start] == '-' {
+		return ws.logValues(&keys)
 	}
 	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)
 	if err != nil {
-		ws.abortErr = err // the copy has changed
+		ws.abortErr = err // the copy has changed already, so the job must not commit
 		return err
 	}
-	ws.log(keys.At(0), entry)
-	return cmp.Or(ws.chargeGrowth(), ws.charge(2*len(entry)))
+	return ws.log(keys.At(0), entry)
 }
 
 // encode returns the entry of a write. It is valid until the next call.
@@ -152,39 +141,18 @@ func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byt
 	return entry, err
 }
 
-// apply executes the entry of a write, and passes its result to ws.results. key is its first one, and
-// several says that others are in other partitions. applied is false if it has exceeded its limits or
-// has failed.
-func (ws *workspace) apply(
-	w *resp.Writer, cmd request.Command, key, entry []byte, several bool,
-) (applied bool, err error) {
-	if err := ws.charge(2 * len(entry)); err != nil {
+// apply completes op with its limits, and passes it to source.apply.
+func (ws *workspace) apply(w *resp.Writer, op *writeOp) (applied bool, err error) {
+	if err := ws.charge(2 * len(op.entry)); err != nil { // once in the source, and once in the commit
 		return false, err
 	}
 	ws.writes++
-	if ws.view.travels() {
-		if outcome, err := ws.view.apply(cmd, key, entry, ws.writeLimits(w)); outcome != nil || err != nil {
-			return err == nil && !outcome.Refused, err
-		}
-	}
 	ws.applier.RecordSteps(nil)
-	if several {
+	if op.spans {
 		ws.applier.RecordSteps(&ws.steps)
 	}
-	var used command.Usage
-	var refused bool
-	if limits := ws.writeLimits(w); ws.direct != nil {
-		ws.direct.limit(&limits)
-		used, refused, err = ws.direct.tables.Apply(ws.applier, limits, key, entry, several, &ws.results)
-	} else {
-		used, refused, err = ws.applier.ApplyWithin(limits, ws.copies, ws.version(), entry, &ws.results)
-	}
-	ws.spend(used)
-	if refused || err != nil {
-		return false, err
-	}
-	err = ws.chargeGrowth()
-	return err == nil, err
+	op.limits = ws.writeLimits(w)
+	return ws.source.apply(*op)
 }
 
 // writeLimits returns what the present job has left of the limits of a write. The job's entry has no
@@ -203,73 +171,53 @@ func (ws *workspace) spend(used command.Usage) {
 	ws.work += used.Work
 }
 
-// log adds the op of an entry to the writes of a key's partition.
-func (ws *workspace) log(key, entry []byte) {
-	if ws.direct != nil {
-		ws.direct.tables.Log(key, entry)
-		return
+// log charges an entry with one op, and lets the source keep it for the commit.
+func (ws *workspace) log(key, entry []byte) error {
+	err := ws.charge(2 * len(entry))
+	if err == nil {
+		ws.source.Log(key, entry)
 	}
-	now := int64(0)
-	if ws.replays {
-		now = ws.now
-	}
-	ws.logs.AddAt(ws.runner.Partition(key), entry[command.HeaderBytes:], now)
+	return err
 }
 
-// logValues adds the new values of keys to the writes of their partitions.
+// logValues logs the new values of those keys that the last write has changed.
 func (ws *workspace) logValues(keys *command.KeyList) error {
 	for i := range keys.Len() {
-		key, e := keys.At(i), &ws.entry
-		s, h, found := ws.Find(key, e)
-		version := ws.version()
-		if ws.direct != nil {
-			version = ws.direct.tables.VersionOf(key)
+		entry, err := ws.source.valueEntry(keys.At(i))
+		if err == nil && entry != nil {
+			err = ws.log(keys.At(i), entry)
 		}
-		if found && e.Version != version {
-			continue // the command has not changed it
-		}
-		if ws.direct != nil && found && (e.Large() || len(e.Value) > inPlaceBytes) {
-			return inplace.ErrUnsuitable
-		}
-		entry := command.Begin(nil)
-		if !found {
-			entry = command.AppendDelete(entry, key, command.DeleteOp{})
-		} else if load := ws.sideload(key, e); load != nil {
-			entry = command.AppendTake(entry, key, e.Kind, load.Number, e.ExpireAt)
-		} else {
-			var err error
-			entry, err = ws.view.move(e, func() []byte {
-				return command.AppendStore(entry, key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
-			})
-			if err != nil {
-				return ws.endAttempt(err)
-			}
-			if err := ws.rebuild(e, entry); err != nil {
-				return err
-			}
-		}
-		ws.log(key, entry)
-		if err := ws.charge(2 * len(entry)); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rebuild gives a copy the form that the log's entry will give to the key. A tree with few elements becomes
-// a packed value, which has another order. So a later SPOP of the batch would take another member.
-func (ws *workspace) rebuild(e *store.Entry, entry []byte) error {
+func deleteEntry(key []byte) []byte {
+	return command.AppendDelete(command.Begin(nil), key, command.DeleteOp{})
+}
+
+// storeEntry returns an entry that sets a key to the whole value of e, which was found in s with the hash h.
+func storeEntry(key []byte, s *store.Stripe, h uint64, e *store.Entry) []byte {
+	return command.AppendStore(command.Begin(nil), key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
+}
+
+// rebuild gives a copy the form that an entry with its whole value will give to the key. A tree with few
+// elements becomes a packed value, which has another order. Without rebuild, a later SPOP of the batch would
+// take one member here and another one on the replicas.
+func (c *copySet) rebuild(e *store.Entry, entry []byte) error {
 	const fewElements, fewBytes = 256, 1 << 20
 	if !e.Large() || e.Exceeds(fewElements, fewBytes) {
 		return nil
 	}
-	command.SetTimestamp(entry, ws.now)
-	return ws.applier.Apply(ws.copies, ws.version(), entry, nil)
+	command.SetTimestamp(entry, c.ws.now)
+	return c.ws.applier.Apply(c.table, c.version(), entry, nil)
 }
 
-// The largest collections that go into the log whole. Other clients wait while the partition builds
-// them, for about 0.2 µs for each element. The limits are higher for a new collection than for a copy,
-// because its client would have to wait for a file.
+// These are the largest collections that go into the log as a whole. Other clients wait while the partition
+// builds them, about 0.2 µs for each element. The limits are higher for a computed result (SUNIONSTORE) than
+// for a copy (RENAME), because the client of a result has to wait until its file is written.
 const (
 	copyElements, copyBytes     = 2048, 256 << 10
 	resultElements, resultBytes = 32 << 10, 1 << 20
@@ -277,39 +225,18 @@ const (
 
 // sideload keeps the new value of a key out of the log, if it is a large collection on a single node.
 // Otherwise it returns nil.
-func (ws *workspace) sideload(key []byte, e *store.Entry) *node.Sideload {
-	if ws.inCluster() || !e.Exceeds(copyElements, copyBytes) {
+func (s *localSource) sideload(key []byte, e *store.Entry) *node.Sideload {
+	if s.partition != nil || !e.Exceeds(copyElements, copyBytes) {
 		return nil
 	}
-	source := ws.sourceOf(e)
-	if source == nil && !e.Exceeds(resultElements, resultBytes) {
+	original := s.originalOf(e)
+	if original == nil && !e.Exceeds(resultElements, resultBytes) {
 		return nil
 	}
-	load := ws.runner.Node.NewSideload(ws.runner.Partition(key), e)
-	if source != nil {
-		load.CopyOf(source.Partition, []byte(source.key))
+	load := s.runner.Node.NewSideload(s.runner.Partition(key), e)
+	if original != nil {
+		load.CopyOf(original.Partition, []byte(original.key))
 	}
-	ws.sideloads = append(ws.sideloads, load)
+	s.sideloads = append(s.sideloads, load)
 	return load
-}
-
-// sourceOf returns the key of which a large collection is an unchanged copy, or nil. It also returns
-// a key that another client has changed: then the commit fails anyway, and must not write a file first.
-func (ws *workspace) sourceOf(e *store.Entry) *usedKey {
-	var original store.Entry
-	for i := range ws.used {
-		k := &ws.used[i]
-		if !k.large {
-			continue
-		}
-		stripe := k.Stripe()
-		stripe.Lock()
-		found := dataset.LiveVersion(k.KeyLocation, []byte(k.key), &original, ws.now) != k.version ||
-			e.Shares(&original)
-		stripe.Unlock()
-		if found {
-			return k
-		}
-	}
-	return nil
 }

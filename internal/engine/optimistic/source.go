@@ -1,0 +1,78 @@
+package optimistic
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+// source provides the keys for the commands of a workspace, and keeps their writes. The workspace runs the
+// same code on all three sources:
+//
+//	localSource    source_local.go     copies from this node's tables (the plain path)
+//	clusterSource  source_cluster.go   copies from any partition of a cluster, also from other nodes
+//	inPlaceSource  source_in_place.go  the tables of a single node themselves (a shortcut)
+//
+// For each command, the workspace calls admit, then use for each declared key, and then read or apply.
+type source interface {
+	// admit returns an error if the source cannot execute a command at all.
+	admit(cmd request.Command) error
+	// overMemoryLimit reports whether the partition of the first key refuses more data. keys may be empty.
+	overMemoryLimit(keys command.KeyList) bool
+	// sessionPartition returns the partition of a cluster that will store the job's reply for retries. It
+	// returns nil as long as no key has determined that partition.
+	sessionPartition() *node.Partition
+
+	// use makes a key available to the job: the source copies it or locks it.
+	use(key []byte, write bool) error
+	// Data finds a key for the running command. If the source fails to get the key, it sets finder.err.
+	command.Data
+	// unchanged reports whether a watched key still has the version that its client has seen.
+	unchanged(check request.Check) (bool, error)
+
+	// read executes a command that only reads. The workspace has prepared its command.Call.
+	read(w *resp.Writer, cmd request.Command) error
+	// apply executes the log entry of a write, and passes the result to workspace.results. applied is false if
+	// the write has failed, or has exceeded its limits. The source keeps the entry for the commit, unless the
+	// write spans partitions. In that case the workspace calls Log for each changed key.
+	apply(op writeOp) (applied bool, err error)
+	// Log keeps an entry with one op for the commit of the key's partition.
+	Log(key, entry []byte)
+	// valueEntry returns an entry that stores the present value of a key, or deletes the key. It returns nil if
+	// the last write has not changed the key.
+	valueEntry(key []byte) ([]byte, error)
+
+	// executeUndeclared executes a command that uses keys which are not among its arguments: KEYS, SCAN, DBSIZE,
+	// RANDOMKEY, a flush, or a write with patterns such as SORT ids BY price_* STORE sorted.
+	executeUndeclared(w *resp.Writer, cmd request.Command) error
+}
+
+// writeOp is one write of a command. MSET and DEL have one for each key.
+type writeOp struct {
+	cmd    request.Command
+	key    []byte // the first one
+	entry  []byte // a log entry with this one op
+	spans  bool   // its keys are in several partitions
+	limits command.Limits
+}
+
+// supervisor decides how long the request in a workspace may run, and ends it early. A batch lets a slow job
+// go on outside its lane. An inPlaceAttempt holds locks, so it gives up after about a millisecond.
+type supervisor interface {
+	// Checkpoint is called during long commands. If it returns false, the request ends without a write.
+	command.Checkpoint
+	// endCommand is called with the reply of each command.
+	endCommand(reply []byte)
+	// whyStop returns the reason to end a transaction before its next command, or nil.
+	whyStop() error
+	// beforeSideEffect is called before a step that no rollback undoes, such as a line in the audit log or the
+	// compilation of a script. After an error, the workspace must not take that step.
+	beforeSideEffect() error
+	// runLua runs a script. call is the command that has started it.
+	runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error
+	// abort ends the request without a write, even if a script catches the error with pcall. It returns the
+	// error to pass up.
+	abort(err error) error
+}

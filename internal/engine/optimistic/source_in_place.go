@@ -1,0 +1,118 @@
+package optimistic
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/inplace"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+// inPlaceSource is the source of the shortcut in in_place.go. It lets commands use the tables of a single node
+// themselves, under locks and with an undo log (package inplace). For anything unusual it returns
+// inplace.ErrUnsuitable, and the request runs again as a job.
+type inPlaceSource struct {
+	*inplace.Transaction
+	ws    *workspace
+	quota *script.Quota // the work that the attempt has left
+}
+
+// admit implements source. It refuses a command that could wait, lock whole partitions, or have an effect that
+// cannot be undone.
+func (s *inPlaceSource) admit(cmd request.Command) error {
+	spec, suits := cmd.Spec, true
+	switch {
+	case spec.Access == command.AccessAdmin:
+		suits = false
+	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
+		suits = len(spec.PatternsOf(cmd.Args)) == 0
+	case callsFunction(spec):
+		suits = !s.HoldsLocks() // the search for a function may compile its library
+	case request.IsScript(spec):
+		suits = len(cmd.Args[1]) <= inPlaceBytes // the search for a script reads its whole source
+	case spec.Name == "time":
+		if s.ws.time.IsZero() { // most scripts need no clock, so it is read only now
+			s.ws.time = s.ws.runner.Clock()
+		}
+	default:
+		suits = spec.Name == "select" || spec.Name == "ping" || dataset.IsPublish(spec)
+	}
+	if !suits {
+		return s.ws.supervisor.abort(inplace.ErrUnsuitable)
+	}
+	return nil
+}
+
+// overMemoryLimit implements source. TryInPlace has checked the memory before the attempt took a lock.
+func (s *inPlaceSource) overMemoryLimit(command.KeyList) bool { return false }
+
+// sessionPartition implements source. A single node knows all its stored replies, in whatever partition.
+func (s *inPlaceSource) sessionPartition() *node.Partition { return nil }
+
+// use implements source.
+func (s *inPlaceSource) use(key []byte, write bool) error {
+	err := inplace.ErrBusy
+	if !write || s.ws.runner.reservations.OwnerOf(key, nil) == nil {
+		err = s.Use(key, write)
+	}
+	if err != nil {
+		return s.ws.supervisor.abort(err)
+	}
+	return nil
+}
+
+// unchanged implements source.
+func (s *inPlaceSource) unchanged(check request.Check) (bool, error) {
+	if err := s.use(check.Key, false); err != nil {
+		return false, err
+	}
+	e := &s.ws.entry
+	if _, _, found := s.Find(check.Key, e); !found {
+		e.Version = 0
+	}
+	return s.ws.runner.Node.VersionOffset().Version(e.Version) == check.Version, nil
+}
+
+// read implements source.
+func (s *inPlaceSource) read(w *resp.Writer, cmd request.Command) error {
+	s.limit(&s.ws.call.Limits)
+	return s.ws.runRead(w, cmd)
+}
+
+// apply implements source.
+func (s *inPlaceSource) apply(op writeOp) (applied bool, err error) {
+	ws := s.ws
+	s.limit(&op.limits)
+	used, refused, err := s.Apply(ws.applier, op.limits, op.key, op.entry, op.spans, &ws.results)
+	ws.spend(used)
+	return !refused && err == nil, err
+}
+
+// limit lowers the limits of a command to what the attempt has left.
+func (s *inPlaceSource) limit(l *command.Limits) {
+	l.Work = lowerLimit(l.Work, int64(s.quota.Steps/elementSteps))
+	l.Reply = lowerLimit(l.Reply, inPlaceBytes)
+	l.Growth = lowerLimit(l.Growth, inPlaceBytes-s.ws.spent.Growth)
+}
+
+// valueEntry implements source.
+func (s *inPlaceSource) valueEntry(key []byte) ([]byte, error) {
+	e := &s.ws.entry
+	stripe, h, found := s.Find(key, e)
+	switch {
+	case !found:
+		return deleteEntry(key), nil
+	case e.Version != s.VersionOf(key):
+		return nil, nil
+	case e.Large() || len(e.Value) > inPlaceBytes:
+		return nil, inplace.ErrUnsuitable
+	}
+	return storeEntry(key, stripe, h, e), nil
+}
+
+// executeUndeclared implements source. admit has refused these commands already.
+func (s *inPlaceSource) executeUndeclared(*resp.Writer, request.Command) error {
+	return inplace.ErrUnsuitable
+}
