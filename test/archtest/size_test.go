@@ -27,7 +27,7 @@ var ceilings = map[string]int{
 	"internal/changelog": 7_400,
 	"internal/cluster":   105_500,
 	"internal/command":   42_220,
-	"internal/engine":    91_760,
+	"internal/engine":    93_030,
 	"internal/node":      118_660,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,

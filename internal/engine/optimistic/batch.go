@@ -7,10 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -218,19 +216,6 @@ func (b *batch) countConflict() (conflicts int, err error) {
 	return conflicts, nil
 }
 
-// mayBeInFlight reports whether the lane can run its next batch before this one has its outcome.
-func (c *localCommitter) mayBeInFlight() bool {
-	switch {
-	case c.partition == nil, c.pipeline.failed, !c.needsEntry():
-		return false
-	case c.leftLane, c.keys != nil, c.partitions != nil, c.writesReservedKey():
-		return false
-	case c.claim != memory.Claim{}, len(c.sideloads) > 0, c.ws.memory.bytes > maxInFlightBytes:
-		return false
-	}
-	return !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
-}
-
 // endJobs completes the outcome of jobs whose commit has returned err. Their replies depend on the log up to
 // position.
 func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64, err error) {
@@ -243,28 +228,6 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 			j.reportKeys(func(key []byte) uint64 { return indexOfWrite(jobs, outcomes, e.Partition(key)) })
 		}
 	}
-}
-
-// answerRepeated answers the jobs that were executed before, and reports whether there are any.
-func (e *Runner) answerRepeated(jobs []*job) (found bool) {
-	for i, j := range jobs {
-		if j.storesReply() && e.answerFrom(j.sessionPartition, j, jobs[:i]) {
-			found = true
-		}
-	}
-	return found
-}
-
-// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
-// also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
-func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
-	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
-	if isNew {
-		return false
-	}
-	j.answerWith(&r)
-	j.position = max(j.position, p.Latest()) // on a single node, the first attempt may not be durable yet
-	return true
 }
 
 // attempt runs up to maxJobs jobs, one after the other, and returns how many belong to the commit. If again is
@@ -329,70 +292,6 @@ func (b *batch) mayShareCommit(n int) bool {
 	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
 }
 
-// mayJoin implements committer. One commit can include any partitions.
-func (c *clusterCommitter) mayJoin(*job) bool { return true }
-
-// mayJoin implements committer.
-func (c *localCommitter) mayJoin(j *job) bool { return j.partition == c.partition }
-
-// leaveLane lets another goroutine run the other jobs of the lane, while this one stays with the first job.
-func (b *batch) leaveLane() {
-	if b.leftLane {
-		return
-	}
-	b.leftLane = true
-	b.taken[0].slow = true
-	b.runner.lanes.handOver(b.lane, b.taken)
-	b.taken = b.taken[:1:1]
-}
-
-// MayContinue implements supervisor. Only reads call it; the limits of a write stop that write.
-func (a *inPlaceAttempt) MayContinue(int) bool { return a.ws.call.Used().Work <= a.ws.call.Limits.Work }
-
-// MayContinue implements supervisor. steps is the work that the job is about to do.
-func (b *batch) MayContinue(steps int) bool {
-	if steps < slowSteps && !b.runsLong() {
-		return true
-	}
-	err := b.noteSlow()
-	if b.runner.Ctx.Err() != nil {
-		err = dataset.ErrShuttingDown
-	}
-	return b.ws.endAttempt(err) == nil
-}
-
-// runsLong reports whether the running job has run for longer than slowAfter. A short wait for another node
-// does not count, because it would delay any other job just as much.
-func (b *batch) runsLong() bool {
-	excused := min(b.committer.waited()-b.waitedBefore, longBatchTime)
-	return time.Since(b.jobBegan)-excused > slowAfter
-}
-
-// noteSlow is called when the running job has become slow. It returns errPostponed if the job must start again
-// later: because earlier jobs of the batch wait for their commit, or because too many slow jobs are running.
-func (b *batch) noteSlow() error {
-	if b.running > 0 {
-		b.taken[b.running].slow = true
-		return errPostponed
-	}
-	if !b.pipeline.drain() || !b.continueAsSlow() {
-		return errPostponed
-	}
-	return nil
-}
-
-// continueAsSlow leaves the lane, unless the first job must wait for the semaphore of slow jobs. A job with a
-// reservation does not wait for it, because other writes wait for that job.
-func (b *batch) continueAsSlow() bool {
-	j := b.taken[0]
-	j.slow = true
-	if !b.leftLane && b.keys == nil && b.partitions == nil && !b.runner.lanes.semaphoreOf(j).tryAcquire(j) {
-		return false
-	}
-	b.leaveLane()
-	return true
-}
-
 // runJob runs one job on the copies.
 func (b *batch) runJob(j *job) error {
 	ws, c := b.ws, b.committer
@@ -435,3 +334,13 @@ func (b *batch) runJob(j *job) error {
 
 // runRequest is job.run for all jobs except VEGA REPLAY and the steps of MIGRATE.
 func (b *batch) runRequest() error { return b.ws.runRequest() }
+
+// release ends the reservations and frees the copies, before the batch goes back to lanes.batches.
+func (b *batch) release() {
+	b.releaseKeys()
+	b.releasePartitions()
+	b.reset()
+	b.batchState = batchState{}
+	b.ws.job = nil
+	b.ws.caller = request.Caller{}
+}

@@ -119,12 +119,6 @@ func (b *batch) checkReservation(key []byte, write bool) error {
 	return b.abort(errPostponed)
 }
 
-// listingExpired implements keyScanner.
-func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
-
-// listingExpired implements keyScanner.
-func (s *clusterSource) listingExpired() bool { return s.Overdue(false) }
-
 // writesReservedKey reports whether the commit would change a key that another job has reserved.
 func (b *batch) writesReservedKey() bool {
 	if !b.reservations.Active() || b.ws.writes == 0 || b.partitions != nil {
@@ -133,24 +127,4 @@ func (b *batch) writesReservedKey() bool {
 	return slices.ContainsFunc(b.used, func(k usedKey) bool {
 		return k.written && b.reservations.OwnerOf([]byte(k.key), b.keys) != nil
 	})
-}
-
-// takeSnapshotForReader lets other writers go on while a job runs that has a reservation, but cannot write. It
-// copies the reserved keys, confirms that they show one moment, and ends the reservation. If the job uses no
-// other keys, it needs no further check.
-func (c *localCommitter) takeSnapshotForReader(j *job) error {
-	alone := c.running == 0 && (len(c.taken) == 1 || j.slow)
-	if c.keys == nil || !alone || !j.readOnly && c.ws.userMayWrite() {
-		return nil
-	}
-	defer c.releaseKeys()
-	for key := range c.keys.Names {
-		if err := c.use([]byte(key), false); err != nil {
-			return err
-		}
-	}
-	if c.confirmCopies() == nil {
-		c.confirmed = len(c.used)
-	}
-	return nil
 }

@@ -1,13 +1,76 @@
 package optimistic
 
-import "github.com/prakashpandey/vegadb/internal/protocol/resp"
+import (
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
 
 // A batch is the supervisor of its workspace. It lets a job run for as long as the job needs. But a job that
 // has run for slowAfter must not delay the other jobs any more: it keeps the goroutine and the batch for
 // itself, and another goroutine takes over the lane.
 
+// MayContinue implements supervisor. steps is the work that the job is about to do.
+func (b *batch) MayContinue(steps int) bool {
+	if steps < slowSteps && !b.runsLong() {
+		return true
+	}
+	err := b.noteSlow()
+	if b.runner.Ctx.Err() != nil {
+		err = dataset.ErrShuttingDown
+	}
+	return b.ws.endAttempt(err) == nil
+}
+
+// runsLong reports whether the running job has run for longer than slowAfter. A short wait for another node
+// does not count, because it would delay any other job just as much.
+func (b *batch) runsLong() bool {
+	excused := min(b.committer.waited()-b.waitedBefore, longBatchTime)
+	return time.Since(b.jobBegan)-excused > slowAfter
+}
+
+// noteSlow is called when the running job has become slow. It returns errPostponed if the job must start again
+// later: because earlier jobs of the batch wait for their commit, or because too many slow jobs are running.
+func (b *batch) noteSlow() error {
+	if b.running > 0 {
+		b.taken[b.running].slow = true
+		return errPostponed
+	}
+	if !b.pipeline.drain() || !b.continueAsSlow() {
+		return errPostponed
+	}
+	return nil
+}
+
 // mayRunFirstJob returns false if the first job is known to be slow, and must wait for the semaphore.
 func (b *batch) mayRunFirstJob() bool { return !b.taken[0].slow || b.continueAsSlow() }
+
+// continueAsSlow leaves the lane, unless the first job must wait for the semaphore of slow jobs. A job with a
+// reservation does not wait for it, because other writes wait for that job.
+func (b *batch) continueAsSlow() bool {
+	j := b.taken[0]
+	j.slow = true
+	if !b.leftLane && b.keys == nil && b.partitions == nil && !b.runner.lanes.semaphoreOf(j).tryAcquire(j) {
+		return false
+	}
+	b.leaveLane()
+	return true
+}
+
+// leaveLane lets another goroutine run the other jobs of the lane, while this one stays with the first job.
+func (b *batch) leaveLane() {
+	if b.leftLane {
+		return
+	}
+	b.leftLane = true
+	b.taken[0].slow = true
+	b.runner.lanes.handOver(b.lane, b.taken)
+	b.taken = b.taken[:1:1]
+}
 
 // whyStop implements supervisor. Each read of a transaction has a work-limit of its own, so nothing else would
 // bound the time of all of them together.
@@ -32,3 +95,51 @@ func (b *batch) endCommand(reply []byte) {
 
 // beforeSideEffect implements supervisor. A job holds no lock, so it may take any step.
 func (b *batch) beforeSideEffect() error { return nil }
+
+// abort implements supervisor.
+func (b *batch) abort(err error) error {
+	if control := b.ws.memory.control; control != nil {
+		control.Stop(err)
+	} else {
+		b.ws.abortErr = err
+	}
+	return err
+}
+
+// runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
+// that is killed does not.
+func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
+	e, ws, m := b.runner, b.ws, &b.ws.memory
+	run, control := &b.scriptRun, &b.scriptRun.Control
+	run.Function, run.Command = "", call.Args
+	if callsFunction(call.Spec) {
+		run.Function = s.Digest()
+	}
+	run.Account = &b.budget.account
+	e.Running.begin(run)
+	m.control = control
+	m.before = m.bytes
+	m.largest = 0
+	defer func() { m.control = nil }()
+	for _, arg := range in.Args {
+		m.noteValue(len(arg))
+	}
+
+	in.Seed = ws.keyless.seed(ws.job)
+	in.Control = control
+	err := e.Scripts.Run(w, s, in)
+	e.Running.end(run)
+
+	stop, stopped := err.(*script.StopError)
+	switch {
+	case errors.Is(err, request.ErrShutdown), request.LacksBuffers(err), endsAttempt(err):
+		return stop.Cause
+	case stopped:
+		return errEnded
+	case control.Cause() == nil:
+		return nil
+	case endsAttempt(control.Cause()):
+		return control.Cause()
+	}
+	return resp.Errorf("ERR", "%s", control.Cause())
+}

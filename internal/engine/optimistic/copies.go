@@ -1,6 +1,9 @@
 package optimistic
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -45,6 +48,17 @@ type copySet struct {
 	claim  memory.Claim
 }
 
+// usedKey describes a key that a job has read or written, as it was at its source.
+type usedKey struct {
+	key string
+	dataset.KeyLocation
+	version  uint64 // 0 if the key was absent or had expired
+	large    bool   // the value is a collection with trees
+	written  bool   // a write has named the key
+	inFlight bool   // the copy comes from a batch in flight, and version is the one that its entry will give it
+	lastUser *job   // see job.noteUse
+}
+
 func (c *copySet) init(ws *workspace) {
 	c.runner, c.ws = ws.runner, ws
 	c.pipeline.init(c.runner)
@@ -54,6 +68,125 @@ func (c *copySet) init(ws *workspace) {
 
 func (c *copySet) newTable() *store.Table {
 	return store.New(store.Options{Stripes: 1, Memory: &c.tableSize, Admit: c.ws.borrow})
+}
+
+// begin starts an attempt with no copies, and with the present time.
+func (c *copySet) begin() {
+	c.reset()
+	c.ws.now = c.runner.Node.Now()
+	c.ws.time = c.runner.Clock()
+}
+
+// reset frees everything of the last attempt, except the copies that batches in flight have changed.
+func (c *copySet) reset() {
+	ws := c.ws
+	for key := range c.pipeline.changed {
+		if !c.pipeline.changesKey(key) {
+			c.dropCopy(key)
+			delete(c.pipeline.changed, key)
+		}
+	}
+	c.dropWrites()
+	c.runner.Limiter.SetClaim(&c.claim, 0)
+	clear(c.usedAt)
+	clear(c.used)
+	c.flushed = 0
+	c.used = c.used[:0]
+	c.copied = 0
+	if len(c.pipeline.changed) > 0 {
+		c.copied = c.table.Stats().Data
+	}
+	c.position = 0
+	c.listed = false
+	c.replays = false
+	ws.mayWrite = false
+	ws.mustConfirm = false
+	if ws.memory.bytes > 2*batchBytes { // the large buffers would stay, and buffer-limit would not count them
+		c.used = nil
+		c.usedAt = map[string]int{}
+		ws.messages = nil
+		ws.encoded = nil
+		ws.scriptKeys = nil
+		ws.applier = command.NewApplier(c.runner.Commands)
+		ws.call = command.Call{}
+	}
+	ws.memory.reset(c.pipeline.bytes)
+	ws.memory.copies = int(c.tableSize.Used())
+}
+
+// dropWrites frees the copies, writes and messages. It keeps the versions of the used keys. So a commit may
+// follow, which checks them, but no other job.
+func (c *copySet) dropWrites() {
+	const keepBytes = 4 << 20 // an empty table that has mapped more is replaced, because nothing else shrinks it
+	ws := c.ws
+	c.dropCopies(false)
+	for _, s := range c.sideloads {
+		s.Close()
+	}
+	c.sideloads = nil
+	mayHaveGrown := ws.writes > 0 || ws.memory.charged > 0 || c.unwritten > 0
+	c.unwritten += ws.writes
+	if len(c.pipeline.changed) == 0 {
+		c.unwritten = 0
+		if mayHaveGrown && c.table.Stats().Mapped > keepBytes {
+			c.table.Close()
+			c.table = c.newTable()
+		}
+	}
+	clear(c.logs)
+	clear(ws.messages)
+	c.logs = c.logs[:0]
+	ws.messages = ws.messages[:0]
+	ws.writes = 0
+}
+
+// dropCopies frees the copies, or only those of large collections. The commit frees these early: while a
+// copy shares the nodes of a tree, each write to the original has to duplicate them.
+func (c *copySet) dropCopies(onlyLarge bool) {
+	for i := range c.used {
+		if k := &c.used[i]; (k.large || !onlyLarge) && !c.pipeline.changesKey(k.key) {
+			c.dropCopy(k.key)
+		}
+	}
+}
+
+func (c *copySet) dropCopy(key string) {
+	h := c.table.Hash([]byte(key))
+	stripe := c.table.Stripe(h)
+	stripe.Lock()
+	defer stripe.Unlock()
+	stripe.Delete(h, []byte(key))
+}
+
+// version returns the version that the latest write has given to the copies that it has changed.
+func (c *copySet) version() uint64 { return c.unwritten + c.ws.writes }
+
+// copy returns the record of a key. At the key's first use it calls fetch, which puts the value into the
+// table and sets the version.
+func (c *copySet) copy(key []byte, write bool, fetch func(k *usedKey, key []byte) error) (*usedKey, error) {
+	c.sample.Use(key)
+	if i, ok := c.usedAt[string(key)]; ok {
+		k := &c.used[i]
+		k.written = k.written || write
+		return k, nil
+	}
+	if err := c.ws.charge(usedKeyBytes + 2*len(key)); err != nil { // the commit contains the key, too
+		return nil, err
+	}
+	n, at := len(c.used), c.runner.Locate(c.runner.Slots.Load(), key)
+	c.used = append(c.used, usedKey{key: string(key), KeyLocation: at, written: write})
+	k := &c.used[n]
+	if err := fetch(k, key); err != nil {
+		c.used = slices.Delete(c.used, n, n+1)
+		return nil, err
+	}
+	if k.version != 0 && !k.inFlight {
+		c.position = max(c.position, at.Partition.Found(k.version))
+	} else {
+		c.position = max(c.position, at.Partition.Latest()) // any recent write may have removed the key
+	}
+	c.usedAt[k.key] = n
+	return k, nil
 }
 
 // copyValue copies a key from this node's table.
@@ -86,6 +219,39 @@ func (c *copySet) lookUp(key []byte, e *store.Entry) (s *store.Stripe, h uint64,
 	return s, h, s.Find(h, key, e) && !command.Expired(e.ExpireAt, c.ws.now)
 }
 
+// Find implements source. It also copies a key that the command has not declared, as SORT BY finds them.
+func (c *copySet) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+	f := &c.ws.finder
+	if f.err == nil {
+		f.err = c.ws.source.use(key, false)
+	}
+	s, h, found = c.lookUp(key, e)
+	if f.cmd.Spec.Name == "version" && f.err == nil { // VEGA VERSION must show the version of the original
+		e.Version = c.used[c.usedAt[string(key)]].version
+	}
+	return s, h, found
+}
+
+// versionOf returns the version that a key had at its source, as clients see it. It is 0 for an absent key.
+func (c *copySet) versionOf(key []byte) (uint64, error) {
+	if err := c.ws.source.use(key, false); err != nil {
+		return 0, err
+	}
+	return c.runner.Node.VersionOffset().Version(c.used[c.usedAt[string(key)]].version), nil
+}
+
+// unchanged implements source. A key also counts as changed if an earlier job of the batch has written it.
+func (c *copySet) unchanged(check request.Check) (bool, error) {
+	version, err := c.versionOf(check.Key)
+	if err != nil || version != check.Version {
+		return false, err
+	}
+	if _, _, found := c.lookUp(check.Key, &c.ws.entry); found {
+		return c.ws.entry.Version <= c.unwritten, nil
+	}
+	return version == 0, nil
+}
+
 // read implements source.
 func (c *copySet) read(w *resp.Writer, cmd request.Command) error { return c.ws.runRead(w, cmd) }
 
@@ -113,6 +279,35 @@ func (c *copySet) Log(key, entry []byte) {
 	c.logs.AddAt(c.runner.Partition(key), entry[command.HeaderBytes:], now)
 }
 
+// writeWithPatterns executes a write that finds keys by patterns. If they may be in several partitions, no
+// partition could find them all when it applies the entry. So the log gets the result instead of the command,
+// unless onePartition is set.
+func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePartition bool) error {
+	ws := c.ws
+	ws.writes++
+	ws.finder = finder{ws: ws, cmd: cmd}
+	ws.call.SetCheckpoint(ws.supervisor)
+	ws.call.Limits = ws.writeLimits(w)
+	maxValue := c.runner.Live.Current().MaxValueBytes
+	start := len(w.Buf)
+	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, c.version())
+	ws.spend(ws.call.Used())
+	if err := cmp.Or(ws.finder.err, c.chargeGrowth()); err != nil {
+		ws.abortErr = err
+		return err
+	}
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	if !onePartition && c.runner.Slots.Load().Len() > 1 || w.Buf[start] == '-' {
+		return ws.logValues(&keys)
+	}
+	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)
+	if err != nil {
+		ws.abortErr = err // the copy has changed already, so the job must not commit
+		return err
+	}
+	return ws.log(keys.At(0), entry)
+}
+
 // encodeCopy is source.valueEntry for copies. If the key has a new value, encodeCopy leaves the entry to put.
 // put can call encode to get the plain entry, which contains the whole value.
 func (c *copySet) encodeCopy(
@@ -127,4 +322,39 @@ func (c *copySet) encodeCopy(
 		return nil, nil
 	}
 	return put(e, func() []byte { return storeEntry(key, s, h, e) })
+}
+
+// rebuild gives a copy the form that an entry with its whole value will give to the key. A tree with few
+// elements becomes a packed value, which has another order. Without rebuild, a later SPOP of the batch would
+// take one member here and another one on the replicas.
+func (c *copySet) rebuild(e *store.Entry, entry []byte) error {
+	const fewElements, fewBytes = 256, 1 << 20
+	if !e.Large() || e.Exceeds(fewElements, fewBytes) {
+		return nil
+	}
+	command.SetTimestamp(entry, c.ws.now)
+	return c.ws.applier.Apply(c.table, c.version(), entry, nil)
+}
+
+// chargeGrowth counts the memory that a write has added to the copies. That can be much more than the size of
+// the command: SETBIT k 100000000 1 adds 12 MB.
+func (c *copySet) chargeGrowth() error {
+	m := &c.ws.memory
+	grown := int(c.tableSize.Used()) - m.copies
+	if grown <= 0 {
+		return nil
+	}
+	m.copies += grown
+	m.grown += grown
+	return c.ws.charge(grown)
+}
+
+// claimMemory returns an error if the data that the writes add does not fit into the memory limit. The size of
+// the request says nothing about that: one script can COPY a large collection a thousand times.
+func (c *copySet) claimMemory() error {
+	e := c.runner
+	if e.Memory.Limit() > 0 && !e.Limiter.SetClaim(&c.claim, c.table.Stats().Data-c.copied) {
+		return request.ErrOutOfMemory
+	}
+	return nil
 }

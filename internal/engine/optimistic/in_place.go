@@ -177,8 +177,18 @@ func (a *inPlaceAttempt) release() {
 	}
 }
 
+// abort implements supervisor. The first reason counts.
+func (a *inPlaceAttempt) abort(err error) error {
+	a.ws.abortErr = cmp.Or(a.ws.abortErr, err)
+	a.quota.Cancel()
+	return a.ws.abortErr
+}
+
 // beforeSideEffect implements supervisor. The job that may follow the attempt would repeat the effect.
 func (a *inPlaceAttempt) beforeSideEffect() error { return a.abort(inplace.ErrUnsuitable) }
+
+// MayContinue implements supervisor. Only reads call it; the limits of a write stop that write.
+func (a *inPlaceAttempt) MayContinue(int) bool { return a.ws.call.Used().Work <= a.ws.call.Limits.Work }
 
 // whyStop implements supervisor. The quota ends a long transaction, in endCommand.
 func (a *inPlaceAttempt) whyStop() error { return nil }
@@ -190,14 +200,6 @@ func (a *inPlaceAttempt) endCommand(reply []byte) {
 	if reply[0] == '-' || !a.quota.Charge(commandSteps+elementSteps*int(work)) {
 		_ = a.abort(inplace.ErrUnsuitable)
 	}
-}
-
-// lowerLimit returns the smaller of two limits. Only in the first one, 0 means "no limit".
-func lowerLimit(limit, other int64) int64 {
-	if limit == 0 || other < limit {
-		return max(other, 1)
-	}
-	return limit
 }
 
 // runLua implements supervisor. SCRIPT KILL need not know the script, because the quota ends it first.

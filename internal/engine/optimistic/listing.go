@@ -1,9 +1,26 @@
 package optimistic
 
 import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/reserve"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
+
+// listing executes KEYS, SCAN, DBSIZE, RANDOMKEY, FLUSHDB and FLUSHALL in a script or transaction. These
+// commands see the stored keys together with the changes that the jobs have made to their copies. Their result
+// also depends on keys that do not exist yet, and no check of a version can notice the creation of such a key.
+// So the job reserves whole partitions. See docs/decisions/0033.
+//
+// listing implements request.KeySource.
+type listing struct {
+	*copySet
+	keyScanner
+}
 
 // keyScanner shows the stored keys of a source to a listing, without the changes of the jobs.
 type keyScanner interface {
@@ -17,4 +34,135 @@ type keyScanner interface {
 	count() int64
 	// ShowKind sets the kind of a copy whose value has stayed on another node.
 	ShowKind(e *store.Entry)
+}
+
+func (l listing) execute(w *resp.Writer, cmd request.Command) error {
+	if err := l.reserveAll(cmd); err != nil {
+		return err
+	}
+	defer func() { l.position = max(l.position, l.runner.LatestPosition()) }()
+
+	switch cmd.Spec.Name {
+	case "keys", "scan", "randomkey":
+		return l.ws.list(w, cmd, l)
+	case "dbsize":
+		w.Int(l.countKeys())
+		return l.ws.abortErr
+	}
+	db, err := request.FlushedDatabase(cmd.Spec, cmd.Args, l.ws.Database)
+	if err != nil {
+		return err
+	}
+	return l.flush(w, db)
+}
+
+// list executes KEYS, SCAN or RANDOMKEY.
+func (ws *workspace) list(w *resp.Writer, cmd request.Command, from request.KeySource) error {
+	caller := request.Caller{User: ws.caller.User, Database: ws.Database, Now: ws.now}
+	return ws.runner.NewLister(checkedSource{from, ws}, caller, jobAccount{ws}).Execute(w, cmd)
+}
+
+// checkedSource calls the supervisor between the steps of a listing, so that a long one leaves its lane.
+type checkedSource struct {
+	request.KeySource
+	ws *workspace
+}
+
+func (s checkedSource) Failure() error {
+	if !s.ws.supervisor.MayContinue(0) {
+		return s.ws.abortErr
+	}
+	return s.KeySource.Failure()
+}
+
+// Walk implements request.KeySource. The keys that the jobs have created come after all others.
+func (l listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+	visitCopy := func(key []byte) {
+		e := &l.ws.entry
+		if _, _, found := l.lookUp(key, e); found {
+			l.ShowKind(e)
+			visit(e)
+		}
+	}
+	next = l.scan(only, cursor, limit, func(e *store.Entry) {
+		switch _, copied := l.usedAt[string(e.Key)]; {
+		case command.Expired(e.ExpireAt, l.ws.now):
+		case copied:
+			visitCopy(e.Key)
+		default:
+			visit(e)
+		}
+	})
+	for i := 0; next == 0 && i < len(l.used); i++ {
+		if k := &l.used[i]; k.version == 0 {
+			visitCopy([]byte(k.key))
+		}
+	}
+	return next
+}
+
+// RandomCursor implements request.KeySource.
+func (l listing) RandomCursor(int) uint64 { return request.RandomPartition(l.runner.Slots.Load()) }
+
+// Failure implements request.KeySource.
+func (l listing) Failure() error {
+	if l.listingExpired() {
+		return reserve.ErrTooLong
+	}
+	return l.ws.abortErr
+}
+
+// countKeys answers DBSIZE. As outside of a script, the number includes expired keys that are not deleted yet.
+// After a flush it does not.
+func (l listing) countKeys() (n int64) {
+	ws := l.ws
+	flushed := l.flushed&(1<<ws.Database) != 0
+	if !flushed {
+		n = l.count()
+	}
+	for i := range l.used {
+		k := &l.used[i]
+		key := []byte(k.key)
+		if db, _ := database.Split(key); db != ws.Database {
+			continue
+		}
+		if _, _, found := l.lookUp(key, &ws.entry); found {
+			n++
+		}
+		if k.version != 0 && !flushed {
+			n--
+		}
+	}
+	return n
+}
+
+// flush deletes each key of one database, or of all databases. If there are too many keys for the memory of a
+// job, the whole job fails.
+func (l listing) flush(w *resp.Writer, db int) error {
+	ws := l.ws
+	del := request.Command{Spec: l.runner.del}
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		del.Args = append(del.Args[:0], []byte("del"))
+		cursor = l.Walk(&store.Filter{Database: db}, cursor, request.KeyStep, func(e *store.Entry) {
+			if its, _ := database.Split(e.Key); its == db || db == database.All {
+				del.Args = append(del.Args, bytes.Clone(e.Key))
+			}
+		})
+		if len(del.Args) > 1 {
+			if err := ws.writeEachKey(&resp.Writer{}, del); err != nil {
+				ws.abortErr = err
+				return err
+			}
+		}
+		if err := (checkedSource{l, ws}).Failure(); err != nil {
+			return err
+		}
+	}
+	if db == database.All {
+		l.flushed = 1<<database.Count - 1
+	} else {
+		l.flushed |= 1 << db
+	}
+	w.OK()
+	return nil
 }

@@ -1,10 +1,45 @@
 package optimistic
 
-import "github.com/prakashpandey/vegadb/internal/request"
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
 
 // A client repeats a request whose reply it has lost, with the same idempotency key. The commit of a job stores
 // the reply under that key, and fails if the partition has the key already. The functions here then give the
 // job the stored reply, so that its commands take effect only once.
+
+// answerRepeated answers the jobs that were executed before, and reports whether there are any.
+func (e *Runner) answerRepeated(jobs []*job) (found bool) {
+	for i, j := range jobs {
+		if j.storesReply() && e.answerFrom(j.sessionPartition, j, jobs[:i]) {
+			found = true
+		}
+	}
+	return found
+}
+
+// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
+// also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
+func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
+	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
+	if isNew {
+		return false
+	}
+	j.answerWith(&r)
+	j.position = max(j.position, p.Latest()) // on a single node, the first attempt may not be durable yet
+	return true
+}
+
+// awaitSession waits while a transaction across partitions contains an earlier attempt of a write, or its
+// predecessor. Only after that transaction does the partition know whether the write was executed.
+func (e *Runner) awaitSession(p *node.Partition, id command.Session) error {
+	if l := p.Locks(); l == nil || !l.HasSession(id) {
+		return nil
+	}
+	return e.AwaitBatches(p.Pending())
+}
 
 // mayStoreError reports whether one partition gets all attempts of the job, so that it can store the job's error
 // for them. In a cluster, any partition could get a delayed attempt of a job without declared keys.

@@ -1,6 +1,10 @@
 package optimistic
 
 import (
+	"cmp"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -17,8 +21,40 @@ type clusterSource struct {
 	*remote.View
 }
 
+// admit implements source. This source can execute every command.
+func (s *clusterSource) admit(request.Command) error { return nil }
+
+// overMemoryLimit implements source. It cannot know the memory of a partition without a replica on this node.
+// The leader of that partition refuses the PREPARE instead.
+func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
+	n, j := s.runner.Node, s.ws.job
+	if keys.Len() == 0 {
+		return n.OverMemoryLimitIn(nil)
+	}
+	p := s.runner.Partition(keys.At(0))
+	j.sessionPartition = cmp.Or(j.sessionPartition, p) // even a refused key counts as the first one
+	return n.Leads(p) && n.OverMemoryLimitIn(p) || n.Holds(p) && s.runner.Limiter.Refuses()
+}
+
 // sessionPartition implements source.
 func (s *clusterSource) sessionPartition() *node.Partition { return s.ws.job.sessionPartition }
+
+// endAttempt is workspace.endAttempt for an error of the View.
+func (s *clusterSource) endAttempt(err error) error {
+	switch j := s.ws.job; {
+	case errors.Is(err, remote.ErrStalled):
+		err = errPostponed
+	case errors.Is(err, remote.ErrChanged):
+		j.conflicts++
+		err = errPostponed
+		if j.scope == TwoStep && j.conflicts >= maxReadAttempts {
+			err = request.ErrNeedsCoordinator
+		} else if j.conflicts >= maxConflicts {
+			err = errTooManyConflicts
+		}
+	}
+	return s.ws.endAttempt(err)
+}
 
 // use implements source.
 func (s *clusterSource) use(key []byte, write bool) error {
@@ -30,6 +66,18 @@ func (s *clusterSource) use(key []byte, write bool) error {
 		s.ws.job.noteUse(k) // an earlier job of the batch may have fetched the key
 	}
 	return err
+}
+
+// noteUse records that a job across partitions uses a key. If the job has no declared keys, the first used key
+// determines the partition that stores its reply.
+func (j *job) noteUse(k *usedKey) {
+	if k.lastUser != j {
+		k.lastUser = j
+		j.used = append(j.used, k.key)
+	}
+	if j.sessionPartition == nil || mutant.On(mutant.SessionWithWrites) {
+		j.sessionPartition = k.Partition // bug of the mutant: the last key, which the job has probably written
+	}
 }
 
 // fetch gets the value of a key at its first use.
@@ -47,6 +95,50 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 		}
 	}
 	return s.endAttempt(err)
+}
+
+// Find implements source. A command that runs on this node needs the real value of each key.
+func (s *clusterSource) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, bool) {
+	f := &s.ws.finder
+	if f.err == nil {
+		f.err = s.use(key, false)
+	}
+	if f.err == nil && s.HasPlaceholders() {
+		f.err = s.endAttempt(s.FetchValues(key))
+	}
+	return s.copySet.Find(key, e)
+}
+
+// Table implements remote.Workspace.
+func (s *clusterSource) Table() *store.Table { return s.table }
+
+// BeginSlowStep implements remote.Workspace.
+func (s *clusterSource) BeginSlowStep() error { return s.noteSlow() }
+
+// Replace implements remote.Workspace.
+func (s *clusterSource) Replace(key string, bytes int, load func() error) error {
+	ws := s.ws
+	ws.memory.noteValue(bytes)
+	if err := ws.charge(bytes); err != nil {
+		return err
+	}
+	before := s.tableSize.Used()
+	s.dropCopy(key)
+	err := load()
+	if err != nil {
+		s.dropCopy(key)
+	}
+	s.copied += int64(bytes)
+	ws.memory.copies += int(s.tableSize.Used() - before)
+	return err
+}
+
+func declaredKeys(cmd request.Command) (all [][]byte) {
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	for i := range keys.Len() {
+		all = append(all, keys.At(i))
+	}
+	return all
 }
 
 // read implements source. It sends the command to the leader of a large value, if there is one. A command with
@@ -115,6 +207,26 @@ func (s *clusterSource) executeUndeclared(w *resp.Writer, cmd request.Command) e
 	}
 	return listing{&s.copySet, s}.execute(w, cmd)
 }
+
+// reserveAll implements keyScanner. Partitions can be reserved only at the start of an attempt. So the first
+// call postpones the job, and its next attempt begins with a reservation of all partitions.
+func (s *clusterSource) reserveAll(request.Command) error {
+	j := s.ws.job
+	switch {
+	case j.scope == TwoStep:
+		return s.endAttempt(request.ErrNeedsCoordinator)
+	case !j.listsKeys:
+		j.listsKeys = true
+		j.slow = true
+		return s.endAttempt(errPostponed)
+	}
+	j.sessionPartition = cmp.Or(j.sessionPartition, s.runner.Partitions[0])
+	s.listed = true
+	return nil
+}
+
+// listingExpired implements keyScanner.
+func (s *clusterSource) listingExpired() bool { return s.Overdue(false) }
 
 // scan implements keyScanner.
 func (s *clusterSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {

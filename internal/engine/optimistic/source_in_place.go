@@ -97,6 +97,14 @@ func (s *inPlaceSource) limit(l *command.Limits) {
 	l.Growth = lowerLimit(l.Growth, inPlaceBytes-s.ws.spent.Growth)
 }
 
+// lowerLimit returns the smaller of two limits. Only in the first one, 0 means "no limit".
+func lowerLimit(limit, other int64) int64 {
+	if limit == 0 || other < limit {
+		return max(other, 1)
+	}
+	return limit
+}
+
 // valueEntry implements source.
 func (s *inPlaceSource) valueEntry(key []byte) ([]byte, error) {
 	e := &s.ws.entry

@@ -1,8 +1,6 @@
 package optimistic
 
 import (
-	"cmp"
-
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
@@ -137,36 +135,6 @@ func (ws *workspace) borrow(n int) bool {
 func (m *jobMemory) endCommand() {
 	m.bytes -= m.borrowed
 	m.borrowed = 0
-}
-
-// abort implements supervisor. The first reason counts.
-func (a *inPlaceAttempt) abort(err error) error {
-	a.ws.abortErr = cmp.Or(a.ws.abortErr, err)
-	a.quota.Cancel()
-	return a.ws.abortErr
-}
-
-// abort implements supervisor.
-func (b *batch) abort(err error) error {
-	if control := b.ws.memory.control; control != nil {
-		control.Stop(err)
-	} else {
-		b.ws.abortErr = err
-	}
-	return err
-}
-
-// chargeGrowth counts the memory that a write has added to the copies. That can be much more than the size of
-// the command: SETBIT k 100000000 1 adds 12 MB.
-func (c *copySet) chargeGrowth() error {
-	m := &c.ws.memory
-	grown := int(c.tableSize.Used()) - m.copies
-	if grown <= 0 {
-		return nil
-	}
-	m.copies += grown
-	m.grown += grown
-	return c.ws.charge(grown)
 }
 
 // chargeReply counts the bytes that were added to the reply of a job.

@@ -1,12 +1,9 @@
 package optimistic
 
 import (
-	"cmp"
-
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -97,35 +94,6 @@ func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 	return nil
 }
 
-// writeWithPatterns executes a write that finds keys by patterns. If they may be in several partitions, no
-// partition could find them all when it applies the entry. So the log gets the result instead of the command,
-// unless onePartition is set.
-func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePartition bool) error {
-	ws := c.ws
-	ws.writes++
-	ws.finder = finder{ws: ws, cmd: cmd}
-	ws.call.SetCheckpoint(ws.supervisor)
-	ws.call.Limits = ws.writeLimits(w)
-	maxValue := c.runner.Live.Current().MaxValueBytes
-	start := len(w.Buf)
-	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, c.version())
-	ws.spend(ws.call.Used())
-	if err := cmp.Or(ws.finder.err, c.chargeGrowth()); err != nil {
-		ws.abortErr = err
-		return err
-	}
-	keys := cmd.Spec.KeysOf(cmd.Args)
-	if !onePartition && c.runner.Slots.Load().Len() > 1 || w.Buf[start] == '-' {
-		return ws.logValues(&keys)
-	}
-	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)
-	if err != nil {
-		ws.abortErr = err // the copy has changed already, so the job must not commit
-		return err
-	}
-	return ws.log(keys.At(0), entry)
-}
-
 // encode returns the entry of a write. It is valid until the next call.
 func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byte, error) {
 	const keepBytes = 4 << 10
@@ -201,42 +169,4 @@ func deleteEntry(key []byte) []byte {
 // storeEntry returns an entry that sets a key to the whole value of e, which was found in s with the hash h.
 func storeEntry(key []byte, s *store.Stripe, h uint64, e *store.Entry) []byte {
 	return command.AppendStore(command.Begin(nil), key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
-}
-
-// rebuild gives a copy the form that an entry with its whole value will give to the key. A tree with few
-// elements becomes a packed value, which has another order. Without rebuild, a later SPOP of the batch would
-// take one member here and another one on the replicas.
-func (c *copySet) rebuild(e *store.Entry, entry []byte) error {
-	const fewElements, fewBytes = 256, 1 << 20
-	if !e.Large() || e.Exceeds(fewElements, fewBytes) {
-		return nil
-	}
-	command.SetTimestamp(entry, c.ws.now)
-	return c.ws.applier.Apply(c.table, c.version(), entry, nil)
-}
-
-// These are the largest collections that go into the log as a whole. Other clients wait while the partition
-// builds them, about 0.2 µs for each element. The limits are higher for a computed result (SUNIONSTORE) than
-// for a copy (RENAME), because the client of a result has to wait until its file is written.
-const (
-	copyElements, copyBytes     = 2048, 256 << 10
-	resultElements, resultBytes = 32 << 10, 1 << 20
-)
-
-// sideload keeps the new value of a key out of the log, if it is a large collection on a single node.
-// Otherwise it returns nil.
-func (s *localSource) sideload(key []byte, e *store.Entry) *node.Sideload {
-	if s.partition != nil || !e.Exceeds(copyElements, copyBytes) {
-		return nil
-	}
-	original := s.originalOf(e)
-	if original == nil && !e.Exceeds(resultElements, resultBytes) {
-		return nil
-	}
-	load := s.runner.Node.NewSideload(s.runner.Partition(key), e)
-	if original != nil {
-		load.CopyOf(original.Partition, []byte(original.key))
-	}
-	s.sideloads = append(s.sideloads, load)
-	return load
 }
