@@ -25,7 +25,7 @@ var ceilings = map[string]int{
 	"internal/auth":      17_370,
 	"internal/base":      32_430,
 	"internal/changelog": 7_400,
-	"internal/cluster":   105_500,
+	"internal/cluster":   105_060,
 	"internal/command":   42_220,
 	"internal/engine":    93_030,
 	"internal/node":      118_660,

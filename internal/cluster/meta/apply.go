@@ -40,8 +40,13 @@ type Result struct {
 	Text string `json:"text"`
 }
 
-// refuse returns the result of a command that changes nothing.
-func refuse(code Code, format string, args ...any) Result {
+// refuse is the result of Op.apply for a command that is not allowed, and so changes nothing.
+func refuse(code Code, format string, args ...any) (changed bool, r Result) {
+	return false, newResult(code, format, args...)
+}
+
+// newResult returns a result with a text, which it shortens to maxResultText.
+func newResult(code Code, format string, args ...any) Result {
 	text := fmt.Sprintf(format, args...)
 	if len(text) > maxResultText {
 		text = strings.ToValidUTF8(text[:maxResultText], "")

@@ -103,10 +103,10 @@ func (s *State) check() error {
 
 func (p *Placement) check() error {
 	for _, list := range [][]Replica{p.Target, p.Actual} {
-		if p.Splitting() && len(p.Actual) == 0 && len(list) == 0 {
+		if p.Splitting() && len(list) == 0 {
 			continue
 		}
-		if voters(list) == 0 || len(list) > MaxMembers {
+		if len(votersOf(list)) == 0 || len(list) > MaxMembers {
 			return errors.New("no voter, or too many replicas")
 		}
 		for i, r := range list {

@@ -29,10 +29,10 @@ func (c *SetLibraries) Type() string { return "set-libraries" }
 
 func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
-		return false, refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
+		return refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
 	}
 	if seen := s.Libraries; seen == nil && c.Seen != 0 || seen != nil && c.Seen != seen.Revision {
-		return false, refuse(Stale, "another client has changed the function libraries; try again")
+		return refuse(Stale, "another client has changed the function libraries; try again")
 	}
 	l := &Libraries{s.Index, c.Libraries}
 	if r := l.check(); r.Code != OK {
@@ -54,14 +54,14 @@ func (l *Libraries) check() Result {
 	size := 0
 	for i, lib := range l.All {
 		if !validText(lib.Name, maxLibraryName) || lib.Name == "" || i > 0 && l.All[i-1].Name >= lib.Name {
-			return refuse(Invalid,
+			return newResult(Invalid,
 				"the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes",
 				maxLibraryName)
 		}
 		size += len(lib.Name) + len(lib.Code)
 	}
 	if len(l.All) > maxLibraries || size > maxLibrariesBytes {
-		return refuse(LimitReached, "all function libraries together may have %d KiB, and there may be %d",
+		return newResult(LimitReached, "all function libraries together may have %d KiB, and there may be %d",
 			maxLibrariesBytes>>10, maxLibraries)
 	}
 	return Result{}

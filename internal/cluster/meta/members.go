@@ -97,14 +97,14 @@ func (s *State) conflict(d *Describe) Result {
 		case m.State == Removed || !m.Up():
 			// This run of the node has ended, so its address is free.
 		case m.ID == d.ID && m.Boot != d.Boot && m.PeerAddr != d.PeerAddr:
-			return refuse(Conflict,
+			return newResult(Conflict,
 				"the node %v is up at %s: another one, at %s, must not use a copy of its data directory; "+
 					"if the node has moved, stop the old process and try again when the cluster reports it as down",
 				d.ID, m.PeerAddr, d.PeerAddr)
 		case m.ID != d.ID && m.PeerAddr == d.PeerAddr:
-			return refuse(Conflict, addressInUse, "peer", d.PeerAddr, m.ID)
+			return newResult(Conflict, addressInUse, "peer", d.PeerAddr, m.ID)
 		case m.ID != d.ID && m.Addr == d.Addr:
-			return refuse(Conflict, addressInUse, "client", d.Addr, m.ID)
+			return newResult(Conflict, addressInUse, "client", d.Addr, m.ID)
 		}
 	}
 	return Result{}
@@ -131,18 +131,18 @@ func (c *Join) Type() string { return "join" }
 
 func (c *Join) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
-		return false, refuse(Invalid, "%v", err)
+		return refuse(Invalid, "%v", err)
 	}
 	switch {
 	case c.Cluster != s.Cluster:
-		return false, refuse(WrongCluster,
+		return refuse(WrongCluster,
 			"this is the cluster %v, but the node belongs to %v: use an empty data directory", s.Cluster, c.Cluster)
 	case c.Partitions != 0 && c.Partitions != s.initialPartitions():
-		return false, refuse(WrongCluster,
+		return refuse(WrongCluster,
 			"this cluster has %d partitions, but the node's data directory has %d: use an empty data directory",
 			s.initialPartitions(), c.Partitions)
 	case s.Tombstoned(c.Node.ID):
-		return false, refuse(RemovedNode,
+		return refuse(RemovedNode,
 			"the node %v was removed from the cluster and cannot return with this id: use an empty data directory",
 			c.Node.ID)
 	}
@@ -153,10 +153,10 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return false, r
 	}
 	if len(s.Members) >= MaxMembers {
-		return false, refuse(LimitReached, "the cluster has %d nodes, which is the maximum", len(s.Members))
+		return refuse(LimitReached, "the cluster has %d nodes, which is the maximum", len(s.Members))
 	}
 	if len(s.Tombstones) >= maxTombstones {
-		return false, refuse(LimitReached,
+		return refuse(LimitReached,
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
 	m := Member{JoinedMs: s.TimestampMs}
@@ -179,7 +179,7 @@ func (c *UpdateMember) Type() string { return "update-member" }
 
 func (c *UpdateMember) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
-		return false, refuse(Invalid, "%v", err)
+		return refuse(Invalid, "%v", err)
 	}
 	return s.update(&c.Node)
 }
@@ -202,11 +202,11 @@ func (s *State) update(d *Describe) (bool, Result) {
 // error.
 func (s *State) member(id ring.NodeID) (*Member, Result) {
 	if s.Tombstoned(id) {
-		return nil, refuse(RemovedNode, "the node %v was removed from the cluster", id)
+		return nil, newResult(RemovedNode, "the node %v was removed from the cluster", id)
 	}
 	m := s.Member(id)
 	if m == nil {
-		return nil, refuse(UnknownNode, "the node %v is not a member of the cluster", id)
+		return nil, newResult(UnknownNode, "the node %v is not a member of the cluster", id)
 	}
 	return m, Result{}
 }
@@ -248,9 +248,9 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	m := s.Member(id)
 	switch {
 	case m == nil:
-		return false, refuse(UnknownNode, "the node %v is not a member of the cluster", id)
+		return refuse(UnknownNode, "the node %v is not a member of the cluster", id)
 	case m.Boot != boot:
-		return false, refuse(Stale, "the node %v has restarted since", id)
+		return refuse(Stale, "the node %v has restarted since", id)
 	case m.Up() != down:
 		return false, Result{}
 	}
@@ -284,14 +284,12 @@ func (c *Drain) apply(s *State) (bool, Result) {
 	return s.setState(*m, Draining), Result{}
 }
 
-// lastActive refuses to drain m if no active node would remain.
+// lastActive refuses to drain m, which is active, if no other active node would remain.
 func (s *State) lastActive(m *Member) Result {
-	for i := range s.Members {
-		if s.Members[i].ID != m.ID && s.Members[i].State == Active {
-			return Result{}
-		}
+	if s.ActiveMembers() > 1 {
+		return Result{}
 	}
-	return refuse(NotNow,
+	return newResult(NotNow,
 		"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
 }
 
@@ -335,7 +333,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 		}
 	}
 	if c.Force && m.Up() {
-		return false, refuse(NotNow,
+		return refuse(NotNow,
 			"the node %v is up: remove it without force. If it has just failed, try again in a few seconds", c.Node)
 	}
 	if c.Force {
@@ -374,10 +372,10 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	}
 	m := &s.Members[at]
 	if m.State != Leaving && m.State != Removed {
-		return false, refuse(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
+		return refuse(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
 	}
 	if what := s.remainingRole(c.Node); what != "" {
-		return false, refuse(NotNow, "the node %v still has %s", c.Node, what)
+		return refuse(NotNow, "the node %v still has %s", c.Node, what)
 	}
 	s.addTombstone(c.Node)
 	s.Members = slices.Delete(slices.Clone(s.Members), at, at+1)
@@ -391,17 +389,13 @@ func (c *Forget) apply(s *State) (bool, Result) {
 // remainingRole returns the reason why a node cannot be forgotten yet, or "". A learner of the meta group is no
 // reason.
 func (s *State) remainingRole(id ring.NodeID) string {
-	for p := range s.Placements {
-		for _, list := range [][]Replica{s.Placements[p].Target, s.Placements[p].Actual} {
-			if slices.ContainsFunc(list, func(r Replica) bool { return r.Node == id }) {
-				return fmt.Sprintf("a replica of partition %d", p)
-			}
+	for p, pl := range s.Placements {
+		if onNode(pl.Target, id) || onNode(pl.Actual, id) {
+			return fmt.Sprintf("a replica of partition %d", p)
 		}
 	}
-	for _, list := range [][]Replica{s.Meta.Target, s.Meta.Actual} {
-		if slices.ContainsFunc(list, func(r Replica) bool { return r.Node == id && r.Role == Voter }) {
-			return "a vote in the meta group"
-		}
+	if onNode(votersOf(s.Meta.Target), id) || onNode(votersOf(s.Meta.Actual), id) {
+		return "a vote in the meta group"
 	}
 	return ""
 }

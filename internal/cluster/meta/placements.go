@@ -45,27 +45,25 @@ func (c *SetTargets) apply(s *State) (bool, Result) {
 	case refused == len(c.Groups):
 		return changed, first
 	default:
-		return changed, Result{
-			OK, refuse(OK, "%d of %d groups were not changed; the first because: %s",
-				refused, len(c.Groups), first.Text).Text,
-		}
+		return changed, newResult(OK, "%d of %d groups were not changed; the first because: %s",
+			refused, len(c.Groups), first.Text)
 	}
 }
 
 func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	pl := s.Group(t.Group)
 	if pl == nil {
-		return false, refuse(Invalid, "there is no group %d", t.Group)
+		return refuse(Invalid, "there is no group %d", t.Group)
 	}
 	if t.Group > 0 && (pl.Splitting() || s.Splits(int(t.Group-1))) {
-		return false, refuse(NotNow, "partition %d is being split", t.Group-1)
+		return refuse(NotNow, "partition %d is being split", t.Group-1)
 	}
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {
-		return false, refuse(Stale, "group %d has changed since", t.Group)
+		return refuse(Stale, "group %d has changed since", t.Group)
 	}
 	next, err := s.checkTarget(t, pl)
 	if err != nil {
-		return false, refuse(Invalid, "group %d: %v", t.Group, err)
+		return refuse(Invalid, "group %d: %v", t.Group, err)
 	}
 	if slices.Equal(t.Replicas, pl.Target) {
 		return false, Result{}
@@ -105,7 +103,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 		if m := s.Member(r.Node); m == nil || m.State != Active {
 			return 0, fmt.Errorf("a new replica on node %v, which is not an active member", r.Node)
 		}
-		if slices.ContainsFunc(pl.Actual, func(o Replica) bool { return o.Node == r.Node }) {
+		if onNode(pl.Actual, r.Node) {
 			return 0, fmt.Errorf("a new replica on node %v, which still has another one", r.Node)
 		}
 	}
@@ -113,7 +111,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 		return 0, fmt.Errorf("the target adds %d voters and removes %d: at most one of each is allowed at a time",
 			more, fewer)
 	}
-	if voters(t.Replicas) == 0 {
+	if len(votersOf(t.Replicas)) == 0 {
 		return 0, fmt.Errorf("no voter")
 	}
 	return next, nil
@@ -122,15 +120,6 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 // find returns the index of a replica in a list, whatever its role, or -1.
 func find(list []Replica, node ring.NodeID, id uint64) int {
 	return slices.IndexFunc(list, func(r Replica) bool { return r.Node == node && r.ID == id })
-}
-
-func voters(list []Replica) (count int) {
-	for _, r := range list {
-		if r.Role == Voter {
-			count++
-		}
-	}
-	return count
 }
 
 // voterChanges counts the voters that are only in to, and those that are only in from.
@@ -169,20 +158,20 @@ func (c *Report) Type() string { return "report" }
 func (c *Report) apply(s *State) (bool, Result) {
 	for _, g := range c.Groups {
 		if s.Group(g.Group) == nil {
-			return false, refuse(Invalid, "there is no group %d", g.Group)
+			return refuse(Invalid, "there is no group %d", g.Group)
 		}
 		limit := maxActual
 		if g.Group == 0 {
 			limit = MaxMembers
 		}
-		if voters(g.Replicas) == 0 || len(g.Replicas) > limit {
-			return false, refuse(Invalid,
+		if len(votersOf(g.Replicas)) == 0 || len(g.Replicas) > limit {
+			return refuse(Invalid,
 				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
 			if r.ID == 0 || r.ID >= 1<<63 || r.Role > Learner ||
 				slices.ContainsFunc(g.Replicas[:i], func(o Replica) bool { return o.ID == r.ID }) {
-				return false, refuse(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
+				return refuse(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
 			}
 		}
 	}

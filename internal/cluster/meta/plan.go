@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -69,13 +70,7 @@ const maxReorders = 64
 // A node counts as dead if it has been marked as down for GraceMs, and no message has arrived from it
 // meanwhile.
 func Plan(s *State, v *View) Decision {
-	p := &planner{s: s, v: v, maxMoves: v.MaxMoves, graceMs: v.GraceMs, splitting: map[int]bool{}}
-	if p.maxMoves <= 0 {
-		p.maxMoves = DefaultMaxMoves
-	}
-	if p.graceMs <= 0 {
-		p.graceMs = DefaultGraceMs
-	}
+	p := newPlanner(s, v)
 	p.planMarks()
 	p.planSplit()
 	p.planPartitions()
@@ -95,7 +90,14 @@ func plannerByState(s *State) *planner {
 			v.Alive[m.ID] = true
 		}
 	}
-	return &planner{s: s, v: v, maxMoves: DefaultMaxMoves, graceMs: DefaultGraceMs, splitting: map[int]bool{}}
+	return newPlanner(s, v)
+}
+
+func newPlanner(s *State, v *View) *planner {
+	return &planner{
+		s: s, v: v, splitting: map[int]bool{},
+		maxMoves: cmp.Or(v.MaxMoves, DefaultMaxMoves), graceMs: cmp.Or(v.GraceMs, DefaultGraceMs),
+	}
 }
 
 // KeepsTargets reports whether Plan will leave the replicas and the preferred leader of every partition as they
@@ -226,16 +228,6 @@ func (p *planner) members() (members []ring.Member) {
 		}
 	}
 	return members
-}
-
-// active counts the members that have replicas when they are up.
-func (p *planner) active() (count int) {
-	for i := range p.s.Members {
-		if p.s.Members[i].State == Active {
-			count++
-		}
-	}
-	return count
 }
 
 func nodesOf(list []Replica) []ring.NodeID {

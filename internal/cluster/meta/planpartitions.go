@@ -272,7 +272,7 @@ func (p *planner) mayShrink(from []Replica, r Replica) bool {
 	switch {
 	case len(from) == 1:
 		return false
-	case p.gone(r.Node), len(from) > min(p.s.Replicas, p.active()):
+	case p.gone(r.Node), len(from) > min(p.s.Replicas, p.s.ActiveMembers()):
 		return true
 	case p.dead(r.Node):
 		dead := 0

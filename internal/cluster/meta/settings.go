@@ -43,10 +43,10 @@ func (c *SetSetting) Type() string { return "set-setting" }
 
 func (c *SetSetting) apply(s *State) (bool, Result) {
 	if c.Key == "" || !validText(c.Key, maxSettingKey) {
-		return false, refuse(Invalid, "the name %.32q of a setting is not text of 1 to %d bytes", c.Key, maxSettingKey)
+		return refuse(Invalid, "the name %.32q of a setting is not text of 1 to %d bytes", c.Key, maxSettingKey)
 	}
 	if len(c.Value) > maxSettingValue || !utf8.ValidString(c.Value) {
-		return false, refuse(Invalid, "the value of %s is not text of at most %d bytes", c.Key, maxSettingValue)
+		return refuse(Invalid, "the value of %s is not text of at most %d bytes", c.Key, maxSettingValue)
 	}
 	at, found := slices.BinarySearchFunc(s.Settings, c.Key, func(have Setting, key string) int {
 		return strings.Compare(have.Key, key)
@@ -60,7 +60,7 @@ func (c *SetSetting) apply(s *State) (bool, Result) {
 	case found:
 		settings[at].Value = c.Value
 	case len(settings) >= maxSettings:
-		return false, refuse(LimitReached, "there are %d settings, which is the maximum", len(settings))
+		return refuse(LimitReached, "there are %d settings, which is the maximum", len(settings))
 	default:
 		settings = slices.Insert(settings, at, Setting(*c))
 	}
@@ -120,10 +120,10 @@ func (c *SetUsers) Type() string { return "set-users" }
 
 func (c *SetUsers) apply(s *State) (bool, Result) {
 	if len(c.Document) > maxUsersBytes || !utf8.ValidString(c.Document) {
-		return false, refuse(Invalid, "the users are not text of at most %d bytes", maxUsersBytes)
+		return refuse(Invalid, "the users are not text of at most %d bytes", maxUsersBytes)
 	}
 	if c.Seen != s.UsersRevision {
-		return false, refuse(Stale, "another client has changed the users; try again")
+		return refuse(Stale, "another client has changed the users; try again")
 	}
 	s.UsersDoc = c.Document
 	s.UsersRevision++
@@ -140,7 +140,7 @@ func (c *SetReplicas) Type() string { return "set-replicas" }
 
 func (c *SetReplicas) apply(s *State) (bool, Result) {
 	if c.Replicas < 1 || c.Replicas > MaxReplicas {
-		return false, refuse(Invalid, "%d replicas: a partition has 1 to %d", c.Replicas, MaxReplicas)
+		return refuse(Invalid, "%d replicas: a partition has 1 to %d", c.Replicas, MaxReplicas)
 	}
 	changed := s.Replicas != c.Replicas
 	s.Replicas = c.Replicas

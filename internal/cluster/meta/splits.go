@@ -31,23 +31,22 @@ func (c *Split) Type() string { return "split" }
 func (c *Split) apply(s *State) (bool, Result) {
 	into := len(s.Placements)
 	if c.Partition < 0 || c.Partition >= into {
-		return false, refuse(Invalid, "there is no partition %d", c.Partition)
+		return refuse(Invalid, "there is no partition %d", c.Partition)
 	}
 	from := &s.Placements[c.Partition]
 	if !from.Converged() || s.Splits(c.Partition) {
-		return false, refuse(NotNow,
+		return refuse(NotNow,
 			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
 	if len(from.Target) < minSplitReplicas {
-		return false, refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
+		return refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
 	}
 	if into >= s.MaxPartitions() {
-		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
+		return refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
 			s.initialPartitions(), into)
 	}
-	slots := s.slots(true)
-	if first, last := slots.Range(c.Partition); c.At <= first || c.At > last {
-		return false, refuse(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
+	if first, last := s.slots(true).Range(c.Partition); c.At <= first || c.At > last {
+		return refuse(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
 			c.Partition, first, last, c.At)
 	}
 	s.Placements = append(slices.Clip(s.Placements), Placement{
@@ -57,7 +56,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 		NextID:   from.NextID,
 		From:     &SplitFrom{c.Partition, c.At},
 	})
-	return true, refuse(OK, "partition %d gets the slots from %d on", into, c.At)
+	return true, newResult(OK, "partition %d gets the slots from %d on", into, c.At)
 }
 
 // adoptIDs gives the target of a new partition the ids with which its group has begun. They differ if a

@@ -169,10 +169,18 @@ func (s *State) Member(id ring.NodeID) *Member {
 	return &s.Members[i]
 }
 
+// ActiveMembers counts the members that have replicas when they are up.
+func (s *State) ActiveMembers() (count int) {
+	for i := range s.Members {
+		if s.Members[i].State == Active {
+			count++
+		}
+	}
+	return count
+}
+
 func (s *State) memberIndex(id ring.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int {
-		return bytes.Compare(m.ID[:], id[:])
-	})
+	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int { return compareIDs(m.ID, id) })
 }
 
 // Group returns the placement of a group, or nil if it does not exist. 0 is the meta group, p+1 is partition p.

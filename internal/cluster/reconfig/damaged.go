@@ -13,8 +13,7 @@ func damaged(st *raftgroup.Status, v *View) uint64 {
 	if v.Damaged == nil || st.Group == 0 {
 		return 0
 	}
-	live := map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p raftgroup.Progress) { live[p.ID] = p.Active })
+	progress := v.progress(st)
 	voters := 0
 	healthy := 0
 	found := uint64(0)
@@ -25,7 +24,7 @@ func damaged(st *raftgroup.Status, v *View) uint64 {
 		}
 		if r.Role == raftgroup.Voter {
 			voters++
-			if live[r.ID] && !broken {
+			if progress[r.ID].Active && !broken {
 				healthy++
 			}
 		}

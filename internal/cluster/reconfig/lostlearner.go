@@ -20,19 +20,19 @@ const defaultLearnerTimeout = 15 * time.Second
 // has been removed from the configuration, the meta group gives the replica in the target a new id
 // (meta.Report), and the move starts again.
 func (m *Mover) lostLearner(
-	st *raftgroup.Status, pl *meta.Placement, v *View, live map[uint64]bool, now time.Time,
+	st *raftgroup.Status, pl *meta.Placement, v *View, progress map[uint64]raftgroup.Progress, now time.Time,
 ) uint64 {
-	s := m.steps[st.Group]
+	s := m.stepOf(st.Group)
 	silent := uint64(0)
 	for _, r := range st.Conf.Replicas() {
-		if st.Group > 0 && r.Role == raftgroup.Learner && !live[r.ID] && find(pl.Target, r.ID) != nil && v.Heard(r.Node) {
+		inactiveLearner := r.Role == raftgroup.Learner && !progress[r.ID].Active
+		if st.Group > 0 && inactiveLearner && find(pl.Target, r.ID) != nil && v.Heard(r.Node) {
 			silent = r.ID
 			break
 		}
 	}
 	if silent != s.silent {
 		s.silent, s.since = silent, now
-		m.steps[st.Group] = s
 	}
 	if silent == 0 || now.Sub(s.since) < m.LearnerTimeout {
 		return 0

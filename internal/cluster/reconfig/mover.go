@@ -16,7 +16,7 @@ type Mover struct {
 	// KeepLeaders is like PinLeader for all groups, without an end.
 	KeepLeaders bool
 
-	steps            map[uint32]step
+	steps            map[uint32]*step
 	moves, transfers spacing // spacing of rebalancing moves and of leader transfers
 }
 
@@ -54,10 +54,18 @@ const metaGroup = 0
 func New(partitions int) *Mover {
 	return &Mover{
 		LearnerTimeout: defaultLearnerTimeout,
-		steps:          make(map[uint32]step),
+		steps:          make(map[uint32]*step),
 		moves:          newSpacing(movesSpread, partitions, maxMoveInterval),
 		transfers:      newSpacing(transfersSpread, partitions, maxTransferInterval),
 	}
+}
+
+// stepOf returns the record of a group, which is empty at first.
+func (m *Mover) stepOf(group uint32) *step {
+	if m.steps[group] == nil {
+		m.steps[group] = new(step)
+	}
+	return m.steps[group]
 }
 
 // View is the node's information in addition to a group's status and placement.
@@ -79,6 +87,13 @@ type View struct {
 	Splitting func(group uint32) bool
 }
 
+// progress returns the state of a group's replicas by their id. The leader's own replica is only Active.
+func (v *View) progress(st *raftgroup.Status) map[uint64]raftgroup.Progress {
+	all := map[uint64]raftgroup.Progress{st.Replica: {Active: true}}
+	v.Progress(st.Group, func(p raftgroup.Progress) { all[p.ID] = p })
+	return all
+}
+
 // Action is the next step. The zero Action means that there is nothing to do.
 type Action struct {
 	Report   *meta.GroupReport // send it to the meta group, which does not have this configuration yet
@@ -96,7 +111,7 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
 		return Action{}
 	}
-	s := m.steps[st.Group]
+	s := m.stepOf(st.Group)
 	if st.Conf.Index != pl.ActualIndex {
 		// Wait until the meta state on this node contains the last step. Otherwise the target may be older
 		// than that step.
@@ -104,7 +119,6 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 			return Action{}
 		}
 		s.reported, s.changed = st.Conf.Index, now
-		m.steps[st.Group] = s
 		return Action{
 			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
 		}
@@ -114,7 +128,6 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	}
 	if id := damaged(st, v); id != 0 {
 		s.conf, s.at = st.Conf.Index, now
-		m.steps[st.Group] = s
 		return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
 	}
 	change, lost, wait := m.next(st, pl, v, now)
@@ -122,9 +135,7 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	case st.Group != metaGroup && len(change.Add) > 0 && isRebalancing(st, pl, v) && !m.moves.take(now):
 		return Action{}
 	case len(change.Add)+len(change.Promote)+len(change.Demote)+len(change.Remove) > 0:
-		s = m.steps[st.Group]
 		s.conf, s.at = st.Conf.Index, now
-		m.steps[st.Group] = s
 		change.Revision = pl.Revision
 		return Action{Change: &change, Lost: lost}
 	case wait:
@@ -135,16 +146,12 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 
 // NotReported records that a report may not have reached the meta group. Drive will return it again.
 func (m *Mover) NotReported(group uint32) {
-	s := m.steps[group]
-	s.reported = 0
-	m.steps[group] = s
+	m.stepOf(group).reported = 0
 }
 
 // PinLeader prevents a transfer to the preferred leader until the given time.
 func (m *Mover) PinLeader(group uint32, until time.Time) {
-	s := m.steps[group]
-	s.transferred = until
-	m.steps[group] = s
+	m.stepOf(group).transferred = until
 }
 
 // actual converts a configuration to the format of the meta state.
@@ -180,16 +187,15 @@ func (m *Mover) next(
 	if len(c.Add) > 0 {
 		return c, 0, false
 	}
-	ready, live := make(map[uint64]bool), map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p raftgroup.Progress) { ready[p.ID], live[p.ID] = p.CaughtUp, p.Active })
-	if id := m.lostLearner(st, pl, v, live, now); id != 0 {
+	progress := v.progress(st)
+	if id := m.lostLearner(st, pl, v, progress, now); id != 0 {
 		return raftgroup.Change{Remove: []uint64{id}}, id, false
 	}
 	voters, alive := 0, 0
 	for _, t := range pl.Target {
 		if t.Role == meta.Voter {
 			voters++
-			if live[t.ID] {
+			if progress[t.ID].Active {
 				alive++
 			}
 		}
@@ -205,7 +211,7 @@ func (m *Mover) next(
 				c.Remove = append(c.Remove, r.ID)
 			}
 		case t.Role == meta.Voter && r.Role == raftgroup.Learner:
-			if !ready[r.ID] {
+			if !progress[r.ID].CaughtUp {
 				return raftgroup.Change{}, 0, true
 			}
 			c.Promote = append(c.Promote, r.ID)
@@ -226,14 +232,13 @@ func blocksSplit(group uint32, node ring.NodeID, v *View) bool {
 // isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and
 // all are active.
 func isRebalancing(st *raftgroup.Status, pl *meta.Placement, v *View) bool {
-	active := map[uint64]bool{st.Replica: true}
-	v.Progress(st.Group, func(p raftgroup.Progress) { active[p.ID] = p.Active })
+	progress := v.progress(st)
 	voters := 0
 	for _, r := range st.Conf.Replicas() {
 		if r.Role == raftgroup.Learner {
 			continue
 		}
-		if !active[r.ID] {
+		if !progress[r.ID].Active {
 			return false
 		}
 		voters++
@@ -249,7 +254,7 @@ func isRebalancing(st *raftgroup.Status, pl *meta.Placement, v *View) bool {
 // nextTransfer returns a leader transfer if there should be one: to the preferred replica, away
 // from a replica that will be removed, or away from a node that declines leadership.
 func (m *Mover) nextTransfer(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
-	s := m.steps[st.Group]
+	s := m.stepOf(st.Group)
 	mine := slices.IndexFunc(pl.Target, func(r meta.Replica) bool { return r.ID == st.Replica && r.Role == meta.Voter })
 	pinned := s.transferred.After(now) && mine >= 0 // see PinLeader; does not apply to a replica that will be removed
 	empty := mine > 0 && v.Empty != nil && v.Empty(st.Group)
@@ -261,21 +266,19 @@ func (m *Mover) nextTransfer(st *raftgroup.Status, pl *meta.Placement, v *View, 
 	if (pinned || !s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval) && !v.Declines {
 		return Action{}
 	}
-	if mine == 0 && !v.Declines || mine > 0 && st.Group == metaGroup && !v.Declines {
+	if !v.Declines && (mine == 0 || mine > 0 && st.Group == metaGroup) {
 		return Action{}
 	}
-	ready := make(map[uint64]bool)
-	v.Progress(st.Group, func(p raftgroup.Progress) { ready[p.ID] = p.CaughtUp && !p.Learner })
+	progress := v.progress(st)
 	for i, t := range pl.Target {
 		if i == mine && !v.Declines {
 			return Action{} // the more preferred replicas are not ready
 		}
-		if t.ID != st.Replica && ready[t.ID] && !v.PeerDeclines(t.Node) {
+		if progress[t.ID].CaughtUp && !progress[t.ID].Learner && !v.PeerDeclines(t.Node) {
 			if !v.Declines && !empty && !m.transfers.take(now) {
 				return Action{}
 			}
 			s.transferred = now
-			m.steps[st.Group] = s
 			return Action{Transfer: t.ID}
 		}
 	}

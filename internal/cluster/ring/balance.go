@@ -22,28 +22,16 @@ func (pl *placement) balance() {
 		}
 	}
 	b := balancer{
-		nodes: len(pl.nodes),
 		acct:  func(n int) *account { return &pl.nodes[n].held },
-		find: func(from, to int) int {
-			best, bestRank := -1, rank{}
-			for _, p := range lists[from] {
-				if !pl.mayReplace(p, from, to) {
-					continue
-				}
-				at := slices.Index(pl.sets[p], from)
-				r := rank{at < pl.kept[p], at == 0, hashPair(pl.nodes[to].hash, p)}
-				if best < 0 || r.before(bestRank) {
-					best, bestRank = p, r
-				}
+		lists: lists,
+		rank: func(p, from, to int) (rank, bool) {
+			if !pl.mayReplace(p, from, to) {
+				return rank{}, false
 			}
-			return best
+			at := slices.Index(pl.sets[p], from)
+			return rank{at < pl.kept[p], at == 0, hashPair(pl.nodes[to].hash, p)}, true
 		},
-		move: func(p, from, to int) {
-			pl.replace(p, from, to)
-			at := slices.Index(lists[from], p)
-			lists[from] = slices.Delete(lists[from], at, at+1)
-			lists[to] = append(lists[to], p)
-		},
+		move: pl.replace,
 	}
 	b.run()
 }
@@ -76,30 +64,17 @@ func (pl *placement) balanceFirsts() {
 		pl.nodes[set[0]].first.have++
 	}
 	b := balancer{
-		nodes: len(pl.nodes),
 		acct:  func(n int) *account { return &pl.nodes[n].first },
-		find: func(from, to int) int {
-			best, bestRank := -1, rank{}
-			for _, p := range lists[from] {
-				at := slices.Index(pl.sets[p], to)
-				if at < 0 {
-					continue
-				}
-				r := rank{costs: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}
-				if best < 0 || r.before(bestRank) {
-					best, bestRank = p, r
-				}
-			}
-			return best
+		lists: lists,
+		rank: func(p, _, to int) (rank, bool) {
+			at := slices.Index(pl.sets[p], to)
+			return rank{costs: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}, at >= 0
 		},
 		move: func(p, from, to int) {
 			at := slices.Index(pl.sets[p], to)
 			pl.sets[p][0], pl.sets[p][at] = to, from
 			pl.nodes[from].first.have--
 			pl.nodes[to].first.have++
-			at = slices.Index(lists[from], p)
-			lists[from] = slices.Delete(lists[from], at, at+1)
-			lists[to] = append(lists[to], p)
 		},
 	}
 	b.run()
@@ -107,17 +82,18 @@ func (pl *placement) balanceFirsts() {
 
 // balancer moves items between nodes until every account is within its bounds.
 type balancer struct {
-	nodes int
+	lists [][]int // for each node, the partitions of its items
 	acct  func(n int) *account
-	find  func(from, to int) int // returns the best partition for a step from → to; -1: none
-	move  func(p, from, to int)  // executes the step, and updates the accounts
+	// rank returns the rank of the step that moves the item of partition p, and false if it is not allowed.
+	rank func(p, from, to int) (rank, bool)
+	move func(p, from, to int) // executes the step, and updates the accounts
 }
 
 // run moves items along paths as long as there are paths. It ends because each path reduces the total
 // excess or deficit. If the shares cannot be reached, it gets as close as possible; this happens only for
 // preferred leaders, which depend on the places of the replicas.
 func (b *balancer) run() {
-	stuck := make([]bool, b.nodes)
+	stuck := make([]bool, len(b.lists))
 	for {
 		source, sink := b.extremes(stuck)
 		switch {
@@ -145,7 +121,7 @@ func (b *balancer) run() {
 // stuck.
 func (b *balancer) extremes(stuck []bool) (source, sink int) {
 	source, sink = -1, -1
-	for n := range b.nodes {
+	for n := range len(b.lists) {
 		if stuck[n] {
 			continue
 		}
@@ -159,19 +135,35 @@ func (b *balancer) extremes(stuck []bool) (source, sink int) {
 	return source, sink
 }
 
+// find returns the partition of the best step between two nodes; -1: none is allowed.
+func (b *balancer) find(from, to int) int {
+	best, bestRank := -1, rank{}
+	for _, p := range b.lists[from] {
+		if r, allowed := b.rank(p, from, to); allowed && (best < 0 || r.before(bestRank)) {
+			best, bestRank = p, r
+		}
+	}
+	return best
+}
+
+// step executes the best step between two nodes, and reports whether there was one.
 func (b *balancer) step(from, to int) bool {
 	p := b.find(from, to)
-	if p >= 0 {
-		b.move(p, from, to)
+	if p < 0 {
+		return false
 	}
-	return p >= 0
+	b.move(p, from, to)
+	at := slices.Index(b.lists[from], p)
+	b.lists[from] = slices.Delete(b.lists[from], at, at+1)
+	b.lists[to] = append(b.lists[to], p)
+	return true
 }
 
 // path moves along a shortest path from start to a node that end accepts; with backwards, along a path from
 // such a node to start. It reports whether there was a path.
 func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
 	const unseen, root = -2, -1
-	previous := make([]int, b.nodes)
+	previous := make([]int, len(b.lists))
 	for n := range previous {
 		previous[n] = unseen
 	}
@@ -180,7 +172,7 @@ func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
-		for next := range b.nodes {
+		for next := range len(b.lists) {
 			if previous[next] != unseen {
 				continue
 			}

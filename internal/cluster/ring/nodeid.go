@@ -18,13 +18,11 @@ func (id NodeID) IsZero() bool { return id == NodeID{} }
 // ParseNodeID is the inverse of String.
 func ParseNodeID(s string) (NodeID, error) {
 	var id NodeID
-	if len(s) != 2*len(id) {
+	b, err := hex.DecodeString(s)
+	if err != nil || len(b) != len(id) {
 		return id, fmt.Errorf("%q is not a node id of %d hexadecimal digits", s, 2*len(id))
 	}
-	if _, err := hex.Decode(id[:], []byte(s)); err != nil {
-		return NodeID{}, fmt.Errorf("%q is not a node id of %d hexadecimal digits", s, 2*len(id))
-	}
-	return id, nil
+	return NodeID(b), nil
 }
 
 // MarshalText returns the hexadecimal digits, for JSON and TOML.

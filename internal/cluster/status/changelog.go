@@ -11,7 +11,7 @@ import (
 func History(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
-		return fmt.Sprintf("undo lacks the history of %s %s", NounOf(len(h.Lacking), "partition"), Ranges(h.Lacking))
+		return "undo lacks the history of " + partitionList(h.Lacking)
 	case h.SinceMs == 0:
 		return "undo reaches back to the beginning"
 	}

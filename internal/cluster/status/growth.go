@@ -13,12 +13,12 @@ func (h *Health) noteSplits(v *View) {
 		h.note("%s to be split", CountOf(s.Waiting, "partition"))
 	}
 	if len(s.Crossed) > 0 {
-		h.note("%s %s not split, because many requests would cross the new border: give their keys a {tag}, "+
-			"or use vega-client cluster split", NounOf(len(s.Crossed), "partition"), Ranges(s.Crossed))
+		h.note("%s not split, because many requests would cross the new border: give their keys a {tag}, "+
+			"or use vega-client cluster split", partitionList(s.Crossed))
 	}
 	if len(s.NoMemory) > 0 {
-		h.note("%s %s not split, because a node has no memory for the copy: raise memory-limit",
-			NounOf(len(s.NoMemory), "partition"), Ranges(s.NoMemory))
+		h.note("%s not split, because a node has no memory for the copy: raise memory-limit",
+			partitionList(s.NoMemory))
 	}
 	if members := v.Members(); (!s.Auto || st.Replicas == 1) && len(st.Partitions)*st.Replicas < members {
 		h.note("%s cannot use %s: automatic splits need the setting auto-split, and 2 replicas or more",

@@ -113,29 +113,21 @@ func (h *Health) judgePartitions(v *View) {
 			behind = append(behind, p.Number)
 		}
 	}
-	if len(minority) > 0 {
-		h.because(Unavailable, "%s without a majority of replicas: %s",
-			CountOf(len(minority), "partition"), partitionNumbers(minority))
-	}
-	if len(leaderless) > 0 {
-		h.because(Unavailable, "%s without a leader: %s", CountOf(len(leaderless), "partition"), partitionNumbers(leaderless))
-	}
-	if len(fewer) > 0 {
-		h.because(Degraded, "%s with fewer live replicas than wanted: %s",
-			CountOf(len(fewer), "partition"), partitionNumbers(fewer))
-	}
-	if len(behind) > 0 {
-		h.because(Degraded, "%s with a replica that is catching up: %s",
-			CountOf(len(behind), "partition"), partitionNumbers(behind))
-	}
+	h.becauseOf(minority, Unavailable, "without a majority of replicas")
+	h.becauseOf(leaderless, Unavailable, "without a leader")
+	h.becauseOf(fewer, Degraded, "with fewer live replicas than wanted")
+	h.becauseOf(behind, Degraded, "with a replica that is catching up")
 }
 
-// partitionNumbers is Ranges, but a single number does not look like a count.
-func partitionNumbers(numbers []int) string {
-	if len(numbers) == 1 {
-		return "number " + Ranges(numbers)
+// becauseOf adds the reason that some partitions have a problem, unless there are none.
+func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
+	switch len(partitions) {
+	case 0:
+	case 1: // a single number would look like a count
+		h.because(v, "1 partition %s: number %d", problem, partitions[0])
+	default:
+		h.because(v, "%s %s: %s", CountOf(len(partitions), "partition"), problem, Ranges(partitions))
 	}
-	return Ranges(numbers)
 }
 
 func (h *Health) judgeNodes(v *View) {
@@ -152,8 +144,8 @@ func (h *Health) judgeNodes(v *View) {
 			h.note("node %s is joining", v.Name(n.ID))
 		}
 		if len(n.Damaged) > 0 {
-			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s %s",
-				v.Name(n.ID), NounOf(len(n.Damaged), "partition"), Ranges(n.Damaged))
+			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
+				v.Name(n.ID), partitionList(n.Damaged))
 		}
 		if n.UsersProblem != "" {
 			h.because(Degraded, "node %s has an error: %s", v.Name(n.ID), n.UsersProblem)

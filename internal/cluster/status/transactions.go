@@ -20,10 +20,10 @@ func (h *Health) judgeTransactions(v *View) {
 		if b.AgeMs < OldBatch.Milliseconds() {
 			continue
 		}
-		text := fmt.Sprintf("a transaction has locked keys for %d s in %s %s",
-			b.AgeMs/1000, NounOf(len(b.Locked), "partition"), Ranges(b.Locked))
+		text := fmt.Sprintf("a transaction has locked keys for %d s in %s",
+			b.AgeMs/1000, partitionList(b.Locked))
 		if missing := v.waitsFor(&b); len(missing) > 0 {
-			text += fmt.Sprintf(": it waits for %s %s", NounOf(len(missing), "partition"), Ranges(missing))
+			text += ": it waits for " + partitionList(missing)
 		}
 		h.because(Degraded, "%s", text)
 	}

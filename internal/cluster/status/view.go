@@ -173,10 +173,5 @@ func Slots(p *wire.PartitionStatus) string { return fmt.Sprintf("%d–%d", p.Slo
 
 // HasReplica reports whether a node has a replica of a partition.
 func HasReplica(p *wire.PartitionStatus, node string) bool {
-	for i := range p.Replicas {
-		if p.Replicas[i].Node == node {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == node })
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -39,10 +40,8 @@ func (v *View) lostWith(node string) []int {
 	for i := range v.Status.Partitions {
 		p := &v.Status.Partitions[i]
 		c := v.replicas(p)
-		for j := range p.Replicas {
-			if r := &p.Replicas[j]; r.Node == node && r.Role != wire.ReplicaLearner && !v.Down(node) {
-				c.live--
-			}
+		if slices.Contains(votersOf(p), node) && !v.Down(node) {
+			c.live--
 		}
 		if c.live < c.majority && HasReplica(p, node) {
 			lost = append(lost, p.Number)

@@ -35,6 +35,11 @@ func Ranges(numbers []int) string {
 	return strings.Join(parts, ", ")
 }
 
+// partitionList names partitions: "partition 3", or "partitions 3, 7–12".
+func partitionList(numbers []int) string {
+	return NounOf(len(numbers), "partition") + " " + Ranges(numbers)
+}
+
 // AllRanges returns each run of ascending numbers, such as "3" and "7–12".
 func AllRanges(numbers []int) (parts []string) {
 	for i := 0; i < len(numbers); {
