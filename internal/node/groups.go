@@ -101,23 +101,29 @@ func (g *groups) addRaft(p *Partition, start raftgroup.RaftConfig) error {
 	p.reading.shared.Now = g.now.Now
 	p.setMode(modeRaft)
 	g.clustered.Store(true)
+	machine := &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p}
+	packer := statemachine.NewPacker(statemachine.PackerConfig{
+		LogTime:     machine.logTime,
+		TimestampAt: entryStampAt,
+		Timeline:    g.worker.n.timeline,
+		SharedBytes: g.worker.n.opts.sharedBytes(),
+		Commands:    p.commands,
+		Refusal:     machine.Refusal,
+	})
 	return g.loop.Host().Add(raftgroup.RaftConfig{
 		Group:       p.group.ID(),
 		Hard:        start.Hard,
 		Conf:        conf,
-		Machine:     &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p},
+		Machine:     machine,
 		Applied:     st.Index,
 		AppliedTerm: st.Term,
 		Entries:     start.Entries,
 		Diverged:    start.Diverged,
 		Parent:      start.Parent,
-		Stamp:       stamp,
-		StampAt:     entryStampAt,
-		Locks:       &p.batch.PublishedLocks,
-		Commands:    p.commands,
+		Gate:        statemachine.NewGate(p.commands, &p.batch.PublishedLocks),
+		Packer:      packer,
 		Reads:       &p.reading.shared,
 		Batches:     true,
-		Timeline:    g.worker.n.timeline,
 		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }

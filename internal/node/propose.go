@@ -59,7 +59,7 @@ var ErrUnknownOutcome = errors.New("leadership was lost, and the write may or ma
 // a put without conditions and session, because only its result is known before it is applied.
 type LeaderWaiter interface {
 	Waiter
-	raftgroup.EarlyWaiter
+	statemachine.EarlyWaiter
 	LeaderAcks() bool
 }
 
@@ -170,8 +170,9 @@ type partitionMachine struct {
 }
 
 // Apply applies a write.
-func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.Sink) error {
+func (m *partitionMachine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) error {
 	p := m.p
+	sink, _ := w.(command.Sink)
 	p.reading.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
@@ -189,6 +190,13 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	p.reading.SetApplied(index)
 	m.now.Reached(stamp)
 	return err
+}
+
+// logTime returns the log time of the last applied entry.
+func (m *partitionMachine) logTime() int64 {
+	m.p.mu.Lock()
+	defer m.p.mu.Unlock()
+	return m.p.group.Stamp()
 }
 
 // Advance records an entry without data.

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -65,15 +66,11 @@ func (r *raftRequests) proposeWith(p *Partition, now int64, entry, writes []byte
 	p.stamp(entry, now)
 	p.clients.SetBudget(entry)
 	p.admission.Reserve(reserve, entry, now)
-	var waiter raftgroup.Waiter // a nil Waiter must not become a non-nil interface
-	if sink != nil {
-		waiter = sink
+	proposal := raftgroup.Proposal{Group: groupID(p.Number), Entry: entry, Owned: copied, Waiter: sink}
+	if early, ok := sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
+		proposal.Early = statemachine.AnswerEarly
 	}
-	early, ok := sink.(LeaderWaiter)
-	return r.enqueue(raftgroup.Proposal{
-		Group: groupID(p.Number), Entry: entry, Owned: copied, Waiter: waiter,
-		Early: ok && early.LeaderAcks() && command.Unconditional(entry),
-	})
+	return r.enqueue(proposal)
 }
 
 // enqueue passes a proposal to the loop. That of a StreamWaiter waits for FlushProposals.

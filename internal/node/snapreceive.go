@@ -199,7 +199,7 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 		}
 		t.installed.Add(1)
 		t.loop.Do(func() {
-			t.loop.Host().Installed(in.Group, in.Index, in.Term, a.meta.Timestamp)
+			t.loop.Host().Installed(in.Group, in.Index, in.Term)
 			t.groupChanged(in.Group)
 		})
 	})

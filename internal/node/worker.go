@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -25,19 +26,22 @@ type worker struct {
 	splitting      bool        // view has a split that has not happened yet
 }
 
-const (
-	spareDelayMs = 5 // see raftgroup.Options
-	// sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
-	// have claimed their room there as small records.
-	sharedBytes = 64 << 10
-)
+// spareDelayMs is raftgroup.Options.SpareDelayMs.
+const spareDelayMs = 5
+
+// sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
+// have claimed their room there as small records.
+func (o *Options) sharedBytes() int {
+	const most = 64 << 10
+	return int(min(most, cmp.Or(o.LogSegmentBytes/16, most)))
+}
 
 func newWorker(n *Node, seed uint64) *worker {
 	return &worker{n: n, clock: n.clock, loop: raftgroup.NewLoop(raftgroup.Options{
 		KeepBytes:       n.opts.Cluster.KeepBytes,
 		TotalKeepBytes:  n.opts.keepTotal(),
 		SpareDelayMs:    spareDelayMs,
-		SharedBytes:     int(min(sharedBytes, cmp.Or(n.opts.LogSegmentBytes/16, sharedBytes))),
+		Classify:        statemachine.Classify,
 		Seed:            seed,
 		Logger:          n.logger,
 		Clock:           n.clock,

@@ -6,8 +6,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
@@ -56,11 +54,11 @@ func (r *Raft) applyCommitted(fx *Effects) error {
 		switch next := q.remaining()[0]; {
 		case recordType(next) == RecordConf:
 			err = r.applyConfiguration(next, fx)
-		case r.c.Batches && !changesGroup(next):
+		case r.c.Batches && !r.isExclusive(next):
 			q.handedOut = true
 			r.host.batches.push(r)
 		default:
-			b := r.beginBatch(q.remaining()[:max(leadingWrites(q.remaining()), 1)])
+			b := r.beginBatch(q.remaining()[:max(r.beforeExclusive(q.remaining()), 1)])
 			b.Apply()
 			err = r.endBatch()
 		}
@@ -71,18 +69,17 @@ func (r *Raft) applyCommitted(fx *Effects) error {
 	return nil
 }
 
-// changesGroup reports whether an entry is a configuration or a split.
-func changesGroup(e *raftpb.Entry) bool {
+// isExclusive reports whether an entry changes the configuration, or has the trait Exclusive.
+func (r *Raft) isExclusive(e *raftpb.Entry) bool {
 	if recordType(e) != RecordEntry {
 		return recordType(e) == RecordConf
 	}
-	_, splits := command.SplitOf(e.Data)
-	return splits
+	return r.host.traits(r.c.Group, e.Data).Exclusive
 }
 
-// leadingWrites returns the number of entries before the first one that changes the group.
-func leadingWrites(entries []*raftpb.Entry) int {
-	if at := slices.IndexFunc(entries, changesGroup); at >= 0 {
+// beforeExclusive returns the number of entries before the first exclusive one.
+func (r *Raft) beforeExclusive(entries []*raftpb.Entry) int {
+	if at := slices.IndexFunc(entries, r.isExclusive); at >= 0 {
 		return at
 	}
 	return len(entries)
@@ -93,7 +90,7 @@ func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
 		if r := h.batches.pop(); h.rafts[r.c.Group] == r {
 			rest := r.unapplied.remaining()
-			return r.beginBatch(rest[:leadingWrites(rest)])
+			return r.beginBatch(rest[:r.beforeExclusive(rest)])
 		}
 	}
 	return nil
@@ -114,7 +111,7 @@ func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
 	b := &r.unapplied.batch
 	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
 	for _, e := range entries {
-		b.waiters = append(b.waiters, r.takePending(e.GetIndex(), e.GetTerm()))
+		b.waiters = append(b.waiters, r.proposals.take(e.GetIndex(), e.GetTerm()))
 	}
 	return b
 }
@@ -135,13 +132,10 @@ func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
 		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
 		return nil
 	}
-	var sink command.Sink // a nil Waiter must become a nil Sink
-	if w != nil {
-		sink = w
-	}
-	err := b.machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, sink)
+	err := b.machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, w)
+	_, refused := err.(RefusedError)
 	switch {
-	case err != nil && !Refused(err):
+	case err != nil && !refused:
 		return err
 	case w == nil:
 	case err != nil:
@@ -180,8 +174,7 @@ func (r *Raft) endBatch() error {
 // recordApplied records that the next entries are applied.
 func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 	q, last := &r.unapplied, entries[len(entries)-1]
-	r.applied, r.appliedTerm = last.GetIndex(), last.GetTerm()
-	r.gate.applied(r.applied)
+	r.setApplied(last.GetIndex(), last.GetTerm())
 	q.done += len(entries)
 	if len(q.remaining()) == 0 {
 		q.done = 0
@@ -195,8 +188,15 @@ func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 	return nil
 }
 
+func (r *Raft) setApplied(index, term uint64) {
+	r.applied, r.appliedTerm = index, term
+	if r.c.Gate != nil {
+		r.c.Gate.Applied(index)
+	}
+}
+
 func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
-	r.takePending(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
+	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.Data, &cc); err != nil {
 		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",

@@ -13,7 +13,7 @@ func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	term := b.lead()
 	b.ack()
 	var w told
-	b.h.Propose(testGroup, putEntry("k", "mine"), &w, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 	b.work()
 	index := b.status().Last + 10
 	if !b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, term+1, index, term+1, voters(3)) {
@@ -23,7 +23,7 @@ func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	if b.install == nil || b.install.Index != index {
 		t.Fatalf("to be installed: %+v", b.install)
 	}
-	b.h.Installed(testGroup, index, term+1, 0)
+	b.h.Installed(testGroup, index, term+1)
 	b.appends(3, term+1, index, term+1, index+1, term+1)
 	b.work()
 	if !errors.Is(w.err, ErrUnknown) {
@@ -59,7 +59,7 @@ func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 		t.Error("the second is taken, too")
 	}
 	b.work()
-	b.h.Installed(testGroup, 50, 2, 0)
+	b.h.Installed(testGroup, 50, 2)
 	if s := b.status(); s.Conf != first || s.Applied != 50 {
 		t.Errorf("applied %d with %+v", s.Applied, s.Conf)
 	}

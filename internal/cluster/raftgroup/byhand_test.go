@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -29,11 +28,8 @@ type byHand struct {
 	slow    bool // records do not become durable
 }
 
-func (b *byHand) Apply(index, term uint64, e []byte, sink command.Sink) error {
+func (b *byHand) Apply(index, term uint64, e []byte, _ Waiter) error {
 	b.applied = append(b.applied, string(e[16:]))
-	if sink != nil {
-		sink.Result(0, &command.Result{})
-	}
 	return nil
 }
 func (b *byHand) Advance(_, _ uint64, conf *Configuration) {
@@ -61,10 +57,10 @@ func voters(n int) *Configuration {
 // newByHand makes a replica of a group that has applied one entry.
 func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
-	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1}, b.now)
+	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
 	c := RaftConfig{
 		Group: testGroup, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf, Machine: b,
-		Applied: 1, AppliedTerm: 1, StampAt: 8,
+		Applied: 1, AppliedTerm: 1,
 	}
 	if change != nil {
 		change(&c)

@@ -7,8 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -17,7 +15,7 @@ type earlyWait struct {
 	batch uint64
 	r     *Raft
 	index uint64
-	w     EarlyWaiter
+	Proposal
 }
 
 // batchResponses are messages that may be sent only when a batch of records is durable.
@@ -40,9 +38,7 @@ func (h *Host) Persisted(batch uint64) {
 	for n < len(h.early) && h.early[n].batch <= batch {
 		e := &h.early[n]
 		h.counters.Early++
-		e.w.AckedByLeader()
-		e.w.Result(0, &command.Result{Status: wire.OK, Version: e.index})
-		e.w.Done()
+		e.Early(e.Waiter, e.index)
 		n++
 	}
 	h.early = slices.Delete(h.early, 0, n)

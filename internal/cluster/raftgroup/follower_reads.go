@@ -39,7 +39,7 @@ func (s *SharedReadState) SetFresh(at int64) { s.FreshAt.Store(max(s.FreshAt.Loa
 
 // followerRead is a read that waits for the answer of the leader.
 type followerRead struct {
-	w     ReadWaiter
+	w     Waiter
 	since int64
 	round uint64 // in which the leader was asked; 0: not yet
 }
@@ -49,7 +49,7 @@ type followerRead struct {
 const maxFollowerLagBytes = 1 << 20
 
 // ReadAtFollower is Read for a follower that would rather forward the read than wait for long.
-func (h *Host) ReadAtFollower(group uint32, w ReadWaiter) bool {
+func (h *Host) ReadAtFollower(group uint32, w Waiter) bool {
 	r := h.rafts[group]
 	if r == nil {
 		return false

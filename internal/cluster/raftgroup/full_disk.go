@@ -9,8 +9,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/cluster/txn"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -130,7 +128,7 @@ func (k *Disks) majorityHasSpace(conf *Configuration, voters []uint64) bool {
 
 // admit refuses a proposal for which this node's log has no room.
 func (w *logWriter) admit(p *Proposal) error {
-	if unlocks(p.Entry) {
+	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
 	}
 	err := w.claim(w.reserve, len(p.Entry))
@@ -144,19 +142,12 @@ func (w *logWriter) admit(p *Proposal) error {
 	return nil
 }
 
-// unlocks reports whether an entry is a txn.Finish or a txn.Fence. Locks stop reads, too, so these
-// entries may use the whole reserve. They are few, because no batch is prepared on a full disk.
-func unlocks(entry []byte) bool {
-	message, ok := command.TransactionOf(entry)
-	return ok && !txn.IsPrepare(message)
-}
-
 // ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
 func (w *logWriter) ProposeMeta(entry []byte) {
-	if st, ok := w.host.Status(0); ok && st.Leads && len(w.backlog) > 0 {
+	if st, ok := w.host.Status(MetaGroup); ok && st.Leads && len(w.backlog) > 0 {
 		return // the proposer will try again
 	}
-	w.host.Propose(0, entry, nil, false)
+	w.host.Propose(Proposal{Group: MetaGroup, Entry: entry})
 }
 
 // mustDrop reports whether a message must be dropped, because the answer needs a record and other
@@ -179,12 +170,12 @@ func (w *logWriter) mustDrop(m *Message) bool {
 // the same, and the committed entries up to there can be applied here. Snapshots then include them,
 // so the log can be truncated.
 func (w *logWriter) limitEntries(m *Message) {
-	if m.Group == 0 || m.Raft.GetType() != raftpb.MsgApp {
+	if m.Group == MetaGroup || m.Raft.GetType() != raftpb.MsgApp {
 		return
 	}
 	entries := m.Raft.GetEntries()
 	write := slices.IndexFunc(entries, func(e *raftpb.Entry) bool {
-		return e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 && !unlocks(e.Data)
+		return e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 && !w.host.traits(m.Group, e.Data).Essential
 	})
 	if write < 0 {
 		return

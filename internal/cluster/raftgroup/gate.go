@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
@@ -20,16 +18,6 @@ import (
 // log. It computes that from the applied state and the messages in the rest of the log, which may come from
 // earlier leaders. It counts a Prepare as a yes until it is applied.
 
-// StreamWaiter is a Waiter whose entry must not overtake earlier ones of its stream.
-type StreamWaiter interface {
-	Waiter
-	// Stream returns a comparable value, such as the client's connection; nil: the entry has no order.
-	Stream() any
-	// MayShare reports whether the entry may be a member of a shared one (shared.go), and whether it may
-	// share the version of a key with other writes of its pipeline. All ops of a member must name their keys.
-	MayShare() (entry, version bool)
-}
-
 // MaxLockWaitMs is how long a proposal waits for a batch. It is longer than a change of the coordinator, and
 // shorter than monoclock.Tolerance, because the entry keeps its stamp. It is also shorter than the default
 // timeout of clients and proxies, so that they learn that nothing was written.
@@ -38,14 +26,19 @@ const MaxLockWaitMs = 4000
 // noIndex is the index of a message that has passed the gate, and is not in the log yet.
 const noIndex = math.MaxUint64
 
-// gate decides which proposals of a leader must wait.
-type gate struct {
-	tail    []loggedMessage  // the messages that are not applied yet, in the order of the log
-	passed  int              // proposals at the start of Raft.queue that have passed
-	queued  bool             // Raft.queue may have a message that has not passed
+// LockGate is the raftgroup.Gate of a partition: it decides which proposals of a leader must wait. Only the loop of
+// the Raft groups uses it.
+type LockGate struct {
+	locks   *PublishedLocks
 	applier *command.Applier // finds the keys of proposals
 
-	delayed []delayedProposal // in the order of their arrival
+	tail []loggedMessage // the messages that are not applied yet, in the order of the log
+	// splitAt is the index of the newest split that is not applied yet; 0: none. The writes after it may be
+	// refused when it is applied.
+	splitAt uint64
+
+	admitted []Proposal        // the result of the running call of Admit
+	delayed  []delayedProposal // in the order of their arrival
 	// The streams and idempotency keys of delayed. Their later entries wait, too.
 	streams  map[any]struct{}
 	sessions map[sessionWrite]struct{}
@@ -59,38 +52,51 @@ type loggedMessage struct {
 }
 
 type delayedProposal struct {
-	proposal
+	Proposal
 	since int64 // on the host's clock
 }
 
-// mayBeLocked reports whether a batch can be pending at the end of the log.
-func (r *Raft) mayBeLocked() bool {
-	return len(r.gate.tail) > 0 || r.c.Locks != nil && r.c.Locks.Pending() != nil
+// NewGate returns the gate of the group that publishes its locks in locks.
+func NewGate(commands *command.Table, locks *PublishedLocks) *LockGate {
+	return &LockGate{locks: locks, applier: command.NewApplier(commands)}
 }
 
-// passGate moves the proposals that must wait from the queue to gate.delayed, and those that need no
-// longer wait back. The replica leads.
-func (r *Raft) passGate() {
-	g := &r.gate
-	if len(g.delayed) == 0 && (len(r.queue) == g.passed || !g.queued && !r.mayBeLocked()) {
-		return // nearly always
+// mayBeLocked reports whether a batch can be pending at the end of the log.
+func (g *LockGate) mayBeLocked() bool { return len(g.tail) > 0 || g.locks.Pending() != nil }
+
+// MayRefuse reports whether a write at the end of the log can meet a lock or a split.
+func (g *LockGate) MayRefuse() bool { return g.splitAt != 0 || g.mayBeLocked() }
+
+// HasReleased reports whether proposals are delayed although no batch is open any more.
+func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openBatches()) == 0 }
+
+// Admit delays the proposals that must wait, and releases those that need no longer wait. Those that have waited
+// for MaxLockWaitMs fail with ErrLocked.
+func (g *LockGate) Admit(arrived []Proposal, nowMs int64) (admitted, expired []Proposal, reason error) {
+	if len(g.delayed) == 0 && (len(arrived) == 0 || !g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage)) {
+		return arrived, nil, nil // nearly always
 	}
-	arrived := slices.Clone(r.queue[g.passed:])
-	r.queue = r.queue[:g.passed]
-	open := r.openBatches()
-	r.release(open)
+	open := g.openBatches()
+	expired = g.expire(open, nowMs)
+	g.release(open)
 	for _, p := range arrived {
-		m := messageOf(p.entry)
+		m := messageOf(p.Entry)
 		if m == nil {
-			r.admit(delayedProposal{p, r.host.now}, open)
+			g.admit(delayedProposal{p, nowMs}, open)
 			continue
 		}
 		g.tail = append(g.tail, loggedMessage{index: noIndex, message: m})
-		r.queue = append(r.queue, p)
-		open = r.openBatches()
-		r.release(open)
+		g.admitted = append(g.admitted, p)
+		open = g.openBatches()
+		g.release(open)
 	}
-	g.passed, g.queued = len(r.queue), false
+	admitted, g.admitted = g.admitted, nil
+	return admitted, expired, ErrLocked
+}
+
+func isMessage(p Proposal) bool {
+	_, ok := command.TransactionOf(p.Entry)
+	return ok
 }
 
 func messageOf(entry []byte) txn.Message {
@@ -103,19 +109,18 @@ func messageOf(entry []byte) txn.Message {
 }
 
 // openBatches returns the locks of the batches that can be pending at the end of the log.
-func (r *Raft) openBatches() (open []*Locks) {
-	g := &r.gate
-	// The published state can be newer than Raft.applied. That can only keep a batch open for longer.
-	if l := r.c.Locks.Pending(); l != nil {
+func (g *LockGate) openBatches() (open []*Locks) {
+	// The published state can be newer than the last call of Applied. That can only keep a batch open for longer.
+	if l := g.locks.Pending(); l != nil {
 		open = append(open, l)
 	}
-	epoch := r.c.Locks.High().Epoch
+	epoch := g.locks.High().Epoch
 	for i := range g.tail {
 		logged := &g.tail[i]
 		switch m := logged.message.(type) {
 		case *txn.Prepare:
 			if logged.locks == nil {
-				body, _ := splitBody(r.c.Commands, m) // Apply reports the error
+				body, _ := splitBody(g.applier.Commands(), m) // Apply reports the error
 				logged.locks = newLocks(m, &body, body.Replies())
 			}
 			open = append(open, logged.locks)
@@ -130,8 +135,7 @@ func (r *Raft) openBatches() (open []*Locks) {
 }
 
 // release examines the delayed proposals again if a batch has ended.
-func (r *Raft) release(open []*Locks) {
-	g := &r.gate
+func (g *LockGate) release(open []*Locks) {
 	ended := slices.ContainsFunc(g.awaited, func(id txn.ID) bool {
 		return !slices.ContainsFunc(open, func(l *Locks) bool { return l.ID == id })
 	})
@@ -140,37 +144,35 @@ func (r *Raft) release(open []*Locks) {
 		g.awaited = append(g.awaited, l.ID)
 	}
 	if ended {
-		for _, p := range r.takeDelayed() {
-			r.admit(p, open)
+		for _, p := range g.takeDelayed() {
+			g.admit(p, open)
 		}
 	}
 }
 
-// admit adds a proposal to the queue, or delays it.
-func (r *Raft) admit(p delayedProposal, open []*Locks) {
-	g := &r.gate
+// admit lets a proposal pass, or delays it.
+func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	if g.streams == nil {
 		g.streams, g.sessions = map[any]struct{}{}, map[sessionWrite]struct{}{}
 	}
 	var stream any
-	if w, ok := p.w.(StreamWaiter); ok {
+	if w, ok := p.Waiter.(StreamWaiter); ok {
 		stream = w.Stream()
 	}
 	_, follows := g.streams[stream]
-	locked := func(l *Locks) bool { return l.blocks(g.applier, p.entry) }
-	if !follows && !usesSession(g.sessions, p.entry) && !slices.ContainsFunc(open, locked) {
-		r.queue = append(r.queue, p.proposal)
+	locked := func(l *Locks) bool { return l.blocks(g.applier, p.Entry) }
+	if !follows && !usesSession(g.sessions, p.Entry) && !slices.ContainsFunc(open, locked) {
+		g.admitted = append(g.admitted, p.Proposal)
 		return
 	}
 	g.delayed = append(g.delayed, p)
 	if stream != nil {
 		g.streams[stream] = struct{}{}
 	}
-	eachSession(p.entry, func(s command.Session) { g.sessions[sessionWrite{s.ID, s.Seq}] = struct{}{} })
+	eachSession(p.Entry, func(s command.Session) { g.sessions[sessionWrite{s.ID, s.Seq}] = struct{}{} })
 }
 
-func (r *Raft) takeDelayed() []delayedProposal {
-	g := &r.gate
+func (g *LockGate) takeDelayed() []delayedProposal {
 	delayed := g.delayed
 	g.delayed = nil
 	clear(g.streams)
@@ -178,60 +180,51 @@ func (r *Raft) takeDelayed() []delayedProposal {
 	return delayed
 }
 
-// expireDelayed refuses the proposals that have waited for too long. It is called with each tick.
-func (r *Raft) expireDelayed() {
-	expired := func(p delayedProposal) bool { return r.host.now-p.since >= MaxLockWaitMs }
-	if len(r.gate.delayed) == 0 || !expired(r.gate.delayed[0]) {
-		return
+// expire takes out the proposals that have waited for too long. The later ones of their streams may pass then.
+func (g *LockGate) expire(open []*Locks, nowMs int64) (expired []Proposal) {
+	oldest := nowMs - MaxLockWaitMs
+	if len(g.delayed) == 0 || g.delayed[0].since > oldest {
+		return nil
 	}
-	// The proposals that have not passed yet are younger than the delayed ones, so they stay behind them.
-	arrived := slices.Clone(r.queue[r.gate.passed:])
-	r.queue = r.queue[:r.gate.passed]
-	open := r.openBatches()
-	for _, p := range r.takeDelayed() {
-		if !expired(p) {
-			r.admit(p, open)
-			continue
+	for _, p := range g.takeDelayed() {
+		if p.since > oldest {
+			g.admit(p, open)
+		} else {
+			expired = append(expired, p.Proposal)
 		}
-		r.queueBytes -= int64(len(p.entry))
-		r.waitingBytes -= int64(len(p.entry))
-		r.fail(p.w, ErrLocked)
 	}
-	r.gate.passed = len(r.queue)
-	r.queue = append(r.queue, arrived...)
-	r.markDirty()
+	return expired
 }
 
-// resetGate returns the delayed proposals to the queue, because the end of the log is no longer known.
-func (r *Raft) resetGate() {
-	g := &r.gate
-	for i, p := range r.takeDelayed() {
-		r.queue = slices.Insert(r.queue, g.passed+i, p.proposal)
+// Reset returns the delayed proposals, and forgets the messages that have not reached the log.
+func (g *LockGate) Reset() (delayed []Proposal) {
+	for _, p := range g.takeDelayed() {
+		delayed = append(delayed, p.Proposal)
 	}
 	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index == noIndex })
-	g.passed, g.queued = 0, r.c.Locks != nil && len(r.queue) > 0
+	return delayed
 }
 
-// appended records an entry of the log, which replaces all from its index on.
-func (g *gate) appended(e *raftpb.Entry) {
-	if len(g.tail) > 0 {
-		g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool {
-			return m.index >= e.GetIndex() && m.index != noIndex
-		})
+// Appended records an entry of the log, which replaces all from its index on.
+func (g *LockGate) Appended(index uint64, entry []byte) {
+	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index >= index && m.index != noIndex })
+	if _, ok := command.SplitOf(entry); ok {
+		g.splitAt = index
 	}
-	if _, ok := command.TransactionOf(e.Data); !ok || recordType(e) != RecordEntry {
+	if _, ok := command.TransactionOf(entry); !ok {
 		return
 	}
 	if at := slices.IndexFunc(g.tail, func(m loggedMessage) bool { return m.index == noIndex }); at >= 0 {
-		g.tail[at].index = e.GetIndex()
-	} else if m := messageOf(e.Data); m != nil {
-		g.tail = append(g.tail, loggedMessage{index: e.GetIndex(), message: m})
+		g.tail[at].index = index
+	} else if m := messageOf(entry); m != nil {
+		g.tail = append(g.tail, loggedMessage{index: index, message: m})
 	}
 }
 
-// applied drops the messages up to an index.
-func (g *gate) applied(index uint64) {
-	if len(g.tail) > 0 {
-		g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index <= index })
+// Applied drops the messages up to an index.
+func (g *LockGate) Applied(index uint64) {
+	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index <= index })
+	if index >= g.splitAt {
+		g.splitAt = 0
 	}
 }

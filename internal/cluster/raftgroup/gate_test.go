@@ -19,6 +19,7 @@ type gated struct {
 	*byHand
 	group   *Group
 	table   *store.Table
+	packer  *EntryPacker
 	locks   PublishedLocks
 	lines   map[string]string // by the entry without its header
 	log     []string
@@ -27,7 +28,12 @@ type gated struct {
 
 func newGated(t *testing.T) *gated {
 	g := &gated{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: table(t), lines: map[string]string{}}
-	g.byHand = newByHand(t, voters(3), func(c *RaftConfig) { c.Machine, c.Locks, c.Commands = gatedMachine{g}, &g.locks, types.Table() })
+	g.packer = NewPacker(PackerConfig{
+		LogTime: func() int64 { return g.group.Stamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
+	})
+	g.byHand = newByHand(t, voters(3), func(c *RaftConfig) {
+		c.Machine, c.Gate, c.Packer = gatedMachine{g}, NewGate(types.Table(), &g.locks), g.packer
+	})
 	return g
 }
 
@@ -35,11 +41,14 @@ type gatedMachine struct{ *gated }
 
 func (m gatedMachine) Lease(int64) {}
 
+func (m gatedMachine) Refusal(reason error) error { return reason }
+
 func (m gatedMachine) Advance(index, term uint64, conf *Configuration) {
 	m.group.Advance(index, term, conf)
 }
 
-func (m gatedMachine) Apply(index, term uint64, entry []byte, sink command.Sink) error {
+func (m gatedMachine) Apply(index, term uint64, entry []byte, w Waiter) error {
+	sink, _ := w.(command.Sink)
 	err := m.group.Apply(m.table, index, term, entry, sink)
 	m.locks.Update(m.group)
 	m.log = append(m.log, m.lines[string(entry[command.HeaderBytes:])])
@@ -66,6 +75,7 @@ type streamed struct {
 	told
 	stream         any
 	alone, watched bool
+	entry          []byte
 }
 
 func (s *streamed) Stream() any                     { return s.stream }
@@ -78,7 +88,7 @@ func (g *gated) propose(lines ...string) (last *streamed) {
 		if plain, ordered := strings.CutSuffix(line, "!"); ordered {
 			line, last.stream = plain, g
 		}
-		g.h.Propose(testGroup, g.entry(line), last, false)
+		g.h.Propose(Proposal{Group: testGroup, Entry: g.entry(line), Waiter: last})
 	}
 	g.work()
 	return last
@@ -178,7 +188,7 @@ func TestGate_LeaderAloneAcknowledgesNoWriteWhileABatchMayBePending(t *testing.T
 	g.lead()
 	g.propose("prepare 1.1 set:a:1")
 	var early told
-	g.h.Propose(testGroup, g.entry("set:b:1"), &early, true)
+	g.h.Propose(Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AnswerEarly})
 	g.work()
 	if early.done {
 		t.Error("the write is acknowledged")
@@ -198,7 +208,7 @@ func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
 		g.beat()
 	}
 	g.pass(50)
-	g.h.Propose(testGroup, g.entry("set:b:2"), &streamed{stream: g}, false) // the tick finds it in the queue
+	g.h.Propose(Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}}) // the tick finds it in the queue
 	g.pass(50)
 	if !errors.Is(first.err, ErrLocked) {
 		t.Fatalf("after the time limit: %v", first.err)

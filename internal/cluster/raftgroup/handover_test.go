@@ -23,7 +23,7 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 		b.h.Transfer(testGroup, 2)
 		b.work()
 	}
-	b.h.Propose(testGroup, putEntry("k", "v"), write, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: write})
 	vote := newMessage(raftpb.MsgVote, 2, term+1)
 	vote.LogTerm, vote.Index = proto.Uint64(term), proto.Uint64(b.status().Last)
 	vote.Context = []byte("CampaignTransfer")
@@ -39,7 +39,7 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	for _, lease := range []bool{false, true} {
 		b, term, read, write := handedOver(t, true, lease)
 		late := new(told)
-		if !b.h.Propose(testGroup, putEntry("k", "late"), late, false) {
+		if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "late"), Waiter: late}) {
 			t.Error("a proposal is refused while nobody is known to lead")
 		}
 		b.work()
@@ -54,7 +54,7 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 		if !errors.Is(write.err, ErrNotLeader) || !errors.Is(late.err, ErrNotLeader) {
 			t.Errorf("the writes are not sent on at once: %v and %v", write.err, late.err)
 		}
-		if b.h.Propose(testGroup, putEntry("k", "later"), nil, false) {
+		if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "later")}) {
 			t.Error("a proposal is taken although another replica leads")
 		}
 		asked := b.sent(raftpb.MsgReadIndex)

@@ -37,7 +37,7 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 func TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	propose := func() {
-		b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
+		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 		b.work()
 	}
 	propose()

@@ -16,7 +16,7 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 	const others = 4
 	for group := uint32(testGroup + 1); group <= testGroup+others; group++ {
 		if err := b.h.Add(RaftConfig{
-			Group: group, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: b, Applied: 1, AppliedTerm: 1, StampAt: 8,
+			Group: group, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: b, Applied: 1, AppliedTerm: 1,
 		}); err != nil {
 			t.Fatal(err)
 		}

@@ -142,7 +142,7 @@ func (h *Host) Remove(group uint32) {
 	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
 	h.early = slices.DeleteFunc(h.early, func(e earlyWait) bool {
 		if e.r == r {
-			r.fail(e.w, ErrUnknown)
+			r.proposals.fail(e.Waiter, ErrUnknown)
 		}
 		return e.r == r
 	})
@@ -163,7 +163,7 @@ func (h *Host) Tick() {
 // LogBytes returns the memory of all log entries, including waiting ones.
 func (h *Host) LogBytes() (bytes int64) {
 	for _, r := range h.order {
-		bytes += r.queueBytes + r.log.bytes
+		bytes += int64(r.proposals.queueBytes) + r.log.bytes
 	}
 	return bytes
 }
@@ -171,7 +171,7 @@ func (h *Host) LogBytes() (bytes int64) {
 // PendingBytes returns the size of the entries that were proposed here and have no outcome yet.
 func (h *Host) PendingBytes() (bytes int64) {
 	for _, r := range h.order {
-		bytes += r.waitingBytes
+		bytes += r.proposals.bytes()
 	}
 	return bytes
 }

@@ -48,7 +48,7 @@ func (r *Raft) checkCommitProgress() {
 		r.committed, r.progressed = r.commit, h.now
 		return
 	}
-	if h.now-r.progressed < impededMs+r.waitingBytes/slowestBytesPerMs || !r.leads() {
+	if h.now-r.progressed < impededMs+r.proposals.bytes()/slowestBytesPerMs || !r.leads() {
 		return
 	}
 	for _, other := range r.conf.nodes {

@@ -27,7 +27,7 @@ func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testin
 		if !b.status().Leads || b.h.Impeded() {
 			t.Fatal("it gives up although there is nothing to commit")
 		}
-		if !b.h.Propose(testGroup, make([]byte, 16), nil, false) {
+		if !b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)}) {
 			t.Fatal("it does not lead")
 		}
 		b.deafen(impededMs / 2)

@@ -57,7 +57,10 @@ type Proposal struct {
 	Group  uint32
 	// Owned says that the caller never uses Entry again, so the inbox need not copy it.
 	Owned bool
-	Early bool
+	// Early, if set, may answer the Waiter before the entry is committed: as soon as the leader alone has stored
+	// it. The entry can still be lost then, and its result must be known in advance. If the host calls Early, it
+	// does not use the Waiter any more.
+	Early func(w Waiter, index uint64)
 }
 
 // Read is a request to wait until the state of a group may be read. By default, that is a linearizable read:
@@ -68,7 +71,7 @@ type Read struct {
 	At         uint64
 	Lease      bool
 	AtFollower bool
-	Waiter     ReadWaiter
+	Waiter     Waiter
 }
 
 // Wake makes the loop begin a turn soon.

@@ -14,7 +14,7 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	b.h.Unreachable(nodeID(2)) // Raft probes it from now on
 	b.out = nil
 	entry := make([]byte, 2*largeEntry)
-	if !b.h.Propose(1, entry, nil, false) {
+	if !b.h.Propose(Proposal{Group: 1, Entry: entry}) {
 		t.Fatal("not the leader")
 	}
 	b.work()

@@ -155,7 +155,7 @@ func TestLease_NoLeaseBeforeWhatWasCommittedIsApplied(t *testing.T) {
 	b.lead()
 	b.ack()
 	b.slow = true // what others have on disk is committed, and not applied here yet
-	b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 	b.work()
 	b.acksOf(2, 3)
 	var w told

@@ -264,7 +264,7 @@ func (l *Loop) receive(f Frame) {
 // propose passes a proposal to its group, if the log has room for it and the group can take it.
 func (l *Loop) propose(p Proposal) {
 	err := l.admit(&p)
-	if err == nil && l.host.Propose(p.Group, p.Entry, p.Waiter, p.Early) || p.Waiter == nil {
+	if err == nil && l.host.Propose(p) || p.Waiter == nil {
 		return
 	}
 	if err == nil {

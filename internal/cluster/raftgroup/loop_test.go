@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -98,11 +97,8 @@ func (w *surroundings) Pause(time.Duration) error {
 // indexMachine is a group's state of which nothing is wanted.
 type indexMachine struct{ applied []uint64 }
 
-func (m *indexMachine) Apply(index, _ uint64, _ []byte, sink command.Sink) error {
+func (m *indexMachine) Apply(index, _ uint64, _ []byte, _ Waiter) error {
 	m.applied = append(m.applied, index)
-	if sink != nil {
-		sink.Result(0, &command.Result{})
-	}
 	return nil
 }
 func (m *indexMachine) Advance(uint64, uint64, *Configuration) {}
@@ -114,9 +110,8 @@ type waiter struct {
 	failed error
 }
 
-func (w *waiter) Result(int, *command.Result) {}
-func (w *waiter) Done()                       { w.done = true }
-func (w *waiter) Failed(err error)            { w.failed = err }
+func (w *waiter) Done()            { w.done = true }
+func (w *waiter) Failed(err error) { w.failed = err }
 
 // drive returns a loop that has one group with so many voters, of which it is the first. The test executes its turns.
 func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMachine) {
@@ -125,7 +120,7 @@ func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMa
 	d, m := NewLoop(o), &indexMachine{}
 	err := d.host.Add(RaftConfig{
 		Group: 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(count), Machine: m,
-		Applied: 1, AppliedTerm: 1, StampAt: 8, Campaign: count == 1,
+		Applied: 1, AppliedTerm: 1, Campaign: count == 1,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +131,7 @@ func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMa
 }
 
 // anEntry is a write that can be applied.
-func anEntry() []byte { return command.AppendClock(command.Begin(nil)) }
+func anEntry() []byte { return []byte("a write") }
 
 func (w *surroundings) turn(t testing.TB, d *Loop) {
 	t.Helper()

@@ -17,7 +17,7 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 	b.lead()
 	b.ack()
 	for range 200 {
-		b.h.Propose(testGroup, putEntry("k", strings.Repeat("x", 1000)), nil, false)
+		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", strings.Repeat("x", 1000))})
 		b.work()
 		b.ack()
 		b.beat()

@@ -19,7 +19,7 @@ func (b *byHand) ackOf(id, index uint64) {
 // propose has the leader append an entry and returns its index.
 func (b *byHand) propose(value string) uint64 {
 	b.t.Helper()
-	b.h.Propose(testGroup, putEntry("k", value), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", value)})
 	b.work()
 	return b.status().Last
 }
@@ -105,7 +105,7 @@ func TestCommitNotice_AppendInTheSameBreathCarriesTheNews(t *testing.T) {
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(index)
 	b.hear(m)
-	b.h.Propose(testGroup, putEntry("k", "b"), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "b")})
 	b.work()
 	for _, m := range b.sent(raftpb.MsgApp) {
 		if len(m.GetEntries()) != 1 || m.GetCommit() != index {

@@ -217,7 +217,7 @@ func (n *node) start() {
 	}
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
-		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Seed: w.rng.Uint64() >> 8,
+		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Classify: Classify, Seed: w.rng.Uint64() >> 8,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
@@ -233,7 +233,7 @@ func (n *node) add(hard HardState, tail []Entry, apart bool) {
 	st := n.machine.group.State()
 	err := n.host.Add(RaftConfig{
 		Group: testGroup, Hard: hard, Conf: n.machine.group.Configuration(), Machine: n.machine,
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Diverged: apart, Stamp: st.Stamp, StampAt: 8,
+		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Diverged: apart, Packer: n.machine.packer(),
 	})
 	if err != nil {
 		n.w.t.Fatalf("node %d: %v", n.index, err)
@@ -365,7 +365,7 @@ func (n *node) install(in Install) {
 		n.disk.prune()
 		n.calls = append(n.calls, func() {
 			n.machine.installing = false
-			n.host.Installed(testGroup, in.Index, in.Term, img.state.Stamp)
+			n.host.Installed(testGroup, in.Index, in.Term)
 		})
 	})
 }
@@ -391,6 +391,10 @@ type machine struct {
 func (m *machine) reset() {
 	m.group = NewGroup(types.Table(), testGroup, State{})
 	m.table.Clear()
+}
+
+func (m *machine) packer() Packer {
+	return NewPacker(PackerConfig{LogTime: func() int64 { return m.group.Stamp() }, TimestampAt: 8})
 }
 
 func (m *machine) image() image {
@@ -453,7 +457,8 @@ func (m *machine) replay(e *Entry) {
 	}
 }
 
-func (m *machine) Apply(index, term uint64, e []byte, sink command.Sink) error {
+func (m *machine) Apply(index, term uint64, e []byte, w Waiter) error {
+	sink, _ := w.(command.Sink)
 	if err := m.group.Apply(m.table, index, term, e, sink); err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ type Options struct {
 	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
 	// By default, no frame is delayed.
 	SpareDelayMs int64
-	// SharedBytes is the largest size of an entry that several writes share: see shared.go.
-	SharedBytes int
+	// Classify returns the traits of a proposed entry. By default, no entry has any.
+	Classify func(entry []byte) Traits
 	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
 	// process. It must be far below the highest uint64.
 	Seed   uint64

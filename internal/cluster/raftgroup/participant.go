@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +16,7 @@ import (
 
 // ErrLocked refuses an entry that uses a key or a session of the pending batch. Nothing of the entry was
 // executed. The leader normally delays such an entry until the batch ends: see gate.go.
-var ErrLocked = errors.New("a transaction across partitions has locked the key")
+var ErrLocked error = RefusedError("a transaction across partitions has locked the key")
 
 // Refused reports whether an error of Group.Apply means that the entry counts as applied, but was not
 // executed.

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -9,48 +10,57 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// A proposal passes through three lists until it is applied or lost. Raft.queue holds proposals that Raft
-// has not accepted yet. Raft.stepped holds those accepted in this term, without an index yet. Raft.pending
-// holds those with an index in the log of this replica.
+// proposals holds the proposals of one replica until each has its outcome. A proposal passes through three
+// lists: queue, stepped and pending.
+type proposals struct {
+	machine  Machine
+	gate     Gate
+	counters *stats.Raft
 
-// proposal is an entry that was proposed here.
-type proposal struct {
-	entry []byte
-	w     Waiter
-	early bool // notify w when this replica has stored the entry
+	// queue has the proposals that Raft has not accepted yet, except those that the gate delays. The first
+	// ones have passed the gate; admitted is their number.
+	queue    []Proposal
+	admitted int
+	// stepped has those that Raft has accepted in this term. They get their indexes in the same Work.
+	stepped fifo[Proposal]
+	// pending has those with an index in the log of this replica, in ascending order.
+	pending fifo[pending]
+
+	queueBytes   int // size of the entries in queue and in the gate
+	waitingBytes int // size of the entries in stepped and pending
+	// blockedSince is the time since which Raft accepts nothing from the queue; 0 if it is empty or moving.
+	blockedSince int64
+	// failLostAt is the time at which the pending proposals of a lost leadership fail; 0: there are none.
+	failLostAt int64
 }
 
-// pending is a proposal with an index. Its waiter is nil if it was already notified.
+// pending is a proposal with an index. Its waiter is nil if it has had an early answer.
 type pending struct {
 	index, term uint64
 	w           Waiter
-	size        int64 // size of the entry in bytes
+	size        int // of the entry, in bytes
 }
 
-// Propose adds an entry to the group's log. The host keeps entry, and raises its log time if necessary, so
-// that it does not go back. If early is set, w must be an EarlyWaiter, and gets its answer before the
-// majority has the entry. That is only for entries with a result that is known in advance.
+// Propose adds an entry to the log of p.Group. The host keeps the entry, and a Packer may change it.
 //
 // Propose returns false if there is no replica of the group here, or if another replica leads. If no leader
-// is known, the entry waits for one, unless w allows only one term (OrderedWaiter).
-func (h *Host) Propose(group uint32, entry []byte, w Waiter, early bool) bool {
-	r := h.rafts[group]
+// is known, the entry waits for one, unless its waiter allows only one term (OrderedWaiter).
+func (h *Host) Propose(p Proposal) bool {
+	r := h.rafts[p.Group]
 	if r == nil || r.ledElsewhere() {
 		return false
 	}
-	if term := onlyTerm(w); term != 0 && (term != r.term || r.role != raft.StateLeader) {
+	if term := onlyTerm(p.Waiter); term != 0 && (term != r.term || r.role != raft.StateLeader) {
 		return false
 	}
-	if _, ok := command.TransactionOf(entry); ok && r.c.Locks != nil {
-		r.gate.queued = true
+	if h.traits(p.Group, p.Entry).Urgent {
 		r.noSpareUntil = h.now + noSpareMs
 	}
-	r.queue = append(r.queue, proposal{entry, w, early})
-	r.queueBytes += int64(len(entry))
-	r.waitingBytes += int64(len(entry))
+	r.proposals.queue = append(r.proposals.queue, p)
+	r.proposals.queueBytes += len(p.Entry)
 	r.markDirty()
 	return true
 }
@@ -63,100 +73,32 @@ func onlyTerm(w Waiter) uint64 {
 	return 0
 }
 
-// refuseOrdered refuses the queued proposals that allow only the term which has ended.
-func (r *Raft) refuseOrdered() {
-	r.queue = slices.DeleteFunc(r.queue, func(p proposal) bool {
-		if onlyTerm(p.w) == 0 {
-			return false
-		}
-		r.queueBytes -= int64(len(p.entry))
-		r.waitingBytes -= int64(len(p.entry))
-		r.fail(p.w, ErrNotLeader)
-		return true
-	})
-	if len(r.queue) == 0 {
-		r.blockedSince = 0
+// addFirst puts an entry without a waiter before all proposals of a new leader. entry may be nil.
+func (q *proposals) addFirst(entry []byte) {
+	if entry != nil {
+		q.queue = slices.Insert(q.queue, 0, Proposal{Entry: entry})
+		q.queueBytes += len(entry)
 	}
 }
 
-// Redirect refuses proposals that wait for a leader, if another replica now leads. Call it when
-// Machine.Refusal can name that leader.
-func (h *Host) Redirect(group uint32) {
-	if r := h.rafts[group]; r != nil && r.ledElsewhere() {
-		r.failQueue(ErrNotLeader)
-	}
-}
-
-// ledElsewhere reports whether another replica is known to lead.
-func (r *Raft) ledElsewhere() bool {
-	return r.role != raft.StateLeader && r.lead != 0 && !r.c.Forward
-}
-
-// endTerm is called at the end of a term. If this replica was the leader, it ends the leader's work.
-func (r *Raft) endTerm(now uint64) {
-	transferred := r.transferTerm == r.term && r.term != 0
-	r.term = now
-	r.c.Machine.Lease(0)
-	r.failStepped()
-	r.resetGate()
-	r.refuseOrdered()
-	r.commitNotices, r.large = r.commitNotices[:0], r.large[:0]
-	r.firstAck = firstAck{}
-	if transferred { // the next leader will be known in a moment, and can confirm the reads
-		r.reads.restartRounds()
+// passGate lets the gate decide on the proposals that have arrived at a leader.
+func (q *proposals) passGate(now int64) {
+	if q.gate == nil {
 		return
 	}
-	r.reads.fail(r, ErrNotLeader)
-}
-
-func (r *Raft) fail(w Waiter, err error) {
-	if w == nil {
-		return
-	}
-	if errors.Is(err, ErrUnknown) {
-		r.host.counters.Unknown++
-	} else {
-		r.host.counters.Refused++
-	}
-	w.Failed(r.c.Machine.Refusal(err))
-}
-
-// failStepped fails proposals that Raft has accepted in a term that is over.
-func (r *Raft) failStepped() {
-	for r.stepped.len() > 0 {
-		p := r.stepped.pop()
-		r.waitingBytes -= int64(len(p.entry))
-		r.fail(p.w, ErrUnknown)
+	admitted, expired, reason := q.gate.Admit(q.queue[q.admitted:], now)
+	q.queue = append(q.queue[:q.admitted], admitted...)
+	q.admitted = len(q.queue)
+	for _, p := range expired {
+		q.refuse(p, reason)
 	}
 }
 
-// failUnknown fails a proposal that was taken out of Raft.pending with an unknown outcome.
-func (r *Raft) failUnknown(p pending) {
-	r.waitingBytes -= p.size
-	r.fail(p.w, ErrUnknown)
-}
-
-// takePending returns the waiter of the committed entry at index, if it was proposed here. If another entry
-// has that index, the proposal here is lost.
-func (r *Raft) takePending(index, term uint64) Waiter {
-	r.skipPending(index - 1)
-	if r.pending.len() == 0 || r.pending.items()[0].index != index {
-		return nil
-	}
-	p := r.pending.pop()
-	r.waitingBytes -= p.size
-	if p.term == term {
-		return p.w
-	}
-	r.fail(p.w, ErrNotLeader)
-	return nil
-}
-
-// skipPending fails the proposals up to index with an unknown outcome, because a snapshot has replaced
-// these entries.
-func (r *Raft) skipPending(index uint64) {
-	for r.pending.len() > 0 && r.pending.items()[0].index <= index {
-		r.failUnknown(r.pending.pop())
+// resetGate returns the delayed proposals to the queue, because the end of the log is no longer known.
+func (q *proposals) resetGate() {
+	if q.gate != nil {
+		q.queue = slices.Insert(q.queue, q.admitted, q.gate.Reset()...)
+		q.admitted = 0
 	}
 }
 
@@ -173,82 +115,190 @@ func (r *Raft) proposeSeal() {
 
 // proposeQueued passes as many queued proposals to Raft as it accepts.
 func (r *Raft) proposeQueued() {
-	if r.role == raft.StateLeader {
-		r.passGate()
+	q := &r.proposals
+	leads := r.role == raft.StateLeader
+	if leads {
+		q.passGate(r.host.now)
 	}
-	for len(r.queue) > 0 {
-		if r.role != raft.StateLeader && !(r.c.Forward && r.lead != 0) || r.transferring != 0 {
-			r.blockedSince = cmpZero(r.blockedSince, r.host.now)
+	mayPropose := (leads || r.c.Forward && r.lead != 0) && r.transferring == 0
+	for len(q.queue) > 0 {
+		n, size := q.nextStep()
+		if !mayPropose || !r.stepProposals(q.queue[:n]) {
+			q.blockedSince = cmp.Or(q.blockedSince, r.host.now)
 			return
 		}
-		n, size := 0, 0
-		for n < len(r.queue) && (n == 0 || size+len(r.queue[n].entry) <= maxProposal) {
-			e := r.queue[n].entry
-			r.advanceStamp(e)
-			setStampAt(e, r.c.StampAt, r.stamp)
-			size += len(e)
-			n++
-		}
-		proposals := r.share(r.queue[:n])
-		batch := make([]raftpb.Entry, len(proposals))
-		entries := make([]*raftpb.Entry, len(proposals))
-		for i, p := range proposals {
-			batch[i].Data = p.entry
-			entries[i] = &batch[i]
-		}
-		err := r.rn.Step(&raftpb.Message{
-			Type:    raftpb.MsgProp.Enum(),
-			From:    proto.Uint64(r.c.Hard.Replica),
-			Entries: entries,
-		})
-		if err != nil { // too many uncommitted entries, or a leadership transfer: try again later
-			r.blockedSince = cmpZero(r.blockedSince, r.host.now)
-			return
-		}
-		r.blockedSince = 0
-		r.waitingBytes -= int64(size)
-		if r.role == raft.StateLeader && !r.c.Forward { // otherwise another replica will answer them
-			for _, p := range proposals {
-				r.stepped.push(p)
-				r.waitingBytes += int64(len(p.entry))
-			}
-		}
-		r.queue = slices.Delete(r.queue, 0, n)
-		r.gate.passed = max(r.gate.passed-n, 0)
-		r.queueBytes -= int64(size)
+		q.blockedSince = 0
+		q.queue = slices.Delete(q.queue, 0, n)
+		q.admitted = max(q.admitted-n, 0)
+		q.queueBytes -= size
 	}
 }
 
-func stampAt(entry []byte, at int) int64 { return int64(le.Uint64(entry[at:])) }
-
-func setStampAt(entry []byte, at int, stamp int64) {
-	le.PutUint64(entry[at:], uint64(stamp))
-}
-
-// cmpZero returns v, or otherwise if v is 0.
-func cmpZero(v, otherwise int64) int64 {
-	if v == 0 {
-		return otherwise
+// nextStep returns how many proposals at the start of the queue Raft gets in one step, and their size.
+func (q *proposals) nextStep() (n, size int) {
+	for n < len(q.queue) && (n == 0 || size+len(q.queue[n].Entry) <= maxProposal) {
+		size += len(q.queue[n].Entry)
+		n++
 	}
-	return v
+	return n, size
 }
 
-// failLostProposals fails proposals of a lost leadership with an unknown outcome. This replica may
-// lead again in the meantime, and another leader may have overwritten the entries here.
-func (r *Raft) failLostProposals() {
-	r.failLostAt = 0
-	for r.pending.len() > 0 && (r.role != raft.StateLeader || r.pending.items()[0].term != r.term) {
-		r.failUnknown(r.pending.pop())
+// stepProposals passes proposals to Raft in one message, so that they reach each follower in one message, too.
+// Raft takes all or none. It refuses them while it has too many uncommitted entries.
+func (r *Raft) stepProposals(all []Proposal) (accepted bool) {
+	if r.c.Packer != nil {
+		all = r.c.Packer.Pack(all)
+	}
+	memory := make([]raftpb.Entry, len(all))
+	entries := make([]*raftpb.Entry, len(all))
+	for i, p := range all {
+		memory[i].Data = p.Entry
+		entries[i] = &memory[i]
+	}
+	err := r.rn.Step(&raftpb.Message{
+		Type:    raftpb.MsgProp.Enum(),
+		From:    proto.Uint64(r.c.Hard.Replica),
+		Entries: entries,
+	})
+	if err == nil && !r.c.Forward { // otherwise the proposers learn the outcome from the Machine
+		for _, p := range all {
+			r.proposals.stepped.push(p)
+			r.proposals.waitingBytes += len(p.Entry)
+		}
+	}
+	return err == nil
+}
+
+// take returns the waiter of the committed entry at index, if it was proposed here. If an entry of another term
+// has that index, the proposal here can never be committed, and is refused.
+func (q *proposals) take(index, term uint64) Waiter {
+	q.skip(index - 1)
+	if q.pending.len() == 0 || q.pending.items()[0].index != index {
+		return nil
+	}
+	p := q.pending.pop()
+	q.waitingBytes -= p.size
+	if p.term == term {
+		return p.w
+	}
+	q.fail(p.w, ErrNotLeader)
+	return nil
+}
+
+// Redirect refuses proposals that wait for a leader, if another replica now leads. Call it when
+// Machine.Refusal can name that leader.
+func (h *Host) Redirect(group uint32) {
+	if r := h.rafts[group]; r != nil && r.ledElsewhere() {
+		r.proposals.failQueue(ErrNotLeader)
 	}
 }
 
-func (r *Raft) failQueue(err error) {
-	r.resetGate()
-	for i := range r.queue {
-		r.fail(r.queue[i].w, err)
-	}
-	r.waitingBytes -= r.queueBytes
-	r.queue = nil
-	r.queueBytes = 0
-	r.blockedSince = 0
+// ledElsewhere reports whether another replica is known to lead.
+func (r *Raft) ledElsewhere() bool {
+	return r.role != raft.StateLeader && r.lead != 0 && !r.c.Forward
 }
+
+// endTerm is called at the end of a term. If this replica was the leader, it ends the leader's work.
+func (r *Raft) endTerm(now uint64) {
+	transferred := r.transferTerm == r.term && r.term != 0
+	r.term = now
+	r.c.Machine.Lease(0)
+	r.proposals.endTerm()
+	r.commitNotices, r.large = r.commitNotices[:0], r.large[:0]
+	r.firstAck = firstAck{}
+	if transferred { // the next leader will be known in a moment, and can confirm the reads
+		r.reads.restartRounds()
+		return
+	}
+	r.reads.fail(r, ErrNotLeader)
+}
+
+// endTerm fails the proposals that cannot outlive a term. The others in the queue wait for the next leader,
+// and the pending ones for the entry that is committed at their index.
+func (q *proposals) endTerm() {
+	q.failStepped()
+	q.resetGate()
+	q.queue = slices.DeleteFunc(q.queue, func(p Proposal) bool {
+		ordered := onlyTerm(p.Waiter) != 0
+		if ordered {
+			q.refuse(p, ErrNotLeader)
+		}
+		return ordered
+	})
+	if len(q.queue) == 0 {
+		q.blockedSince = 0
+	}
+}
+
+// expireProposals fails the proposals that have waited too long for a leader. It is called with each tick.
+func (r *Raft) expireProposals() {
+	q, now := &r.proposals, r.host.now
+	leads := r.role == raft.StateLeader
+	if q.failLostAt != 0 && now > q.failLostAt {
+		q.failLostAt = 0
+		// This replica may lead again by now. Then only the proposals of its earlier terms are lost.
+		for q.pending.len() > 0 && (!leads || q.pending.items()[0].term != r.term) {
+			q.failUnknown(q.pending.pop())
+		}
+	}
+	switch {
+	case len(q.queue) == 0 || leads:
+	case r.ledElsewhere():
+		q.failQueue(ErrNotLeader)
+	case q.blockedSince != 0 && now-q.blockedSince > r.host.electionMs():
+		q.failQueue(ErrTimeout)
+	}
+}
+
+// failQueue refuses all proposals that Raft has not accepted.
+func (q *proposals) failQueue(reason error) {
+	q.resetGate()
+	for _, p := range q.queue {
+		q.refuse(p, reason)
+	}
+	q.queue = nil
+	q.blockedSince = 0
+}
+
+// refuse fails a proposal that was taken out of the queue or the gate.
+func (q *proposals) refuse(p Proposal, reason error) {
+	q.queueBytes -= len(p.Entry)
+	q.fail(p.Waiter, reason)
+}
+
+// failStepped fails the proposals that Raft has accepted in a term that is over.
+func (q *proposals) failStepped() {
+	for q.stepped.len() > 0 {
+		p := q.stepped.pop()
+		q.failUnknown(pending{w: p.Waiter, size: len(p.Entry)})
+	}
+}
+
+// skip fails the pending proposals up to index, because a snapshot has replaced their entries. The snapshot
+// does not show whether it includes them.
+func (q *proposals) skip(index uint64) {
+	for q.pending.len() > 0 && q.pending.items()[0].index <= index {
+		q.failUnknown(q.pending.pop())
+	}
+}
+
+// failUnknown fails a proposal that Raft has accepted, with an unknown outcome.
+func (q *proposals) failUnknown(p pending) {
+	q.waitingBytes -= p.size
+	q.fail(p.w, ErrUnknown)
+}
+
+func (q *proposals) fail(w Waiter, reason error) {
+	if w == nil {
+		return
+	}
+	if errors.Is(reason, ErrUnknown) {
+		q.counters.Unknown++
+	} else {
+		q.counters.Refused++
+	}
+	w.Failed(q.machine.Refusal(reason))
+}
+
+// bytes returns the size of all entries that have no outcome yet.
+func (q *proposals) bytes() int64 { return int64(q.queueBytes + q.waitingBytes) }

@@ -11,30 +11,17 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Waiter gets the outcome of a proposal.
+// Waiter gets the outcome of a proposal or a read. Exactly one of its methods is called, once. They run on the
+// loop or in a Batch, so they must not block.
 type Waiter interface {
-	command.Sink
-	// Done is called once after the entry has been applied.
+	// Done is called when the entry has been applied here, or when the read may be executed.
 	Done()
-	// Failed is called instead if the proposal has failed. The error is the result of Machine.Refusal for
-	// ErrNotLeader, ErrUnknown or ErrTimeout.
+	// Failed is called otherwise. The error is usually a result of Machine.Refusal.
 	Failed(error)
-}
-
-// EarlyWaiter is a Waiter that can be notified before its entry is committed: when this replica has stored
-// the entry as durably as the fsync policy requires.
-type EarlyWaiter interface {
-	Waiter
-	// AckedByLeader is called before Result and Done if only the leader has the entry. The entry can still
-	// be lost.
-	AckedByLeader()
 }
 
 // OrderedWaiter is a Waiter whose entry depends on the index of an earlier entry, or the other way round.
@@ -45,29 +32,6 @@ type OrderedWaiter interface {
 	// OnlyInTerm returns the term in which this replica must still lead; 0: any. Otherwise the proposal
 	// is refused. So if the entry is committed, so are all that were appended before it in that term.
 	OnlyInTerm() uint64
-}
-
-// ReadWaiter is called when a read may be executed, or has failed.
-type ReadWaiter interface {
-	Done()
-	Failed(error)
-}
-
-// Machine is the state that the group's committed entries change: a partition's table, or the meta
-// state. Apply and Advance are called in the order of the log. Batch.Apply calls them and
-// Refusal, maybe while the host calls the other methods.
-type Machine interface {
-	// Apply applies an entry of type RecordEntry. sink may be nil. Refused errors mean that the entry
-	// counts as applied, but was not executed. Any other error means that this version does not
-	// understand the entry; then the node must stop.
-	Apply(index, term uint64, entry []byte, sink command.Sink) error
-	// Advance is called for an entry that changes no data. conf is the new configuration if the entry has
-	// changed it, otherwise nil.
-	Advance(index, term uint64, conf *Configuration)
-	// Lease sets the end of the leader lease, in ms of the host's clock; 0: no lease.
-	Lease(until int64)
-	// Refusal converts ErrNotLeader, ErrUnknown, ErrTimeout, ErrMoved or ErrLocked into the error for the client.
-	Refusal(err error) error
 }
 
 // Reasons why a proposal or a read has failed.
@@ -98,25 +62,9 @@ type Raft struct {
 
 	applied, appliedTerm uint64
 	unapplied            applyQueue
-	// stamp is the log time of the newest entry appended here.
-	stamp int64
 
-	// queue stores proposals that Raft has not accepted yet. blockedSince is the time since which
-	// Raft accepts none of them; 0 if the queue is empty or moving.
-	queue        []proposal
-	gate         gate  // has the proposals that wait for a lock
-	queueBytes   int64 // of both
-	blockedSince int64
-	stepped      fifo[proposal] // accepted by Raft in this term, without an index yet
-	// splitAt is the index of the newest split in the log. The writes after it may be refused when
-	// it is applied.
-	splitAt uint64
-	pending fifo[pending] // appended here as leader, by ascending index
-	// waitingBytes is the size of all entries in queue, stepped and pending.
-	waitingBytes int64
-	failLostAt   int64 // time at which proposals of a lost leadership fail; 0: none
-
-	reads readQueue
+	proposals proposals
+	reads     readQueue
 
 	// cut is the possible end of Raft's log, because messages since the last Work overwrite later entries.
 	cut uint64
@@ -176,18 +124,16 @@ type RaftConfig struct {
 	// Applied is the index up to which the Machine has applied all entries.
 	Applied, AppliedTerm uint64
 	Entries              []Entry // entries after Applied
-	Stamp                int64   // newest log time
-	// StampAt is the position of the log time in an entry: 8 bytes, little-endian.
-	StampAt int
-	// Locks has the pending batch of a partition, and Commands finds the keys of its entries: see gate.go.
-	// Both are nil in other groups.
-	Locks    *PublishedLocks
-	Commands *command.Table
+	// Gate and Packer may be nil.
+	Gate   Gate
+	Packer Packer
 	// Reads is shared with the readers of the Machine; it may be nil.
 	Reads *SharedReadState
 	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
 	// Machine.
 	Forward bool
+	// MinEntryBytes is the size below which a forwarded entry is dropped, because no replica could apply it.
+	MinEntryBytes int
 	// Batches lets the caller apply the group's writes: see Host.NextBatch. Otherwise Work does.
 	Batches bool
 	// Diverged is set if the log after Applied belongs to a different history. Entries does not contain it.
@@ -199,18 +145,19 @@ type RaftConfig struct {
 	// Campaign lets the replica start an election at once, and again with each tick until there is
 	// a leader: the other voters may not have begun yet.
 	Campaign bool
-	// Timeline is the timeline that the replica begins whenever it becomes the leader; 0: none.
-	Timeline changelog.Timeline
 }
 
 func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
 	r := &Raft{
-		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm, stamp: c.Stamp,
+		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm,
 		cut:  math.MaxUint64,
 		pins: make(map[uint64]uint64), unknownReplicas: make(map[uint64]ring.NodeID),
 	}
-	r.gate.applier = command.NewApplier(c.Commands)
+	r.proposals = proposals{machine: c.Machine, gate: c.Gate, counters: &h.counters}
+	if c.Packer != nil {
+		c.Packer.Restored()
+	}
 	hard := c.Hard
 	newest := c.AppliedTerm
 	if n := len(c.Entries); n > 0 {
@@ -229,7 +176,7 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	entries := make([]*raftpb.Entry, len(c.Entries))
 	for i := range c.Entries {
 		entries[i] = c.Entries[i].pb()
-		r.recordStamp(entries[i])
+		r.announceAppended(entries[i])
 	}
 	r.log.append(entries)
 	if hard.Commit > r.log.last() {
@@ -344,13 +291,13 @@ func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
 	fx.changed(r.c.Group)
 	if was == raft.StateLeader && r.role != raft.StateLeader {
 		r.endTerm(r.term)
-		r.failLostAt = cmpZero(r.failLostAt, r.host.now+2*r.host.electionMs())
+		r.proposals.failLostAt = cmp.Or(r.proposals.failLostAt, r.host.now+2*r.host.electionMs())
 	}
 	if r.role == raft.StateLeader {
 		r.term = r.rn.BasicStatus().GetTerm()
 	}
-	if r.role == raft.StateLeader && was != raft.StateLeader && r.c.Timeline != 0 {
-		r.proposeTimeline()
+	if r.role == raft.StateLeader && was != raft.StateLeader && r.c.Packer != nil {
+		r.proposals.addFirst(r.c.Packer.FirstEntry())
 	}
 	r.transferring = 0
 }
@@ -377,14 +324,14 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 		})
 		// A weak fsync policy may lose data in a power cut, but not members: without them, no
 		// leader can be elected.
-		fx.Sync = fx.Sync || group == 0 || e.GetType() == raftpb.EntryConfChangeV2
-		r.recordStamp(e)
+		fx.Sync = fx.Sync || group == MetaGroup || e.GetType() == raftpb.EntryConfChangeV2
+		r.announceAppended(e)
 		r.assignIndex(e)
 	}
 	r.log.append(m.GetEntries())
 	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
 	// until the node hears from a leader.
-	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == 0
+	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == MetaGroup
 	switch {
 	case m.Term != nil:
 		r.commit = m.GetCommit()
@@ -444,51 +391,44 @@ func (r *Raft) recordTermAndVote(fx *Effects) {
 	fx.Sync = true
 }
 
-// recordStamp makes sure that the log time does not go back if this replica leads later.
-func (r *Raft) recordStamp(e *raftpb.Entry) {
-	if r.c.Locks != nil {
-		r.gate.appended(e)
+// announceAppended shows a new entry of the log to the Gate and the Packer.
+func (r *Raft) announceAppended(e *raftpb.Entry) {
+	var proposed []byte
+	if recordType(e) == RecordEntry {
+		proposed = e.Data
 	}
-	if recordType(e) == RecordEntry && len(e.Data) >= r.c.StampAt+8 {
-		r.advanceStamp(e.Data)
-		if _, ok := command.SplitOf(e.Data); ok && r.c.Group > 0 {
-			r.splitAt = e.GetIndex()
-		}
+	if r.c.Gate != nil {
+		r.c.Gate.Appended(e.GetIndex(), proposed)
 	}
-}
-
-// advanceStamp updates the log time for an entry that is appended. Stamps that differ by less than the
-// tolerance may arrive in any order, from the clocks of two leaders or from concurrent requests:
-// log time does not go back for them. A stamp that is far behind means that a wrong clock was corrected.
-func (r *Raft) advanceStamp(entry []byte) {
-	if s := stampAt(entry, r.c.StampAt); s > r.stamp || r.stamp-s > monoclock.Tolerance {
-		r.stamp = s
+	if r.c.Packer != nil && proposed != nil {
+		r.c.Packer.Appended(proposed)
 	}
 }
 
-// assignIndex assigns the index to the oldest proposal that Raft has accepted.
+// assignIndex assigns the index of a new entry to the oldest proposal that Raft has accepted.
 func (r *Raft) assignIndex(e *raftpb.Entry) {
-	if r.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
+	q := &r.proposals
+	if q.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
 		return
 	}
-	p := r.stepped.pop()
+	p := q.stepped.pop()
 	if invariants.Enabled {
-		invariants.Check(string(p.entry) == string(e.Data),
+		invariants.Check(string(p.Entry) == string(e.Data),
 			"proposals are appended in the order in which they were made")
 	}
-	for n := r.pending.len(); n > 0 && r.pending.items()[n-1].index >= e.GetIndex(); n-- {
+	for n := q.pending.len(); n > 0 && q.pending.items()[n-1].index >= e.GetIndex(); n-- {
 		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
 		// and commit it.
-		r.failUnknown(r.pending.popNewest())
+		q.failUnknown(q.pending.popNewest())
 	}
-	if ordered, ok := p.w.(OrderedWaiter); ok {
+	if ordered, ok := p.Waiter.(OrderedWaiter); ok {
 		ordered.Appended(e.GetIndex(), e.GetTerm())
 	}
-	if early, _ := p.w.(EarlyWaiter); p.early && early != nil && r.applied >= r.splitAt && !r.mayBeLocked() {
-		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), early})
-		p.w = nil
+	if p.Early != nil && (q.gate == nil || !q.gate.MayRefuse()) {
+		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), p})
+		p.Waiter = nil
 	}
-	r.pending.push(pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
+	q.pending.push(pending{e.GetIndex(), e.GetTerm(), p.Waiter, len(p.Entry)})
 }
 
 // applyConfChange applies a configuration change to Raft.
@@ -511,7 +451,6 @@ func (r *Raft) sealed() bool { return r.applied > r.sealAt && r.appliedTerm == r
 
 // tick advances the group's time by one tick.
 func (r *Raft) tick() {
-	r.expireDelayed()
 	r.rn.Tick()
 	r.markDirty()
 	r.c.Campaign = r.c.Campaign && r.lead == 0
@@ -523,17 +462,7 @@ func (r *Raft) tick() {
 	if r.transferring != 0 && r.host.now-r.transferring > election {
 		r.transferring = 0 // Raft has also ended the transfer
 	}
-	if r.failLostAt != 0 && r.host.now > r.failLostAt {
-		r.failLostProposals()
-	}
-	if len(r.queue) > 0 && r.role != raft.StateLeader {
-		switch {
-		case r.ledElsewhere():
-			r.failQueue(ErrNotLeader)
-		case r.blockedSince != 0 && r.host.now-r.blockedSince > election:
-			r.failQueue(ErrTimeout)
-		}
-	}
+	r.expireProposals()
 	r.recordActive()
 	r.reads.expire(r)
 	r.reads.repeat(r)
@@ -574,10 +503,9 @@ func (r *Raft) compact() {
 
 // close fails all waiting requests.
 func (r *Raft) close(err error) {
-	r.failQueue(err)
-	r.failStepped()
-	r.skipPending(math.MaxUint64)
-	r.waitingBytes = 0
+	r.proposals.failQueue(err)
+	r.proposals.failStepped()
+	r.proposals.skip(math.MaxUint64)
 	r.reads.fail(r, err)
 	r.c.Machine.Lease(0)
 }

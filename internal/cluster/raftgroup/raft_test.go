@@ -2,14 +2,12 @@ package raftgroup
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -67,9 +65,9 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 			b.ack()
 			first := b.status().Last + 1
 			var w told
-			b.h.Propose(testGroup, putEntry("k", "another"), nil, false)
-			b.h.Propose(testGroup, putEntry("k", "another"), nil, false)
-			b.h.Propose(testGroup, putEntry("k", "mine"), &w, false)
+			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
+			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
+			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 			b.work()
 			b.appends(3, term+1, first-1, term, 0, term+1) // another leader
 			b.work()
@@ -81,7 +79,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 				b.work()
 			} else {
 				b.lead() // by an entry without content
-				b.h.Propose(testGroup, putEntry("k", "in its place"), nil, false)
+				b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "in its place")})
 				b.work()
 			}
 			if !errors.Is(w.err, c.want) {
@@ -98,7 +96,7 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	term := b.lead()
 	b.ack()
 	var w told
-	b.h.Propose(testGroup, putEntry("k", "mine"), &w, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 	b.work()
 	last := b.status().Last
 	m := newMessage(raftpb.MsgApp, 3, term+1)
@@ -120,7 +118,7 @@ func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	b.ack()
 	ws := make([]told, 3)
 	for i := range ws {
-		b.h.Propose(testGroup, putEntry("k", "mine"), &ws[i], false)
+		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &ws[i]})
 	}
 	b.work()
 	b.appends(3, term+1, b.status().Last-3, term, 0, term+1)
@@ -245,12 +243,12 @@ func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 // Proposals that are sent on are repeated by who makes them: those for which there is no
 // leader must not gather.
 func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
-	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = true })
+	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = true, 16 })
 	for range 100 {
-		b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
+		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 		b.pass(50)
 	}
-	if n := len(b.r.queue); n > 30 {
+	if n := len(b.r.proposals.queue); n > 30 {
 		t.Errorf("%d wait", n)
 	}
 }
@@ -264,7 +262,7 @@ func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{3}}); err != nil {
 		t.Fatal(err)
 	}
-	b.h.Propose(testGroup, putEntry("k", "appended before the change is applied"), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "appended before the change is applied")})
 	b.work()
 	b.sent(raftpb.MsgApp)
 	b.ack()
@@ -310,41 +308,6 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	}
 }
 
-// Log time does not go back with a new leader, whatever its clock says.
-func TestRaft_LeadersStampsAreNotBehindThoseOfOthers(t *testing.T) {
-	const ahead = 1 << 40
-	for name, learn := range map[string]func(b *byHand){
-		"from an entry": func(b *byHand) {
-			m := newMessage(raftpb.MsgApp, 2, 2)
-			m.Index, m.LogTerm, m.Commit = proto.Uint64(1), proto.Uint64(1), proto.Uint64(2)
-			e := (&Entry{Type: RecordEntry, Term: 2, Index: 2, Payload: putEntry("k", "v")}).pb()
-			setStampAt(e.Data, 8, ahead)
-			m.Entries = []*raftpb.Entry{e}
-			b.hear(m)
-			b.work()
-		},
-		"from a snapshot": func(b *byHand) {
-			b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
-			b.work()
-			b.h.Installed(testGroup, 50, 2, ahead)
-			b.work()
-		},
-	} {
-		b := newByHand(t, voters(3), nil)
-		learn(b)
-		b.lead()
-		b.ack()
-		e := putEntry("k", "v")
-		setStampAt(e, 8, ahead-5)
-		b.h.Propose(testGroup, e, nil, false)
-		b.work()
-		entries := slices.DeleteFunc(b.records, func(r wal.Record) bool { return r.Type != RecordEntry })
-		if got := stampAt(entries[len(entries)-1].Payload, 8); got < ahead {
-			t.Errorf("%s: stamped %d", name, got)
-		}
-	}
-}
-
 // While voters are replaced, those who do not know of it yet may elect a leader by a majority of the old ones. What the
 // new ones alone have committed would be lost.
 func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
@@ -358,7 +321,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	}
 	b.work()
 	b.ack() // the change is committed by the old voters 1 and 2, and begins
-	b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 	b.work()
 	before := len(b.applied)
 	b.acksOf(4)
@@ -377,7 +340,6 @@ type ordered struct {
 	err               error
 }
 
-func (o *ordered) Result(int, *command.Result) {}
 func (o *ordered) Done()                       {}
 func (o *ordered) Failed(err error)            { o.err = err }
 func (o *ordered) Appended(index, term uint64) { o.index, o.term = index, term }
@@ -386,18 +348,18 @@ func (o *ordered) OnlyInTerm() uint64          { return o.only }
 func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
 	b := leading(t)
 	first := &ordered{}
-	b.h.Propose(testGroup, putEntry("k", "1"), first, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "1"), Waiter: first})
 	b.work()
 	if st := b.status(); first.index != st.Last || first.term != st.Term {
 		t.Fatalf("the waiter has index %d of term %d, the log ends at %d of %d", first.index, first.term, st.Last, st.Term)
 	}
-	if b.h.Propose(testGroup, putEntry("k", "2"), &ordered{only: first.term + 1}, false) {
+	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"), Waiter: &ordered{only: first.term + 1}}) {
 		t.Error("an entry for another term is accepted")
 	}
 
 	b.h.Transfer(testGroup, 2) // so that the next one stays in the queue
 	queued := &ordered{only: first.term}
-	if !b.h.Propose(testGroup, putEntry("k", "3"), queued, false) {
+	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "3"), Waiter: queued}) {
 		t.Fatal("an entry for this term is refused")
 	}
 	b.work()

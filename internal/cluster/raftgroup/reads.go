@@ -16,17 +16,17 @@ import (
 // (rounds.go), and for followers that could also forward their reads (follower_reads.go). Raft's own
 // ReadIndex rounds are for other followers, and for reads that begin a lease; each has its own context.
 type readQueue struct {
-	unassigned []ReadWaiter // in no round yet
-	since      int64        // arrival of the first of them
-	lease      bool         // one of them needs a lease
-	rounds     []raftRound  // in progress, oldest first
-	next       uint64       // context of the next round
+	unassigned []Waiter    // in no round yet
+	since      int64       // arrival of the first of them
+	lease      bool        // one of them needs a lease
+	rounds     []raftRound // in progress, oldest first
+	next       uint64      // context of the next round
 	waiting    []waitingRead
 
 	asking  bool      // takes part in the host's next round
 	asked   []inRound // in the host's rounds, oldest first
 	answers []roundAnswer
-	spare   []ReadWaiter // empty slice for reuse
+	spare   []Waiter // empty slice for reuse
 
 	following []followerRead // oldest first
 }
@@ -34,14 +34,14 @@ type readQueue struct {
 type raftRound struct {
 	context uint64
 	began   int64 // start time on the host's clock, before the first message
-	readers []ReadWaiter
+	readers []Waiter
 }
 
 // waitingRead may be executed when index is applied.
 type waitingRead struct {
 	index   uint64
 	expires int64
-	w       ReadWaiter
+	w       Waiter
 	began   int64 // start time of its round; 0: no round
 	// leaderTime is that in the answer to a follower; otherwise 0.
 	leaderTime int64
@@ -53,7 +53,7 @@ const maxRounds = 4
 // Read starts a linearizable read (ReadIndex). It calls w.Done when two conditions are met: a majority has
 // confirmed after this call that the leader still leads, and everything committed by then is applied here.
 // With lease, the leader also gets a new lease, which costs more.
-func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
+func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
 	r := h.rafts[group]
 	if r == nil {
 		return false
@@ -73,7 +73,7 @@ func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
 }
 
 // ReadAt calls w.Done when index is applied here.
-func (h *Host) ReadAt(group uint32, index uint64, w ReadWaiter) bool {
+func (h *Host) ReadAt(group uint32, index uint64, w Waiter) bool {
 	r := h.rafts[group]
 	if r == nil {
 		return false
@@ -135,7 +135,7 @@ func (r *Raft) raftConfirmed(s *raft.ReadState) {
 }
 
 // confirmed completes the reads of a round as soon as its index is applied.
-func (r *Raft) confirmed(index uint64, began int64, readers []ReadWaiter) {
+func (r *Raft) confirmed(index uint64, began int64, readers []Waiter) {
 	if r.applied >= index {
 		r.c.Reads.SetFresh(began)
 		for _, w := range readers {
@@ -209,7 +209,7 @@ func (q *readQueue) expire(r *Raft) {
 	q.waiting = kept
 }
 
-func (r *Raft) failReads(reason error, readers ...ReadWaiter) {
+func (r *Raft) failReads(reason error, readers ...Waiter) {
 	for _, w := range readers {
 		r.host.counters.ReadsFailed++
 		w.Failed(r.c.Machine.Refusal(reason))
@@ -230,7 +230,7 @@ func (q *readQueue) restartRounds() {
 }
 
 // requeue moves the reads of a round to the next one. since is when the oldest of them arrived.
-func (q *readQueue) requeue(readers []ReadWaiter, since int64) {
+func (q *readQueue) requeue(readers []Waiter, since int64) {
 	if len(readers) == 0 {
 		return
 	}

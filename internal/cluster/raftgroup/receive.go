@@ -59,7 +59,7 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 			return false
 		}
 		for _, e := range m.GetEntries() { // reject entries that no replica could apply
-			if len(e.GetData()) < r.c.StampAt+8 {
+			if len(e.GetData()) < r.c.MinEntryBytes {
 				return false
 			}
 		}

@@ -64,11 +64,11 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 	seed := suite.Seed(t)
 	for round := range 3000 {
 		s := stranger{rand.New(rand.NewPCG(seed, uint64(round)))}
-		b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = s.IntN(2) == 0 })
+		b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = s.IntN(2) == 0, 16 })
 		switch s.IntN(3) {
 		case 0:
 			b.lead()
-			b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
+			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 			b.work()
 			if s.IntN(2) == 0 {
 				b.ack()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -325,14 +324,6 @@ func (r *Recovery) Group() uint32 { return r.group }
 
 // Gap returns the error of the first record that does not fit, or nil. Finish returns the same error.
 func (r *Recovery) Gap() error { return cmp.Or(r.lateStart, r.gap) }
-
-// Sideloads returns the ops of a record that lend or take sideloaded values.
-func Sideloads(rec *wal.Record) []command.Sideload {
-	if rec.Group == 0 || rec.Type != RecordEntry {
-		return nil
-	}
-	return command.Sideloads(rec.Payload)
-}
 
 // SetMissingFile records that the entry which Add has just returned cannot be applied, because its data is
 // in a file that cannot be read. That is a gap.

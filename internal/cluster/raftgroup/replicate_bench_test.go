@@ -1,12 +1,10 @@
 package raftgroup
 
 import (
-	"encoding/binary"
 	"fmt"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // BenchmarkReplicate is what consensus costs: three hosts that lead a third of the groups each, callers who wait
@@ -65,8 +63,7 @@ type benchCaller struct {
 	group uint32
 }
 
-func (w *benchCaller) Result(int, *command.Result) {}
-func (w *benchCaller) Failed(err error)            { panic(err) }
+func (w *benchCaller) Failed(err error) { panic(err) }
 func (w *benchCaller) Done() {
 	w.c.writes++
 	w.c.ready = append(w.c.ready, w)
@@ -75,10 +72,10 @@ func (w *benchCaller) Done() {
 // benchMachine applies nothing.
 type benchMachine struct{}
 
-func (benchMachine) Apply(uint64, uint64, []byte, command.Sink) error { return nil }
-func (benchMachine) Advance(uint64, uint64, *Configuration)           {}
-func (benchMachine) Lease(int64)                                      {}
-func (benchMachine) Refusal(err error) error                          { return err }
+func (benchMachine) Apply(uint64, uint64, []byte, Waiter) error { return nil }
+func (benchMachine) Advance(uint64, uint64, *Configuration)     {}
+func (benchMachine) Lease(int64)                                {}
+func (benchMachine) Refusal(err error) error                    { return err }
 
 func newReplicated(b *testing.B, groups int) *replicated {
 	c := &replicated{leaders: make([]int, groups)}
@@ -92,7 +89,7 @@ func newReplicated(b *testing.B, groups int) *replicated {
 		n.host.Now(10_000)
 		for g := range groups {
 			c.leaders[g] = g % len(c.nodes)
-			err := n.host.Add(RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: uint64(i + 1)}, Conf: conf, Machine: benchMachine{}, StampAt: 8})
+			err := n.host.Add(RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: uint64(i + 1)}, Conf: conf, Machine: benchMachine{}})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -124,8 +121,7 @@ func (c *replicated) settle(b *testing.B) {
 func (c *replicated) step(b *testing.B) {
 	for _, w := range c.ready {
 		entry := make([]byte, 160)
-		binary.LittleEndian.PutUint64(entry[8:], 1)
-		c.nodes[c.leaders[w.group-1]].host.Propose(w.group, entry, w, false)
+		c.nodes[c.leaders[w.group-1]].host.Propose(Proposal{Group: w.group, Entry: entry, Waiter: w})
 	}
 	c.ready = c.ready[:0]
 	for i, n := range c.nodes {

@@ -336,7 +336,7 @@ type inRound struct {
 	index   uint64 // commit index when the round began
 	began   int64
 	since   int64 // arrival of the oldest read
-	readers []ReadWaiter
+	readers []Waiter
 }
 
 type roundAnswer struct {
@@ -409,7 +409,7 @@ func (r *Raft) majority(voters []uint64, seq uint64) bool {
 const keepReaders = 1024
 
 // recycle stores the slice of completed reads for reuse.
-func (q *readQueue) recycle(done []ReadWaiter) {
+func (q *readQueue) recycle(done []Waiter) {
 	clear(done)
 	if q.spare == nil && cap(done) <= keepReaders {
 		q.spare = done[:0]

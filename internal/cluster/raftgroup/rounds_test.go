@@ -235,7 +235,7 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 		t.Fatalf("asked when one is: %v", nodesOf(asked))
 	}
 	b.slow = true // what others have on disk is committed, and not applied here yet
-	b.h.Propose(testGroup, putEntry("k", "v2"), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v2")})
 	b.work()
 	b.acksOf(2, 3)
 	later := b.read()
@@ -279,7 +279,7 @@ func TestReadRound_OnlyVoterNeedsToAskNobody(t *testing.T) {
 func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	other := newByHand(t, voters(3), nil) // lends its machine
-	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1, StampAt: 8}
+	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1}
 	if err := b.h.Add(c); err != nil {
 		t.Fatal(err)
 	}
@@ -443,7 +443,7 @@ func BenchmarkRound(b *testing.B) {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {
 			h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10}, 0)
 			for g := range groups {
-				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 1, AppliedTerm: 1, StampAt: 8}
+				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 1, AppliedTerm: 1}
 				if err := h.Add(c); err != nil {
 					b.Fatal(err)
 				}

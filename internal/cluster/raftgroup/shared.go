@@ -33,40 +33,41 @@ const (
 var keySeed = maphash.MakeSeed()
 
 // share returns the proposals for the log, in the order of the queue. The queue does not change.
-func (r *Raft) share(queue []proposal) (shared []proposal) {
+func (k *EntryPacker) share(queue []Proposal) (shared []Proposal) {
 	if len(queue) == 1 {
 		return queue
 	}
 	for len(queue) > 0 {
-		n := max(r.countMembers(queue), 1)
-		shared = append(shared, r.pack(queue[:n]))
+		n := max(k.countMembers(queue), 1)
+		shared = append(shared, k.combine(queue[:n]))
 		queue = queue[n:]
 	}
 	return shared
 }
 
 // countMembers returns how many proposals at the start of the queue may share an entry.
-func (r *Raft) countMembers(queue []proposal) int {
+func (k *EntryPacker) countMembers(queue []Proposal) int {
 	queue = queue[:min(len(queue), maxMembers)]
 	// A pipeline is a stream, or a chain of writes that name their predecessors.
 	pipelineOfKey := map[uint64]any{}
 	pipelineOfWrite := map[sessionWrite]any{}
 	size, slow := 0, 0
 	for n, p := range queue {
-		w, ok := p.w.(StreamWaiter)
-		if !ok || p.early || command.StepsBack(p.entry) || command.Timestamp(p.entry) != command.Timestamp(queue[0].entry) {
+		w, ok := p.Waiter.(StreamWaiter)
+		if !ok || p.Early != nil || command.StepsBack(p.Entry) ||
+			command.Timestamp(p.Entry) != command.Timestamp(queue[0].Entry) {
 			return n
 		}
 		sharesEntry, sharesVersion := w.MayShare()
-		size += memberOverhead + len(p.entry)
-		if command.HasLimits(p.entry) {
+		size += memberOverhead + len(p.Entry)
+		if command.HasLimits(p.Entry) {
 			slow++
 		}
-		if !sharesEntry || slow > maxSlowMembers || size > r.host.o.SharedBytes {
+		if !sharesEntry || slow > maxSlowMembers || size > k.c.SharedBytes {
 			return n
 		}
 		pipeline := w.Stream()
-		id, numbered := command.EntrySession(p.entry)
+		id, numbered := command.EntrySession(p.Entry)
 		if id.After != 0 {
 			pipeline = pipelineOfWrite[sessionWrite{id.ID, id.After}]
 		}
@@ -82,58 +83,58 @@ func (r *Raft) countMembers(queue []proposal) int {
 			pipelineOfKey[hash] = pipeline
 			return user != nil && user != pipeline && !mutant.On(mutant.SharedVersion)
 		}
-		if r.gate.applier.Uses(p.entry, usedByOther) {
+		if k.applier.Uses(p.Entry, usedByOther) {
 			return n
 		}
 	}
 	return len(queue)
 }
 
-// pack returns one proposal for all members.
-func (r *Raft) pack(members []proposal) proposal {
+// combine returns one proposal for all members.
+func (k *EntryPacker) combine(members []Proposal) Proposal {
 	if len(members) == 1 {
 		return members[0]
 	}
-	w := &sharedWaiter{machine: r.c.Machine, members: make([]sharingWaiter, len(members))}
+	w := &sharedWaiter{refusal: k.c.Refusal, members: make([]sharingWaiter, len(members))}
 	size := 0
 	for _, p := range members {
-		size += memberOverhead + len(p.entry)
+		size += memberOverhead + len(p.Entry)
 	}
-	entry := command.BeginShared(make([]byte, 0, size), members[0].entry)
+	entry := command.BeginShared(make([]byte, 0, size), members[0].Entry)
 	for i, p := range members {
-		entry = command.AppendBytes(entry, p.entry)
-		w.members[i].Waiter = p.w
+		entry = command.AppendBytes(entry, p.Entry)
+		w.members[i].WriteWaiter = p.Waiter.(WriteWaiter)
 	}
-	return proposal{entry: entry, w: w}
+	return Proposal{Entry: entry, Waiter: w}
 }
 
 // sharedWaiter passes the outcome of a shared entry to the waiters of its members.
 type sharedWaiter struct {
-	machine Machine
+	refusal func(reason error) error
 	members []sharingWaiter
 	present int // the member that is being applied
 }
 
 type sharingWaiter struct {
-	Waiter
+	WriteWaiter
 	refusal error // see Refused
 }
 
-// Result implements Waiter.
+// Result implements WriteWaiter.
 func (w *sharedWaiter) Result(i int, r *command.Result) { w.members[w.present].Result(i, r) }
 
-// Done implements Waiter.
+// Done implements WriteWaiter.
 func (w *sharedWaiter) Done() {
 	for _, member := range w.members {
 		if member.refusal != nil {
-			member.Failed(w.machine.Refusal(member.refusal))
+			member.Failed(w.refusal(member.refusal))
 		} else {
 			member.Done()
 		}
 	}
 }
 
-// Failed implements Waiter.
+// Failed implements WriteWaiter.
 func (w *sharedWaiter) Failed(err error) {
 	for _, member := range w.members {
 		member.Failed(err)

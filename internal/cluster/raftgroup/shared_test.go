@@ -18,7 +18,7 @@ import (
 // newSharing returns a leader whose writes share entries.
 func newSharing(t *testing.T) *gated {
 	g := newGated(t)
-	g.h.o.SharedBytes = 64 << 10
+	g.packer.c.SharedBytes = 64 << 10
 	g.lead()
 	g.ack()
 	return g
@@ -33,7 +33,8 @@ func (g *gated) queue(lines ...string) (waiters []*streamed) {
 		if ordered {
 			w.stream = stream
 		}
-		g.h.Propose(testGroup, g.entry(line), w, false)
+		w.entry = g.entry(line)
+		g.h.Propose(Proposal{Group: testGroup, Entry: w.entry, Waiter: w})
 		waiters = append(waiters, w)
 	}
 	return waiters
@@ -85,9 +86,9 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 		"nothing":       {func(*gated, *streamed) {}, []int{5}},
 		"alone":         {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
 		"a watched key": {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
-		"a later time":  {func(g *gated, _ *streamed) { command.SetTimestamp(g.r.queue[2].entry, traceStart+1) }, []int{2, 3}},
-		"a step back":   {func(g *gated, _ *streamed) { command.StepBack(g.r.queue[2].entry, traceStart) }, []int{2, 1, 2}},
-		"its size":      {func(g *gated, _ *streamed) { g.h.o.SharedBytes = 100 }, []int{2, 2, 1}},
+		"a later time":  {func(_ *gated, w *streamed) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
+		"a step back":   {func(_ *gated, w *streamed) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
+		"its size":      {func(g *gated, _ *streamed) { g.packer.c.SharedBytes = 100 }, []int{2, 2, 1}},
 		"many members": {func(g *gated, _ *streamed) {
 			g.queue(slices.Repeat([]string{"incr:a @x"}, maxMembers)...)
 		}, []int{maxMembers, 5}},
@@ -104,7 +105,7 @@ func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
 	g := newSharing(t)
 	for i := range maxSlowMembers + 2 {
 		entry := command.AppendLimits(g.entry(fmt.Sprint("incr:k", i)), command.Limits{Work: 1000})
-		g.h.Propose(testGroup, entry, &streamed{}, false)
+		g.h.Propose(Proposal{Group: testGroup, Entry: entry, Waiter: &streamed{}})
 	}
 	if got := g.commit(); !slices.Equal(got, []int{maxSlowMembers, 2}) {
 		t.Errorf("the entries have %v members", got)
@@ -129,7 +130,7 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	g.queue("set:text:x", "incr:old session=1")
 	g.commit()
 	const moved = "a" // it has the highest slot of these keys
-	g.h.Propose(testGroup, command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1}), nil, false)
+	g.h.Propose(Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
 	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
 		t.Fatalf("the entries have %v members", got)

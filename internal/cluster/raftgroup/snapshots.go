@@ -51,17 +51,18 @@ func (h *Host) SnapshotArrived(
 	return r.rn.BasicStatus().GetCommit() >= index
 }
 
-// Installed reports that the snapshot of an Install is loaded, including its log time.
-func (h *Host) Installed(group uint32, index, term uint64, stamp int64) {
+// Installed reports that the snapshot of an Install is loaded.
+func (h *Host) Installed(group uint32, index, term uint64) {
 	r := h.rafts[group]
 	if r == nil || !r.installing {
 		return
 	}
 	r.installing = false
-	r.skipPending(index)
-	r.applied, r.appliedTerm = index, term
-	r.gate.applied(index)
-	r.stamp = stamp
+	r.proposals.skip(index)
+	r.setApplied(index, term)
+	if r.c.Packer != nil {
+		r.c.Packer.Restored()
+	}
 	r.conf, r.incoming = r.incoming, nil
 	r.log.conf = r.conf.confState()
 	msgs := r.afterInstall

@@ -28,7 +28,7 @@ func (b *byHand) passMs(ms int64) {
 }
 
 func (b *byHand) write(value string) {
-	b.h.Propose(testGroup, putEntry("k", value), nil, false)
+	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", value)})
 	b.work()
 }
 
@@ -89,9 +89,10 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 }
 
 func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
-	g := newGated(t)
+	g := newByHand(t, voters(3), nil)
+	g.h.o.Classify = func(entry []byte) Traits { return Traits{Urgent: strings.HasSuffix(string(entry), "fence")} }
 	g.leadWithSpare()
-	g.propose("fence 1")
+	g.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "fence")})
 	g.work()
 	g.expectEntries("a message of the coordinator", 1, 1)
 
@@ -105,7 +106,7 @@ func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.leadWithSpare()
 	for range 2 * maxKeptSpareBytes / (maxSpareBytes / 2) {
-		b.h.Propose(testGroup, putEntry("k", strings.Repeat("v", maxSpareBytes/2)), nil, false)
+		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", strings.Repeat("v", maxSpareBytes/2))})
 	}
 	b.work()
 	if kept := cap(b.h.spare[nodeID(3)].messages); kept > maxKeptSpareBytes {

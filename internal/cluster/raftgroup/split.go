@@ -2,7 +2,6 @@ package raftgroup
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -14,7 +13,7 @@ import (
 
 // ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
 // entry was executed.
-var ErrMoved = errors.New("the key belongs to another partition now")
+var ErrMoved error = RefusedError("the key belongs to another partition now")
 
 // borders describes the slots that splits have moved to other groups. Splits cut slots off at the
 // end of a partition, so every slot from end on belongs to others. The slots before the partition's

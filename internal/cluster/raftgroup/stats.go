@@ -49,9 +49,10 @@ func (r *Raft) addStats(s *stats.Raft) {
 	if r.installing {
 		s.Installing++
 	}
+	q := &r.proposals
 	s.LogMemoryBytes += r.log.bytes
-	s.QueueBytes += r.queueBytes
-	s.ProposalsPending += len(r.queue) + r.stepped.len() + r.pending.len()
+	s.QueueBytes += int64(q.queueBytes)
+	s.ProposalsPending += len(q.queue) + q.stepped.len() + q.pending.len()
 	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
 	for i := range r.reads.rounds {
 		s.ReadsPending += len(r.reads.rounds[i].readers)

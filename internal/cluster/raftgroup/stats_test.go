@@ -15,7 +15,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 		t.Errorf("the leader counts %+v", s)
 	}
 	var wrote, lost told
-	l.host.Propose(testGroup, putEntry("k", "v"), &wrote, false)
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
 	c.run(300)
 	l.host.Read(testGroup, &readTold{}, false)
 	c.run(300)
@@ -27,14 +27,14 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	}
 
 	c.isolate(l, true)
-	l.host.Propose(testGroup, putEntry("k", "lost"), &lost, false)
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lost})
 	l.host.Read(testGroup, &readTold{}, false)
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("with a write and a read under way %+v", s)
 	}
 	early := told{early: true}
-	l.host.Propose(testGroup, putEntry("k", "lost as well"), &early, true)
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: AnswerEarly})
 	c.run(100)
 	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
 		t.Errorf("%d bytes wait, and %d should: who is satisfied early does not shorten what waits", waiting, both)
@@ -87,8 +87,8 @@ func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testi
 	c.run(500)
 	c.isolate(l, true)
 	var early, late told
-	l.host.Propose(testGroup, putEntry("k", "v"), &early, true)
-	l.host.Propose(testGroup, putEntry("k2", "v"), &late, false)
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: AnswerEarly})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
 	c.run(150)
 	if !early.done || !early.early || len(early.results) != 1 || early.results[0].Version == 0 {
 		t.Errorf("answered %+v", early)

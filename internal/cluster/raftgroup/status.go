@@ -23,7 +23,7 @@ type Status struct {
 	Transferring bool
 	Installing   bool
 	Applying     bool // committed entries are being applied: see Batch
-	Queued       bool // proposals have no index yet, except those that wait for a lock
+	Queued       bool // proposals have no index yet, except those that the Gate delays
 	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
 	Conf         *Configuration
 }
@@ -69,7 +69,8 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Conf:         r.conf,
 	}
 	s.Applying = r.applying()
-	s.Queued = len(r.queue)+r.stepped.len() > 0 || len(r.gate.delayed) > 0 && len(r.openBatches()) == 0
+	q := &r.proposals
+	s.Queued = len(q.queue)+q.stepped.len() > 0 || q.gate != nil && q.gate.HasReleased()
 	if s.Leads {
 		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
 	}

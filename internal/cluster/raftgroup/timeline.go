@@ -2,11 +2,9 @@ package raftgroup
 
 import (
 	"hash/crc32"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // What a group remembers of its history, so that a reader can continue without the files: its timelines, its
@@ -37,13 +35,4 @@ func (g *Group) branch(timeline changelog.Timeline, from uint64) {
 func (g *Group) branchForTerm(index, term uint64) {
 	derived := crc32.ChecksumIEEE(varint.Append(nil, uint64(g.Lineage().Newest()), index, term))
 	g.branch(max(changelog.Timeline(derived), changelog.FirstTimeline+1), index)
-}
-
-// proposeTimeline puts the entry that begins a new leader's timeline before all proposals.
-func (r *Raft) proposeTimeline() {
-	entry := command.AppendTimeline(command.Begin(nil), uint32(r.c.Timeline))
-	command.SetTimestamp(entry, r.stamp)
-	r.queue = slices.Insert(r.queue, 0, proposal{entry: entry})
-	r.queueBytes += int64(len(entry))
-	r.waitingBytes += int64(len(entry))
 }

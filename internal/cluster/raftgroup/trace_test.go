@@ -196,6 +196,7 @@ func (tr *trace) addNodes(count, learners int) {
 		// It started an election timeout ago. Before that it would give no vote.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20,
+			Classify: Classify,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {
@@ -337,7 +338,7 @@ func (n *traced) split() {
 func (n *traced) submit(group uint32, name string, entry []byte) {
 	n.names[string(entry[command.HeaderBytes:])] = name
 	command.SetTimestamp(entry, n.now)
-	if c := (client{n, name}); !n.host().Propose(group, entry, c, false) {
+	if c := (client{n, name}); !n.host().Propose(Proposal{Group: group, Entry: entry, Waiter: c}) {
 		c.Failed(ErrNotLeader)
 	}
 }

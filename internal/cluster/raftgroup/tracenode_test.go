@@ -66,7 +66,7 @@ func (n *traced) add(g *Group, t *store.Table, hard HardState, campaign bool) {
 	n.parts[g.ID()] = p
 	s := g.State()
 	err := n.host().Add(RaftConfig{
-		Group: g.ID(), Hard: hard, Conf: g.Configuration(), Machine: p, Applied: s.Index, AppliedTerm: s.Term, Stamp: s.Stamp, StampAt: 8, Campaign: campaign,
+		Group: g.ID(), Hard: hard, Conf: g.Configuration(), Machine: p, Applied: s.Index, AppliedTerm: s.Term, Packer: p.packer(), Campaign: campaign,
 	})
 	if err != nil {
 		n.t.Fatal(err)
@@ -160,7 +160,7 @@ func (n *traced) install(in Install) {
 			n.t.Fatal(err)
 		}
 	}
-	n.host().Installed(in.Group, in.Index, in.Term, img.state.Stamp)
+	n.host().Installed(in.Group, in.Index, in.Term)
 	n.say("has the state at index %d: %s", in.Index, p.contents())
 }
 
@@ -239,7 +239,8 @@ func (n *traced) reconfigure(args []datadriven.CmdArg) {
 	n.work()
 }
 
-func (p *tracedPart) Apply(index, term uint64, e []byte, sink command.Sink) error {
+func (p *tracedPart) Apply(index, term uint64, e []byte, w Waiter) error {
+	sink, _ := w.(command.Sink)
 	err := p.group.Apply(p.table, index, term, e, sink)
 	if f := p.group.Fork(); f != nil {
 		p.fork = f

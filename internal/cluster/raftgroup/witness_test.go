@@ -227,7 +227,7 @@ func (v *witness) propose(o *op, e []byte) *op {
 	v.ops = append(v.ops, o)
 	command.SetTimestamp(e, n.clock())
 	n.calls = append(n.calls, func() {
-		if !n.host.Propose(testGroup, e, o, false) {
+		if !n.host.Propose(Proposal{Group: testGroup, Entry: e, Waiter: o}) {
 			o.Failed(ErrNotLeader)
 		}
 	})

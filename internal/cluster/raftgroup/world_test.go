@@ -136,7 +136,7 @@ func (w *world) describe() string {
 		r := n.host.rafts[testGroup]
 		fmt.Fprintf(&b, "node %d: replica %d %v term %d leader %d commit %d applied %d last %d installing %v conf %d voters %v learners %v outgoing %v\n",
 			n.index, s.Replica, r.role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
-		fmt.Fprintf(&b, "    queue %d stepped %d pending %v transferring %d\n", len(r.queue), r.stepped.len(), r.pending.items(), r.transferring)
+		fmt.Fprintf(&b, "    queue %d stepped %d pending %v transferring %d\n", len(r.proposals.queue), r.proposals.stepped.len(), r.proposals.pending.items(), r.transferring)
 		r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 			if s.Leads {
 				fmt.Fprintf(&b, "    %d: %v match %d next %d paused %v active %v\n", id, pr.State, pr.Match, pr.Next, pr.IsPaused(), pr.RecentActive)

@@ -14,6 +14,8 @@ type (
 	Locks          = raftgroup.Locks
 	PublishedLocks = raftgroup.PublishedLocks
 	Sessions       = raftgroup.Sessions
+	EarlyWaiter    = raftgroup.EarlyWaiter
+	PackerConfig   = raftgroup.PackerConfig
 	StreamWaiter   = raftgroup.StreamWaiter
 )
 
@@ -31,6 +33,10 @@ const (
 var (
 	NewGroup     = raftgroup.NewGroup
 	RestoreGroup = raftgroup.RestoreGroup
+	NewGate      = raftgroup.NewGate
+	NewPacker    = raftgroup.NewPacker
+	Classify     = raftgroup.Classify
+	AnswerEarly  = raftgroup.AnswerEarly
 	Sideloads    = raftgroup.Sideloads
 	Refused      = raftgroup.Refused
 	ErrMoved     = raftgroup.ErrMoved

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 var le = binary.LittleEndian
@@ -73,16 +72,17 @@ func (r *Replica) OnChange(f func(view *meta.State)) { r.changed = f }
 func (r *Replica) Start(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
 	st, conf := r.group.State(), r.group.Configuration()
 	return r.loop.Host().Add(raftgroup.RaftConfig{
-		Hard:        hard,
-		Conf:        conf,
-		Machine:     r,
-		Applied:     st.Index,
-		AppliedTerm: st.Term,
-		Entries:     tail,
-		Diverged:    diverged,
-		Stamp:       r.timestamp,
-		Forward:     true,
-		Campaign:    slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+		Hard:          hard,
+		Conf:          conf,
+		Machine:       r,
+		Applied:       st.Index,
+		AppliedTerm:   st.Term,
+		Entries:       tail,
+		Diverged:      diverged,
+		Packer:        statemachine.NewPacker(statemachine.PackerConfig{LogTime: r.logTime}),
+		MinEntryBytes: timestampBytes,
+		Forward:       true,
+		Campaign:      slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }
 
@@ -171,7 +171,7 @@ func (r *Replica) Replay(e raftgroup.Entry) (err error) {
 }
 
 // Apply executes a command and gives the result to the local proposer, if there is one.
-func (r *Replica) Apply(index, term uint64, entry []byte, _ command.Sink) error {
+func (r *Replica) Apply(index, term uint64, entry []byte, _ raftgroup.Waiter) error {
 	if len(entry) < timestampBytes {
 		return fmt.Errorf("an entry of %d bytes", len(entry))
 	}
@@ -203,6 +203,13 @@ func (r *Replica) answerProposer(encoded []byte, result meta.Result) {
 		r.waiting[id] <- result
 		delete(r.waiting, id)
 	}
+}
+
+// logTime returns the log time of the last applied entry.
+func (r *Replica) logTime() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.timestamp
 }
 
 // Advance records an entry without a command.
