@@ -29,7 +29,7 @@ RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/n
        ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
-SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup
+SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup ./internal/cluster/statemachine
 
 .DEFAULT_GOAL := help
 

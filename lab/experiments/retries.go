@@ -63,7 +63,7 @@ func retries() *Experiment {
 			"Only one row is right in both columns: a **number** makes it safe to send a request again. " +
 			"VegaDB's client does this by itself. The field calls it **idempotence**.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/sessions.go", "Sessions.begin", "remembers the numbers and their answers"},
+			{"internal/cluster/statemachine/sessions.go", "Sessions.begin", "remembers the numbers and their answers"},
 			{"internal/retry/state.go", "State.Resend", "decides whether a request may be sent again"},
 		},
 		Read: []Link{

@@ -70,7 +70,7 @@ func transactions() *Experiment {
 			"First votes, then the outcome: the field calls it **two-phase commit**.",
 		Code: []Source{
 			{"internal/cluster/coordinator/recovery.go", "decide", "finds the outcome from the answers to FENCE"},
-			{"internal/cluster/raftgroup/participant.go", "Group.vote", "decides whether a partition votes yes"},
+			{"internal/cluster/statemachine/participant.go", "Group.vote", "decides whether a partition votes yes"},
 		},
 		Read: []Link{
 			{"Transactions across partitions", "docs/transactions.md"},

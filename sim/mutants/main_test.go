@@ -57,7 +57,7 @@ func TestTable_KeepsTheRowsOfMutantsThatWereNotTried(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.Contains(got, "outdated") || !strings.HasPrefix(got, "before\n"+tableFrom+"\n| mutant |") ||
-		!strings.HasSuffix(got, "| 12 | not in 7 | replica `"+catalogue[0].test+"` | 0.0 |\n"+kept+tableTo+"\nafter\n") {
+		!strings.HasSuffix(got, "| 12 | not in 7 | raftgroup `"+catalogue[0].test+"` | 0.0 |\n"+kept+tableTo+"\nafter\n") {
 		t.Error(got)
 	}
 	if _, err := updateTable("no lines", nil); err == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -23,7 +24,7 @@ const mostEvents = 1 << 20
 // observer records the events of a run. It never waits, starts no goroutine and draws no random
 // number, so the run is the same without it.
 type observer struct {
-	raftgroup.GroupWitness // the world's own
+	statemachine.Witness // the world's own
 
 	w       *World
 	events  []Event
@@ -41,16 +42,16 @@ func (w *World) observe() {
 		return
 	}
 	o := &observer{
-		applier:      command.NewApplier(types.Table()),
-		GroupWitness: raftgroup.TheGroupWitness,
-		w:            w,
-		places:       map[ring.NodeID]int{},
-		frames:       map[frameID][]sentFrame{},
-		members:      map[uint32]uint64{},
-		talks:        map[talkID]*talk{},
+		applier: command.NewApplier(types.Table()),
+		Witness: statemachine.TheWitness,
+		w:       w,
+		places:  map[ring.NodeID]int{},
+		frames:  map[frameID][]sentFrame{},
+		members: map[uint32]uint64{},
+		talks:   map[talkID]*talk{},
 	}
 	w.observer = o
-	raftgroup.TheGroupWitness = o
+	statemachine.TheWitness = o
 	raftgroup.TheWitness = o
 	exchange.SimObserver = exchangeObserver{o, map[exchangeID]*Exchange{}}
 	w.net.Tap(o.segment)

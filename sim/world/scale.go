@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
@@ -33,7 +33,7 @@ func (w *World) scale() {
 	}
 	for range w.cfg.Clusters - 1 {
 		other := w.secondWorld(w.cfg.Nodes, w.cfg.Partitions)
-		raftgroup.TheGroupWitness = nil // it cannot tell the groups of different clusters apart
+		statemachine.TheWitness = nil // it cannot tell the groups of different clusters apart
 		if !other.startAll() {
 			return
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
@@ -41,9 +41,9 @@ func (w *World) startStandby() {
 		return
 	}
 	l := &secondSite{user: w.newUser(featureStandby, 1)}
-	observed := raftgroup.TheGroupWitness
+	observed := statemachine.TheWitness
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
-	raftgroup.TheGroupWitness = observed
+	statemachine.TheWitness = observed
 	w.workloads.standby = l
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/sim/seeded"
@@ -90,7 +90,7 @@ func newWorld(cfg Config) *World {
 	w.outside = seeded.NewMachine()
 	w.lineages = map[uint32]*lineage{}
 	w.witness = newWitness(w)
-	raftgroup.TheGroupWitness = w.witness
+	statemachine.TheWitness = w.witness
 	for range cfg.Nodes {
 		w.addMachine()
 	}

@@ -74,13 +74,14 @@ var mayImport = map[string]string{
 	"node/metagroup": "cluster/... command",
 	"node/peers":     "cluster/... node/metagroup",
 
-	"cluster/...":          "cluster/ring",
-	"cluster/coordinator":  "cluster/exchange cluster/txn",
-	"cluster/nodeapi":      "cluster/ring storage/store",
-	"cluster/reconfig":     "cluster/meta cluster/raftgroup cluster/ring",
-	"cluster/raftgroup":    "cluster/ring cluster/txn command changelog node/monoclock storage/store storage/wal",
-	"cluster/statemachine": "cluster/raftgroup",
-	"cluster/txn":          "cluster/exchange cluster/ring",
+	"cluster/...":         "cluster/ring",
+	"cluster/coordinator": "cluster/exchange cluster/txn",
+	"cluster/nodeapi":     "cluster/ring storage/store",
+	"cluster/reconfig":    "cluster/meta cluster/raftgroup cluster/ring",
+	"cluster/raftgroup":   "cluster/ring storage/wal",
+	"cluster/statemachine": "cluster/raftgroup cluster/ring cluster/txn command changelog node/monoclock " +
+		"storage/store storage/wal",
+	"cluster/txn": "cluster/exchange cluster/ring",
 
 	"changelog":      "",
 	"changelog/redo": "command changelog storage/store",
@@ -124,11 +125,11 @@ const (
 // mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
 // They receive these through constructors and arguments. Test files are not checked.
 var mustNotImport = map[string]string{
-	"command types/... script/... cluster/raftgroup":      sockets + diskFiles + randomness,
-	"protocol/resp protocol/wire":                         sockets + diskFiles + randomness,
-	"cluster/reconfig":                                    sockets + diskFiles + randomness + "sync",
-	"cluster/relay":                                       sockets + diskFiles + randomness + "time sync",
-	"cluster/meta cluster/ring cluster/txn changelog/...": sockets + diskFiles + randomness + "time",
+	"command types/... script/... cluster/raftgroup cluster/statemachine": sockets + diskFiles + randomness,
+	"protocol/resp protocol/wire":                                         sockets + diskFiles + randomness,
+	"cluster/reconfig":                                                    sockets + diskFiles + randomness + "sync",
+	"cluster/relay":                                                       sockets + diskFiles + randomness + "time sync",
+	"cluster/meta cluster/ring cluster/txn changelog/...":                 sockets + diskFiles + randomness + "time",
 	"retry":                        sockets + diskFiles + randomness + "sync context",
 	"storage/snapshot storage/wal": sockets + "math/rand",
 }
@@ -136,7 +137,7 @@ var mustNotImport = map[string]string{
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/raftgroup command engine/... node node/recorder auth storage/... " +
+const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/recorder auth storage/... " +
 	"tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.

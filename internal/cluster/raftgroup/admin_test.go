@@ -1,6 +1,10 @@
-package raftgroup
+package raftgroup_test
 
-import "slices"
+import (
+	"slices"
+
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+)
 
 // The admin is what the meta state is in earnest: which replicas are wanted, on which
 // nodes, and what the group consists of as far as its leader has reported.

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/base/fifo"
 )
 
 // Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
@@ -34,17 +36,17 @@ type Batch struct {
 
 // applyQueue holds the committed entries of a group that are not applied yet.
 type applyQueue struct {
-	messages  fifo[*raftpb.Message] // from Raft, for its "apply thread"
-	done      int                   // entries of the first message that are applied
+	messages  fifo.Queue[*raftpb.Message] // from Raft, for its "apply thread"
+	done      int                         // entries of the first message that are applied
 	batch     Batch
 	handedOut bool // the group is in Host.batches, or the caller has its batch
 }
 
 // remaining returns the entries of the first message that are not applied.
-func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.items()[0].GetEntries()[q.done:] }
+func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.Items()[0].GetEntries()[q.done:] }
 
 // applying reports whether committed entries are being applied, or wait for that.
-func (r *Raft) applying() bool { return r.unapplied.messages.len() > 0 }
+func (r *Raft) applying() bool { return r.unapplied.messages.Len() > 0 }
 
 // applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
 func (r *Raft) applyCommitted(fx *Effects) error {
@@ -56,7 +58,7 @@ func (r *Raft) applyCommitted(fx *Effects) error {
 			err = r.applyConfiguration(next, fx)
 		case r.c.Batches && !r.isExclusive(next):
 			q.handedOut = true
-			r.host.batches.push(r)
+			r.host.batches.Push(r)
 		default:
 			b := r.beginBatch(q.remaining()[:max(r.beforeExclusive(q.remaining()), 1)])
 			b.Apply()
@@ -88,7 +90,7 @@ func (r *Raft) beforeExclusive(entries []*raftpb.Entry) int {
 // NextBatch returns entries to apply, or nil. Call Apply and then Applied.
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
-		if r := h.batches.pop(); h.rafts[r.c.Group] == r {
+		if r := h.batches.Pop(); h.rafts[r.c.Group] == r {
 			rest := r.unapplied.remaining()
 			return r.beginBatch(rest[:r.beforeExclusive(rest)])
 		}
@@ -97,7 +99,7 @@ func (h *Host) NextBatch() *Batch {
 }
 
 // HasBatch reports whether NextBatch may have something to return.
-func (h *Host) HasBatch() bool { return h.batches.len() > 0 }
+func (h *Host) HasBatch() bool { return h.batches.Len() > 0 }
 
 // Applied completes a batch after Apply. Call Work next. After an error, stop.
 func (h *Host) Applied(b *Batch) error {
@@ -178,7 +180,7 @@ func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 	q.done += len(entries)
 	if len(q.remaining()) == 0 {
 		q.done = 0
-		for _, response := range q.messages.pop().GetResponses() {
+		for _, response := range q.messages.Pop().GetResponses() {
 			if err := r.rn.Step(response); err != nil {
 				return fmt.Errorf("group %d: %w", r.c.Group, err)
 			}

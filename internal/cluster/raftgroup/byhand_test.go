@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -57,7 +58,7 @@ func voters(n int) *Configuration {
 // newByHand makes a replica of a group that has applied one entry.
 func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
-	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
+	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1}, b.now)
 	c := RaftConfig{
 		Group: testGroup, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf, Machine: b,
 		Applied: 1, AppliedTerm: 1,
@@ -216,3 +217,21 @@ func (b *byHand) appends(from, term, prev, prevTerm, commit uint64, terms ...uin
 	}
 	b.hear(m)
 }
+
+const testGroup = 1
+
+func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
+
+func nodeIndex(id ring.NodeID) int { return int(id[0]) }
+
+// told is a Waiter that remembers.
+type told struct {
+	done bool
+	err  error
+}
+
+func (w *told) Done()            { w.done = true }
+func (w *told) Failed(err error) { w.err = err }
+
+// putEntry returns an entry with a header of 16 bytes, which means nothing to Raft.
+func putEntry(k, v string) []byte { return append(make([]byte, 16), k+"="+v...) }

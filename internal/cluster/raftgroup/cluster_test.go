@@ -1,8 +1,9 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"errors"
 	"fmt"
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"

@@ -13,8 +13,25 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
+
+// Role is the role of a replica in its group.
+type Role uint8
+
+// The roles.
+const (
+	Voter   Role = 1
+	Learner Role = 2 // receives the log, has no vote
+)
+
+// Replica is one replica of a group.
+type Replica struct {
+	ID   uint64
+	Node ring.NodeID
+	Role Role
+}
 
 // Configuration is the membership of a group, as the group's own log records it: Raft's ConfState (voters
 // and learners), and the node of each replica. The zero Configuration belongs to a replica that has no
@@ -129,12 +146,12 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		AutoLeave:    cs.GetAutoLeave(),
 		Revision:     c.Revision,
 	}
-	d := decoderOf(context)
+	d := &varint.Reader{Unread: context}
 	if len(context) > 0 { // an entry that leaves a joint configuration has no context
 		next.Revision = max(next.Revision, d.Number())
 	}
 	next.nodes = slices.Clone(c.nodes)
-	for _, added := range d.replicaNodes() {
+	for _, added := range decodeReplicaNodes(d) {
 		next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return p.id == added.id })
 		next.nodes = append(next.nodes, added)
 	}
@@ -146,8 +163,8 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 	return next, nil
 }
 
-// append encodes the configuration.
-func (c *Configuration) append(dst []byte) []byte {
+// Append encodes the configuration.
+func (c *Configuration) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, c.Index)
 	dst = binary.AppendUvarint(dst, c.Revision)
 	for _, ids := range [][]uint64{c.Voters, c.Learners, c.Outgoing, c.LearnersNext} {
@@ -173,7 +190,8 @@ func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
 	return dst
 }
 
-func (d *decoder) configuration() *Configuration {
+// DecodeConfiguration reads what Append has written. An error shows in d.
+func DecodeConfiguration(d *varint.Reader) *Configuration {
 	c := &Configuration{Index: d.Number(), Revision: d.Number()}
 	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.Outgoing, &c.LearnersNext} {
 		for range d.Count(1) {
@@ -181,7 +199,7 @@ func (d *decoder) configuration() *Configuration {
 		}
 	}
 	c.AutoLeave = d.Byte() == 1
-	c.nodes = d.replicaNodes()
+	c.nodes = decodeReplicaNodes(d)
 	return c
 }
 
@@ -238,7 +256,7 @@ func (c *Configuration) check() error {
 	return c.confState().Equivalent(changer.Tracker.ConfState())
 }
 
-func (d *decoder) replicaNodes() (all []replicaNode) {
+func decodeReplicaNodes(d *varint.Reader) (all []replicaNode) {
 	if len(d.Unread) == 0 {
 		return nil
 	}

@@ -4,15 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"runtime"
-	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // within fails the test if fn allocates more than ceiling bytes.
@@ -117,69 +111,6 @@ func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
 		n := 0
 		if err := DecodeMessages(frame, func(*Message) { n++ }); err != nil || n != 1 {
 			t.Errorf("%x: %d messages, %v", frame, n, err)
-		}
-	}
-}
-
-// someState is a state with a configuration and sessions.
-func someState() []byte {
-	c := &Configuration{Index: 9, Revision: 3, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Outgoing: []uint64{1, 2}, AutoLeave: true}
-	for id := range uint64(4) {
-		c.nodes = append(c.nodes, replicaNode{id + 1, ring.NodeID{byte(id)}})
-	}
-	s := NewSessions()
-	for i := range byte(3) {
-		id := command.Session{ID: [16]byte{0, 0, 1, 0x99, 0, 0, 0, 0, i}, Seq: 1}
-		record, execute := s.begin(id, id.CreatedAt(), 1, nil)
-		if execute && record != nil {
-			s.end()
-		}
-	}
-	g := NewGroup(types.Table(), 1, State{})
-	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
-	defer tab.Close()
-	for i, entry := range [][]byte{begin("k", false, 9), begin("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {
-		if err := g.Apply(tab, uint64(i+1), 1, entry, nil); err != nil {
-			panic(err)
-		}
-	}
-	state := groupState{conf: c, sessions: s, watches: g.watches,
-		borders: borders{9000, []command.Split{{At: 12000, Into: 7}, {At: 9000, Into: 8}}}}
-	return state.append(nil)
-}
-
-// FuzzState: what a snapshot holds beside its entries. What is taken for a state has one encoding.
-func FuzzState(f *testing.F) {
-	f.Add(someState())
-	empty := groupState{conf: &Configuration{}, sessions: NewSessions()}
-	f.Add(empty.append(nil))
-	f.Add([]byte{stateFormat, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var s groupState
-		var err error
-		within(t, noise+256*len(b), func() { s, err = decodeState(b) })
-		if err != nil {
-			if !errors.Is(err, errState) {
-				t.Fatalf("an error of another kind: %v", err)
-			}
-			return
-		}
-		once := s.append(nil)
-		s, err = decodeState(once)
-		if err != nil {
-			t.Fatalf("what was encoded is refused: %v", err)
-		}
-		if twice := s.append(nil); !bytes.Equal(once, twice) {
-			t.Fatalf("encoded %x, decoded and encoded %x", once, twice)
-		}
-	})
-}
-
-func TestDecode_StateOfAnotherVersionIsRefusedByName(t *testing.T) {
-	b := someState()
-	for _, b[0] = range []byte{1, stateFormat + 1} {
-		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {
-			t.Errorf("format %#x: %v", b[0], err)
 		}
 	}
 }

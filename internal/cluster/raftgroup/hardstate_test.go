@@ -8,7 +8,7 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1}, 0)
 	const snapshotTerm = 3
 	err := h.Add(RaftConfig{
-		Group: testGroup, Hard: HardState{Replica: FirstReplica}, Conf: Alone(nodeID(1)), Machine: &machine{},
+		Group: testGroup, Hard: HardState{Replica: FirstReplica}, Conf: Alone(nodeID(1)), Machine: &byHand{},
 		Applied: 1, AppliedTerm: snapshotTerm,
 	})
 	if err != nil {

@@ -1,8 +1,9 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"flag"
 	"fmt"
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"math/rand/v2"
 	"slices"
 	"testing"

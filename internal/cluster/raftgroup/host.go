@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/prakashpandey/vegadb/internal/base/fifo"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -40,8 +41,8 @@ type Host struct {
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch
 	unsynced []batchResponses
-	early    []earlyWait // oldest first
-	batches  fifo[*Raft] // groups with entries for NextBatch
+	early    []earlyWait       // oldest first
+	batches  fifo.Queue[*Raft] // groups with entries for NextBatch
 
 	counters stats.Raft
 	failed   error // error that every later Work returns

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
 // Message is a Raft message between two replicas of a group, or a Round between two nodes.
@@ -118,6 +120,11 @@ func copyEntries(entries []*raftpb.Entry) {
 		e.Data = b[start:len(b):len(b)]
 	}
 }
+
+// decoder reads messages.
+type decoder struct{ varint.Reader }
+
+func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 // message is a Message with the memory for its numeric fields, to save allocations.
 type message struct {

@@ -1,4 +1,4 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"errors"
@@ -6,7 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -56,7 +58,7 @@ type pendingSync struct {
 
 // An image is a snapshot.
 type image struct {
-	state      State
+	state      statemachine.State
 	conf       *Configuration
 	replicated []byte
 	entries    []store.Entry
@@ -217,7 +219,7 @@ func (n *node) start() {
 	}
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
-		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Classify: Classify, Seed: w.rng.Uint64() >> 8,
+		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, TotalKeepBytes: 16 << 10, Classify: statemachine.Classify, Seed: w.rng.Uint64() >> 8,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
@@ -382,19 +384,19 @@ func (n *node) welcome(m *Message) {
 // A machine is what a replica's committed entries change.
 type machine struct {
 	n          *node
-	group      *Group
+	group      *statemachine.Group
 	table      *store.Table
 	lease      int64
 	installing bool // a snapshot is being loaded: there is nothing to be read
 }
 
 func (m *machine) reset() {
-	m.group = NewGroup(types.Table(), testGroup, State{})
+	m.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{})
 	m.table.Clear()
 }
 
 func (m *machine) packer() Packer {
-	return NewPacker(PackerConfig{LogTime: func() int64 { return m.group.Stamp() }, TimestampAt: 8})
+	return statemachine.NewPacker(statemachine.PackerConfig{LogTime: func() int64 { return m.group.Stamp() }, TimestampAt: 8})
 }
 
 func (m *machine) image() image {
@@ -412,7 +414,7 @@ func (m *machine) image() image {
 }
 
 func (m *machine) load(img *image) {
-	g, err := RestoreGroup(types.Table(), testGroup, img.state, img.replicated)
+	g, err := statemachine.RestoreGroup(types.Table(), testGroup, img.state, img.replicated)
 	if err != nil {
 		m.n.w.t.Fatal(err)
 	}

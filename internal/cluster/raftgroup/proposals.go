@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/prakashpandey/vegadb/internal/base/fifo"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -25,9 +26,9 @@ type proposals struct {
 	queue    []Proposal
 	admitted int
 	// stepped has those that Raft has accepted in this term. They get their indexes in the same Work.
-	stepped fifo[Proposal]
+	stepped fifo.Queue[Proposal]
 	// pending has those with an index in the log of this replica, in ascending order.
-	pending fifo[pending]
+	pending fifo.Queue[pending]
 
 	queueBytes   int // size of the entries in queue and in the gate
 	waitingBytes int // size of the entries in stepped and pending
@@ -162,7 +163,7 @@ func (r *Raft) stepProposals(all []Proposal) (accepted bool) {
 	})
 	if err == nil && !r.c.Forward { // otherwise the proposers learn the outcome from the Machine
 		for _, p := range all {
-			r.proposals.stepped.push(p)
+			r.proposals.stepped.Push(p)
 			r.proposals.waitingBytes += len(p.Entry)
 		}
 	}
@@ -173,10 +174,10 @@ func (r *Raft) stepProposals(all []Proposal) (accepted bool) {
 // has that index, the proposal here can never be committed, and is refused.
 func (q *proposals) take(index, term uint64) Waiter {
 	q.skip(index - 1)
-	if q.pending.len() == 0 || q.pending.items()[0].index != index {
+	if q.pending.Len() == 0 || q.pending.Items()[0].index != index {
 		return nil
 	}
-	p := q.pending.pop()
+	p := q.pending.Pop()
 	q.waitingBytes -= p.size
 	if p.term == term {
 		return p.w
@@ -237,8 +238,8 @@ func (r *Raft) expireProposals() {
 	if q.failLostAt != 0 && now > q.failLostAt {
 		q.failLostAt = 0
 		// This replica may lead again by now. Then only the proposals of its earlier terms are lost.
-		for q.pending.len() > 0 && (!leads || q.pending.items()[0].term != r.term) {
-			q.failUnknown(q.pending.pop())
+		for q.pending.Len() > 0 && (!leads || q.pending.Items()[0].term != r.term) {
+			q.failUnknown(q.pending.Pop())
 		}
 	}
 	switch {
@@ -268,8 +269,8 @@ func (q *proposals) refuse(p Proposal, reason error) {
 
 // failStepped fails the proposals that Raft has accepted in a term that is over.
 func (q *proposals) failStepped() {
-	for q.stepped.len() > 0 {
-		p := q.stepped.pop()
+	for q.stepped.Len() > 0 {
+		p := q.stepped.Pop()
 		q.failUnknown(pending{w: p.Waiter, size: len(p.Entry)})
 	}
 }
@@ -277,8 +278,8 @@ func (q *proposals) failStepped() {
 // skip fails the pending proposals up to index, because a snapshot has replaced their entries. The snapshot
 // does not show whether it includes them.
 func (q *proposals) skip(index uint64) {
-	for q.pending.len() > 0 && q.pending.items()[0].index <= index {
-		q.failUnknown(q.pending.pop())
+	for q.pending.Len() > 0 && q.pending.Items()[0].index <= index {
+		q.failUnknown(q.pending.Pop())
 	}
 }
 

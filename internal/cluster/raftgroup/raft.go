@@ -253,7 +253,7 @@ func (r *Raft) work(fx *Effects) error {
 			case to == raft.LocalAppendThread:
 				r.append(m, fx)
 			case to == raft.LocalApplyThread:
-				r.unapplied.messages.push(m)
+				r.unapplied.messages.Push(m)
 				err = r.applyCommitted(fx)
 			case m.GetType() == raftpb.MsgVote:
 				voteRequests = append(voteRequests, m)
@@ -408,18 +408,18 @@ func (r *Raft) announceAppended(e *raftpb.Entry) {
 // assignIndex assigns the index of a new entry to the oldest proposal that Raft has accepted.
 func (r *Raft) assignIndex(e *raftpb.Entry) {
 	q := &r.proposals
-	if q.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
+	if q.stepped.Len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
 		return
 	}
-	p := q.stepped.pop()
+	p := q.stepped.Pop()
 	if invariants.Enabled {
 		invariants.Check(string(p.Entry) == string(e.Data),
 			"proposals are appended in the order in which they were made")
 	}
-	for n := q.pending.len(); n > 0 && q.pending.items()[n-1].index >= e.GetIndex(); n-- {
+	for n := q.pending.Len(); n > 0 && q.pending.Items()[n-1].index >= e.GetIndex(); n-- {
 		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
 		// and commit it.
-		q.failUnknown(q.pending.popNewest())
+		q.failUnknown(q.pending.PopNewest())
 	}
 	if ordered, ok := p.Waiter.(OrderedWaiter); ok {
 		ordered.Appended(e.GetIndex(), e.GetTerm())
@@ -428,7 +428,7 @@ func (r *Raft) assignIndex(e *raftpb.Entry) {
 		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), p})
 		p.Waiter = nil
 	}
-	q.pending.push(pending{e.GetIndex(), e.GetTerm(), p.Waiter, len(p.Entry)})
+	q.pending.Push(pending{e.GetIndex(), e.GetTerm(), p.Waiter, len(p.Entry)})
 }
 
 // applyConfChange applies a configuration change to Raft.

@@ -52,7 +52,7 @@ func (r *Raft) addStats(s *stats.Raft) {
 	q := &r.proposals
 	s.LogMemoryBytes += r.log.bytes
 	s.QueueBytes += int64(q.queueBytes)
-	s.ProposalsPending += len(q.queue) + q.stepped.len() + q.pending.len()
+	s.ProposalsPending += len(q.queue) + q.stepped.Len() + q.pending.Len()
 	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
 	for i := range r.reads.rounds {
 		s.ReadsPending += len(r.reads.rounds[i].readers)

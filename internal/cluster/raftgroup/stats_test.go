@@ -1,8 +1,10 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"testing"
 
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -34,7 +36,7 @@ func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 		t.Errorf("with a write and a read under way %+v", s)
 	}
 	early := told{early: true}
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: AnswerEarly})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AnswerEarly})
 	c.run(100)
 	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
 		t.Errorf("%d bytes wait, and %d should: who is satisfied early does not shorten what waits", waiting, both)
@@ -87,7 +89,7 @@ func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testi
 	c.run(500)
 	c.isolate(l, true)
 	var early, late told
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: AnswerEarly})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: statemachine.AnswerEarly})
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
 	c.run(150)
 	if !early.done || !early.early || len(early.results) != 1 || early.results[0].Version == 0 {

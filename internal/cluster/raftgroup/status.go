@@ -70,7 +70,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	}
 	s.Applying = r.applying()
 	q := &r.proposals
-	s.Queued = len(q.queue)+q.stepped.len() > 0 || q.gate != nil && q.gate.HasReleased()
+	s.Queued = len(q.queue)+q.stepped.Len() > 0 || q.gate != nil && q.gate.HasReleased()
 	if s.Leads {
 		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
 	}

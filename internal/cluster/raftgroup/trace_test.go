@@ -1,4 +1,4 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"crypto/rand"
@@ -13,7 +13,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -196,12 +198,12 @@ func (tr *trace) addNodes(count, learners int) {
 		// It started an election timeout ago. Before that it would give no vote.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, TotalKeepBytes: 1 << 20,
-			Classify: Classify,
+			Classify: statemachine.Classify,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {
 			// As all groups, it begins with a snapshot: see package node, startRaft.
-			g := NewGroup(types.Table(), testGroup, State{Term: 1, Index: 1, Stamp: tr.now})
+			g := statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Stamp: tr.now})
 			g.SetConfiguration(Among(replicas...))
 			n.add(g, table(tr.t), HardState{Replica: v.ID, Term: 1, Commit: 1}, false)
 		}

@@ -1,4 +1,4 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"maps"
@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/datadriven"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -31,7 +32,7 @@ type traced struct {
 type tracedPart struct {
 	machine // for its image
 	n       *traced
-	fork    *Group
+	fork    *statemachine.Group
 	arrived *image // a snapshot that is to be installed
 	seen    seen
 }
@@ -47,7 +48,7 @@ type letter struct {
 }
 
 // routine reports whether it is a heartbeat, or the answer to one, that only keeps a leader in office.
-func (l *letter) routine() bool { return l.m != nil && isPlainHeartbeat(l.m) }
+func (l *letter) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
 
 func (l *letter) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
 
@@ -61,7 +62,7 @@ func (n *traced) host() *Host {
 	return n.h
 }
 
-func (n *traced) add(g *Group, t *store.Table, hard HardState, campaign bool) {
+func (n *traced) add(g *statemachine.Group, t *store.Table, hard HardState, campaign bool) {
 	p := &tracedPart{machine: machine{group: g, table: t}, n: n}
 	n.parts[g.ID()] = p
 	s := g.State()
@@ -86,14 +87,15 @@ func (n *traced) work() {
 		n.said = append(n.said, results...)
 		n.tell()
 		n.post()
-		again = n.h.durable < n.h.batch && !n.stalled
+		newest, durable := n.h.Batches()
+		again = durable < newest && !n.stalled
 		installs := slices.Clone(n.fx.Installs)
 		for _, group := range n.fx.Changed {
 			n.host().Redirect(group)
 		}
 		n.fx.Reset()
 		if !n.stalled {
-			n.host().Persisted(n.h.batch)
+			n.host().Persisted(newest)
 		}
 		for _, in := range installs {
 			n.install(in)
@@ -139,7 +141,7 @@ func (n *traced) receive(l *letter) {
 		return
 	}
 	if l.m != nil && n.parts[l.group] == nil && !l.asksForVote() && l.group == testGroup {
-		n.add(NewGroup(types.Table(), l.group, State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
+		n.add(statemachine.NewGroup(types.Table(), l.group, statemachine.State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
 		n.say("begins a replica without data")
 		n.tell()
 	}
@@ -149,7 +151,7 @@ func (n *traced) receive(l *letter) {
 func (n *traced) install(in Install) {
 	p := n.parts[in.Group]
 	img := p.arrived
-	g, err := RestoreGroup(types.Table(), in.Group, img.state, img.replicated)
+	g, err := statemachine.RestoreGroup(types.Table(), in.Group, img.state, img.replicated)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -186,7 +188,7 @@ func (n *traced) begin() {
 			s.Delete(h, img.entries[i].Key)
 			s.Unlock()
 		}
-		leads := n.h.rafts[p.group.ID()].role == raft.StateLeader
+		leads := n.h.Inside(p.group.ID()).Leads
 		s := f.State()
 		n.add(f, t, HardState{Replica: uint64(n.id), Term: s.Term, Commit: s.Index}, leads)
 		n.say("splits: partition %d keeps %s, partition %d has %s", p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
@@ -195,11 +197,9 @@ func (n *traced) begin() {
 }
 
 func (n *traced) campaign() {
-	r := n.h.rafts[testGroup]
-	if err := r.rn.Campaign(); err != nil {
+	if err := n.h.Campaign(testGroup); err != nil {
 		n.t.Fatal(err)
 	}
-	r.markDirty()
 	n.work()
 }
 
@@ -210,10 +210,7 @@ func (n *traced) read(lease bool) {
 	n.work()
 }
 
-func (n *traced) compact() {
-	r := n.h.rafts[testGroup]
-	r.log.compact(r.applied)
-}
+func (n *traced) compact() { n.h.Compact(testGroup) }
 
 // reconfigure changes the members: add=4 promote=4 remove=1.
 func (n *traced) reconfigure(args []datadriven.CmdArg) {
@@ -288,7 +285,7 @@ func (c client) Done()                       { c.n.say("answers the client: OK, 
 func (c client) Failed(err error) {
 	what := map[error]string{
 		ErrNotLeader: "was not and will not be executed", ErrUnknown: "may or may not be executed", ErrTimeout: "was not executed: there is no leader",
-		ErrMoved: "was not executed: the key belongs to the new partition",
+		statemachine.ErrMoved: "was not executed: the key belongs to the new partition",
 	}[err]
 	c.n.say("answers the client: ERROR, %s %s", c.what, what)
 }

@@ -1,7 +1,9 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"fmt"
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -57,13 +59,12 @@ func span(first, last uint64) string {
 
 // tellChanges tells of new roles and of entries that a leader has committed.
 func (n *traced) tellChanges() {
-	for _, r := range n.h.order {
-		p := n.parts[r.c.Group]
-		b := r.rn.BasicStatus()
-		now := seen{r.role, b.GetTerm(), r.lead, r.log.last(), b.GetCommit()}
+	for _, group := range slices.Sorted(maps.Keys(n.parts)) {
+		p, r := n.parts[group], n.h.Inside(group)
+		now := seen{r.Role, r.Term, r.Leader, r.Last, r.Commit}
 		was := p.seen
 		p.seen = now
-		in := partition(r.c.Group)
+		in := partition(group)
 		switch {
 		case now.role != was.role && now.role == raft.StatePreCandidate:
 			n.say("is a pre-candidate%s: it asks whether it could win", in)
@@ -166,7 +167,7 @@ func (tr *trace) entries(all []*raftpb.Entry) string {
 // entry describes an entry: its term and its content.
 func (tr *trace) entry(e *raftpb.Entry) string {
 	text := "-"
-	switch recordType(e) {
+	switch RecordType(e) {
 	case RecordConf:
 		var cc raftpb.ConfChangeV2
 		if err := proto.Unmarshal(e.Data, &cc); err != nil {
@@ -220,24 +221,24 @@ func (tr *trace) drawLogs(group uint32) {
 	rows := [][]string{{"", "", "index"}}
 	first, last := uint64(math.MaxUint64), uint64(0)
 	for _, n := range tr.nodes {
-		if r := n.h.rafts[group]; r != nil {
-			first, last = min(first, r.log.offset+1), max(last, r.log.last())
+		if r := n.h.Inside(group); r != nil {
+			first, last = min(first, r.Offset+1), max(last, r.Last)
 		}
 	}
 	for i := first; i <= last; i++ {
 		rows[0] = append(rows[0], fmt.Sprint(i))
 	}
 	for _, n := range tr.nodes {
-		r := n.h.rafts[group]
+		r := n.h.Inside(group)
 		if r == nil {
 			continue
 		}
-		row := []string{fmt.Sprint(n.id), role(r), fmt.Sprintf("term %d", r.rn.BasicStatus().GetTerm())}
-		commit := r.rn.BasicStatus().GetCommit()
-		for i := first; i <= r.log.last(); i++ {
+		row := []string{fmt.Sprint(n.id), role(r), fmt.Sprintf("term %d", r.Term)}
+		commit := r.Commit
+		for i := first; i <= r.Last; i++ {
 			cell := ".."
-			if i > r.log.offset {
-				cell = tr.entry(r.log.entries[i-r.log.offset-1])
+			if i > r.Offset {
+				cell = tr.entry(r.Entries[i-r.Offset-1])
 			}
 			if i > commit {
 				cell = "(" + cell + ")"
@@ -252,17 +253,17 @@ func (tr *trace) drawLogs(group uint32) {
 	tr.table(rows)
 }
 
-func role(r *Raft) string {
+func role(r *Inside) string {
 	switch {
-	case r.role == raft.StateLeader:
+	case r.Role == raft.StateLeader:
 		return "leader"
-	case r.role == raft.StateCandidate:
+	case r.Role == raft.StateCandidate:
 		return "candidate"
-	case r.role == raft.StatePreCandidate:
+	case r.Role == raft.StatePreCandidate:
 		return "pre-candidate"
-	case slices.Contains(r.conf.Learners, r.c.Hard.Replica):
+	case slices.Contains(r.Conf.Learners, r.Replica):
 		return "learner"
-	case !r.conf.Has(r.c.Hard.Replica):
+	case !r.Conf.Has(r.Replica):
 		return "no member"
 	}
 	return "follower"

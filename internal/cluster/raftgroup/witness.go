@@ -2,13 +2,10 @@
 
 package raftgroup
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-)
+import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
-// witnessed reports whether a simulation sees what groups apply. The compiler removes everything behind it.
-const witnessed = false
+// Only a simulation sees what a Loop does. The compiler removes these calls.
 
-func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }
-func advances(*Group, uint64, uint64, *Configuration)                                 {}
+func witnessSend(ring.NodeID, []byte) {}
+func witnessReceive(Frame)            {}
+func witnessWork(*Loop)               {}

@@ -3,35 +3,37 @@
 package raftgroup
 
 import (
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// GroupWitness sees what the groups of all nodes in a simulation apply: see sim/world.
-type GroupWitness interface {
-	// Applies is called before a group applies an entry to t. The result gets the results of the
-	// entry, and passes them on to sink if that is not nil.
-	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
-	// Advances is called when a group has applied an entry, also one without data. conf is its new
-	// configuration, or nil.
-	Advances(g *Group, index, term uint64, conf *Configuration)
+// Witness sees the loops of all nodes in a simulation: see sim/world. It must not
+// change anything, and must not wait.
+type Witness interface {
+	Sends(to ring.NodeID, messages []byte)
+	Receives(f Frame)
+	// Worked is called after each Work of a host, before its records are appended to the log.
+	Worked(h *Host, records []wal.Record, log Log)
 }
 
-const witnessed = true
-
-// TheGroupWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
 // first node starts.
-var TheGroupWitness GroupWitness
+var TheWitness Witness
 
-func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
-	if TheGroupWitness == nil {
-		return sink
+func witnessSend(to ring.NodeID, messages []byte) {
+	if TheWitness != nil {
+		TheWitness.Sends(to, messages)
 	}
-	return TheGroupWitness.Applies(g, t, index, term, entry, sink)
 }
 
-func advances(g *Group, index, term uint64, conf *Configuration) {
-	if TheGroupWitness != nil {
-		TheGroupWitness.Advances(g, index, term, conf)
+func witnessReceive(f Frame) {
+	if TheWitness != nil {
+		TheWitness.Receives(f)
+	}
+}
+
+func witnessWork(l *Loop) {
+	if TheWitness != nil {
+		TheWitness.Worked(l.host, l.fx.Records, l.log)
 	}
 }

@@ -1,4 +1,4 @@
-package raftgroup
+package raftgroup_test
 
 import (
 	"fmt"
@@ -8,10 +8,9 @@ import (
 	"testing"
 	"testing/cryptotest"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
-
+	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -73,11 +72,7 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, stored: map[[2]int]int64{},
 		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
 	}
-	conf := &Configuration{}
-	for i := 1; i <= voters; i++ {
-		conf.Voters = append(conf.Voters, uint64(i))
-		conf.nodes = append(conf.nodes, replicaNode{uint64(i), nodeID(i)})
-	}
+	conf := Voters(voters)
 	w.admin = admin{w: w, next: uint64(voters), wanted: map[uint64]int{}}
 	for i := 1; i <= voters+spare; i++ {
 		n := &node{w: w, index: i, rate: 1}
@@ -89,7 +84,7 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 		}
 		w.admin.wanted[uint64(i)] = i
 		// The group begins with what it was on a lone node: one entry, as a snapshot.
-		n.machine.group = NewGroup(types.Table(), testGroup, State{Term: 1, Index: 1, Stamp: w.now})
+		n.machine.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Stamp: w.now})
 		n.machine.group.SetConfiguration(conf)
 		n.disk.files = []image{n.machine.image()}
 		n.disk.records = append(n.disk.records, StateRecord(testGroup, HardState{Replica: uint64(i), Term: 1, Commit: 1}))
@@ -133,15 +128,9 @@ func (w *world) describe() string {
 			fmt.Fprintf(&b, "node %d: runs %v, no replica, gone %d\n", n.index, n.host != nil, n.gone)
 			continue
 		}
-		r := n.host.rafts[testGroup]
 		fmt.Fprintf(&b, "node %d: replica %d %v term %d leader %d commit %d applied %d last %d installing %v conf %d voters %v learners %v outgoing %v\n",
-			n.index, s.Replica, r.role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
-		fmt.Fprintf(&b, "    queue %d stepped %d pending %v transferring %d\n", len(r.proposals.queue), r.proposals.stepped.len(), r.proposals.pending.items(), r.transferring)
-		r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			if s.Leads {
-				fmt.Fprintf(&b, "    %d: %v match %d next %d paused %v active %v\n", id, pr.State, pr.Match, pr.Next, pr.IsPaused(), pr.RecentActive)
-			}
-		})
+			n.index, s.Replica, n.host.Inside(testGroup).Role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
+		b.WriteString(n.host.Describe(testGroup))
 	}
 	return b.String()
 }
@@ -300,6 +289,12 @@ func (w *world) quiesce() {
 		return true
 	})
 	w.witness.verdict()
+}
+
+func table(t testing.TB) *store.Table {
+	table := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
+	t.Cleanup(table.Close)
+	return table
 }
 
 func contents(t *store.Table) map[string]string {

@@ -1,0 +1,68 @@
+package raftgroup
+
+import (
+	"fmt"
+	"strings"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// The traces and the tests with a world of several nodes run a partition's real state machine, which imports
+// this package. So they are in package raftgroup_test, and look into a Host only through this file.
+
+// Inside is what a trace shows of a replica.
+type Inside struct {
+	Status
+	Role    raft.StateType
+	Offset  uint64          // index before the first entry
+	Entries []*raftpb.Entry // those in memory
+}
+
+// Inside returns the state of a group's replica, or nil.
+func (h *Host) Inside(group uint32) *Inside {
+	s, ok := h.Status(group)
+	if !ok {
+		return nil
+	}
+	r := h.rafts[group]
+	s.Term = r.rn.BasicStatus().GetTerm()
+	return &Inside{s, r.role, r.log.offset, r.log.entries}
+}
+
+// Batches returns the numbers of the newest batch of records, and of the newest durable one.
+func (h *Host) Batches() (newest, durable uint64) { return h.batch, h.durable }
+
+// Campaign starts an election.
+func (h *Host) Campaign(group uint32) error {
+	r := h.rafts[group]
+	r.markDirty()
+	return r.rn.Campaign()
+}
+
+// Compact removes all applied entries from memory.
+func (h *Host) Compact(group uint32) {
+	r := h.rafts[group]
+	r.log.compact(r.applied)
+}
+
+// Describe returns the proposals of a replica and the progress of its followers, for the report of a failure.
+func (h *Host) Describe(group uint32) string {
+	var b strings.Builder
+	r := h.rafts[group]
+	q := &r.proposals
+	fmt.Fprintf(&b, "    queue %d stepped %d pending %v transferring %d\n", len(q.queue), q.stepped.Len(), q.pending.Items(), r.transferring)
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if r.role == raft.StateLeader {
+			fmt.Fprintf(&b, "    %d: %v match %d next %d paused %v active %v\n", id, pr.State, pr.Match, pr.Next, pr.IsPaused(), pr.RecentActive)
+		}
+	})
+	return b.String()
+}
+
+var (
+	IsPlainHeartbeat = isPlainHeartbeat
+	RecordType       = recordType
+	Voters           = voters
+)

@@ -1,0 +1,227 @@
+package statemachine
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// stateFormat is the first byte of a group's encoded state: version 1, and a high bit. Builds without timelines
+// did not set that bit, so their states are refused.
+const stateFormat = 0x81
+
+var errState = errors.New("not a group's state")
+
+// groupState is the replicated state of a group besides the table.
+type groupState struct {
+	conf     *raftgroup.Configuration
+	sessions *Sessions
+	watches  *watches // nil: no key is watched
+	borders  borders
+	// outline is a page with only the splits of the group. Its field Changed is for the last applied entry.
+	outline changelog.Page
+
+	participant participant
+	logTime     int64 // only in an encoding with a pending batch; see participant.append
+}
+
+// append encodes the part of a group's snapshot that is not keys and values:
+//
+//	format u8 | outline | conf index uvarint | configuration | sessions | watches | borders |
+//	participant, after the first message of package txn
+//
+// Equal states have equal encodings.
+func (s *groupState) append(dst []byte) []byte {
+	dst = command.AppendBytes(append(dst, stateFormat), s.outline.Append(nil))
+	dst = s.conf.Append(dst)
+	dst = s.sessions.append(dst)
+	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
+	dst = s.borders.append(dst)
+	if !s.participant.high.IsZero() {
+		dst = s.participant.append(dst, s.logTime)
+	}
+	return dst
+}
+
+func decodeState(b []byte) (s groupState, err error) {
+	if len(b) == 0 { // no snapshot, or one with only keys
+		return groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}, nil
+	}
+	if b[0] != stateFormat {
+		return s, fmt.Errorf("%w: another version of VegaDB has written it in format %#x, and this one reads only %#x",
+			errState, b[0], stateFormat)
+	}
+	d := decoderOf(b[1:])
+	s.outline, err = changelog.DecodePage(bytes.Clone(d.Bytes()))
+	s.conf, s.sessions = raftgroup.DecodeConfiguration(&d.Reader), d.sessions()
+	s.watches, s.borders = d.watches(), d.borders()
+	if s.watches != nil && s.watches.none() {
+		s.watches = nil
+	}
+	if len(d.Unread) > 0 {
+		s.participant, s.logTime = d.participant()
+	}
+	if err != nil || d.Failed || len(d.Unread) != 0 {
+		return groupState{}, fmt.Errorf("%w: cut off or with bytes behind it", errState)
+	}
+	return s, nil
+}
+
+// append appends each watch:
+//
+//	prefix u8 | key | began varint | until varint | from | number of changes uvarint | changes
+//
+// A change is its time as a varint, and a wire.Change.
+func (s *watches) append(dst []byte) []byte {
+	all := s.sorted()
+	dst = binary.AppendUvarint(dst, uint64(len(all)))
+	for _, w := range all {
+		dst = command.AppendBytes(append(dst, flagIf(w.Prefix, 1)), []byte(w.Key))
+		dst = binary.AppendVarint(binary.AppendVarint(dst, w.began), w.Until)
+		dst = varint.Append(dst, w.from.Index, uint64(w.from.Seen), uint64(len(w.changes.Items())))
+		for _, c := range w.changes.Items() {
+			dst = append(binary.AppendVarint(dst, c.time), c.body...)
+		}
+	}
+	return dst
+}
+
+func (d *decoder) watches() *watches {
+	s := &watches{}
+	all := make([]*keyWatch, d.Count(7))
+	type queued struct {
+		at wire.WatchPosition
+		w  *keyWatch
+	}
+	var queue []queued
+	for i := range all {
+		w := &keyWatch{}
+		w.Prefix = d.Byte() == 1
+		w.Key = string(d.Bytes())
+		w.began, w.Until = d.Signed(), d.Signed()
+		w.from = wire.WatchPosition{Index: d.Number(), Seen: uint32(d.Number())}
+		for range d.Count(changeBytes) {
+			time := d.Signed()
+			var c wire.Change
+			rest, err := c.Decode(d.Unread)
+			if err != nil {
+				d.Fail()
+				return nil
+			}
+			body := bytes.Clone(d.Unread[:len(d.Unread)-len(rest)])
+			d.Unread = rest
+			w.changes.Push(change{c.At, time, body})
+			queue = append(queue, queued{c.At, w})
+			s.bytes += len(body) + changeOverhead
+		}
+		all[i] = w
+	}
+	// Restore the order of record: all is in the order of watchIndex.each.
+	slices.SortStableFunc(queue, func(a, b queued) int {
+		return cmp.Or(cmp.Compare(a.at.Index, b.at.Index), cmp.Compare(a.at.Seen, b.at.Seen))
+	})
+	for _, q := range queue {
+		s.queue.Push(q.w)
+	}
+	s.setAll(all)
+	return s
+}
+
+func (s *Sessions) append(dst []byte) []byte {
+	dst = binary.AppendVarint(dst, s.floor)
+	dst = binary.AppendVarint(dst, s.purgedAt)
+	dst = binary.AppendUvarint(binary.AppendVarint(dst, s.maxValue), s.term)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, s.since), s.reclaimedAt)
+	all := s.sorted()
+	dst = binary.AppendUvarint(dst, uint64(len(all)))
+	for _, ses := range all {
+		dst = append(dst, ses.id[:]...)
+		dst = varint.Append(dst, ses.acked, uint64(ses.count()))
+		for i := range ses.outcomes[ses.head:] {
+			dst = ses.outcomes[ses.head+i].append(dst)
+		}
+	}
+	return dst
+}
+
+func (o *outcome) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, o.seq)
+	dst = binary.AppendVarint(dst, o.at)
+	dst = binary.AppendUvarint(dst, uint64(o.n))
+	for i := range o.n {
+		r, value := o.get(i)
+		dst = binary.AppendUvarint(dst, uint64(r.status))
+		dst = append(dst, byte(r.kind), flagIf(r.cut, 1))
+		dst = binary.AppendVarint(dst, r.int)
+		dst = binary.AppendUvarint(dst, r.version)
+		dst = binary.AppendVarint(dst, r.expireAt)
+		dst = command.AppendBytes(dst, value)
+	}
+	return dst
+}
+
+// decoder reads what the append methods write.
+type decoder struct{ varint.Reader }
+
+func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
+
+func (d *decoder) sessions() *Sessions {
+	s := NewSessions()
+	s.floor, s.purgedAt = d.Signed(), d.Signed()
+	s.maxValue, s.term = d.Signed(), d.Number()
+	s.since, s.reclaimedAt = d.Signed(), d.Signed()
+	n := d.Count(18)
+	for range n {
+		ses := &session{}
+		copy(ses.id[:], d.Fixed(16))
+		id := command.Session{ID: ses.id}
+		ses.created = id.CreatedAt()
+		ses.acked = d.Number()
+		outcomes := d.Count(2)
+		for range outcomes {
+			ses.outcomes = append(ses.outcomes, d.outcome())
+			if d.Failed {
+				return s
+			}
+			s.outcomes++
+			s.account(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
+		}
+		s.byID[ses.id] = ses
+		s.capacity += cap(ses.outcomes)
+		if d.Failed {
+			return s
+		}
+	}
+	return s
+}
+
+func (d *decoder) outcome() outcome {
+	o := outcome{seq: d.Number(), at: d.Signed()}
+	results := d.Count(7)
+	for range results {
+		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
+		r.kind, r.cut = command.ResultKind(d.Byte()), d.Byte() == 1
+		r.int = d.Signed()
+		r.version = d.Number()
+		r.expireAt = d.Signed()
+		var value []byte
+		if b := d.Bytes(); len(b) > 0 {
+			value = append([]byte(nil), b...)
+		}
+		if d.Failed {
+			return o
+		}
+		o.add(r, value)
+	}
+	return o
+}

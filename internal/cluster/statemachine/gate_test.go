@@ -1,0 +1,218 @@
+package statemachine
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// gated is a replica with a partition's real state. Its entries are lines as in testdata/participant.
+type gated struct {
+	*byHand
+	group   *Group
+	table   *store.Table
+	packer  *EntryPacker
+	locks   PublishedLocks
+	lines   map[string]string // by the entry without its header
+	log     []string
+	refused int
+}
+
+func newGated(t *testing.T) *gated {
+	g := &gated{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: table(t), lines: map[string]string{}}
+	g.packer = NewPacker(PackerConfig{
+		LogTime: func() int64 { return g.group.Stamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
+	})
+	g.byHand = newByHand(t, voters(3), func(c *raftgroup.RaftConfig) {
+		c.Machine, c.Gate, c.Packer = gatedMachine{g}, NewGate(types.Table(), &g.locks), g.packer
+	})
+	return g
+}
+
+type gatedMachine struct{ *gated }
+
+func (m gatedMachine) Lease(int64) {}
+
+func (m gatedMachine) Refusal(reason error) error { return reason }
+
+func (m gatedMachine) Advance(index, term uint64, conf *raftgroup.Configuration) {
+	m.group.Advance(index, term, conf)
+}
+
+func (m gatedMachine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) error {
+	sink, _ := w.(command.Sink)
+	err := m.group.Apply(m.table, index, term, entry, sink)
+	m.locks.Update(m.group)
+	m.log = append(m.log, m.lines[string(entry[command.HeaderBytes:])])
+	if err != nil {
+		m.refused++
+	}
+	return err
+}
+
+func (g *gated) entry(line string) (entry []byte) {
+	switch words := strings.Fields(line); words[0] {
+	case "prepare", "finish", "fence":
+		entry = messageEntry(parseMessage(words, traceStart))
+	default:
+		entry = parseWrite(words, traceStart)
+	}
+	command.SetTimestamp(entry, traceStart)
+	g.lines[string(entry[command.HeaderBytes:])] = line
+	return entry
+}
+
+// streamed is a write of a client with an order.
+type streamed struct {
+	told
+	stream         any
+	alone, watched bool
+	entry          []byte
+}
+
+func (s *streamed) Stream() any                     { return s.stream }
+func (s *streamed) MayShare() (entry, version bool) { return !s.alone, !s.watched }
+
+// propose proposes entries. A line that ends with "!" belongs to the stream of one connection.
+func (g *gated) propose(lines ...string) (last *streamed) {
+	for _, line := range lines {
+		last = &streamed{}
+		if plain, ordered := strings.CutSuffix(line, "!"); ordered {
+			line, last.stream = plain, g
+		}
+		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry(line), Waiter: last})
+	}
+	g.work()
+	return last
+}
+
+// expect commits everything, and compares what was applied since the last call.
+func (g *gated) expect(want ...string) {
+	g.t.Helper()
+	g.ack()
+	g.ack() // what the first commit has released
+	if !slices.Equal(g.log, want) || g.refused != 0 {
+		g.t.Errorf("%d entries are refused, and the log is\n%q, want\n%q", g.refused, g.log, want)
+	}
+	g.log = nil
+}
+
+func TestGate_WriteThatMeetsALockFollowsTheFinishDirectly(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	g.propose("prepare 1.1 set:a:1", "set:a:2", "set:b:2", "finish 1.1 commit", "prepare 1.2 set:a:3", "set:a:4")
+	g.expect("prepare 1.1 set:a:1", "set:b:2", "finish 1.1 commit", "set:a:2", "prepare 1.2 set:a:3")
+	if g.status().Queued {
+		t.Error("AwaitProposed would wait for the batch")
+	}
+	g.propose("finish 1.2 abort")
+	g.expect("finish 1.2 abort", "set:a:4")
+	if bytes := g.h.PendingBytes(); bytes != 0 {
+		t.Errorf("%d bytes are still counted", bytes)
+	}
+}
+
+func TestGate_LaterWritesOfAStreamDoNotOvertake(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	g.propose("prepare 1.1 session=1 set:a:1", "set:a:2!", "set:b:1!", "set:c:1",
+		"set:d:1 session=2>1", "set:d:2 session=3>2", "set:e:1 session=4")
+	g.expect("prepare 1.1 session=1 set:a:1", "set:c:1", "set:e:1 session=4")
+	g.propose("finish 1.1 commit", "set:b:2!")
+	g.expect("finish 1.1 commit", "set:a:2", "set:b:1", "set:d:1 session=2>1", "set:d:2 session=3>2", "set:b:2")
+}
+
+func TestGate_VoteOfNoReleasesTheWrites(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	g.propose("prepare 1.1 a@99 set:a:1", "set:a:2")
+	g.expect("prepare 1.1 a@99 set:a:1", "set:a:2")
+}
+
+func TestGate_FinishOfAnOldEpochReleasesNothing(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	g.propose("prepare 1.1 set:a:1", "set:a:2", "fence 2", "finish 1.1 abort")
+	g.expect("prepare 1.1 set:a:1", "fence 2", "finish 1.1 abort")
+	g.propose("finish 1.1 commit")
+	g.expect("finish 1.1 commit")
+	g.propose("finish 1.1 commit epoch=2")
+	g.expect("finish 1.1 commit epoch=2", "set:a:2")
+}
+
+func TestGate_NewLeaderKnowsTheBatchesThatItHasNotApplied(t *testing.T) {
+	g := newGated(t)
+	m := newMessage(raftpb.MsgApp, 2, 1)
+	m.Index, m.LogTerm, m.Commit = proto.Uint64(1), proto.Uint64(1), proto.Uint64(1)
+	m.Entries = []*raftpb.Entry{{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: g.entry("prepare 1.1 set:a:1")}}
+	g.hear(m)
+	g.work()
+	g.lead()
+	g.propose("set:a:2", "set:b:2")
+	g.expect("prepare 1.1 set:a:1", "set:b:2")
+}
+
+func TestGate_WaitingWriteIsRefusedInTheEnd(t *testing.T) {
+	g := newGated(t)
+	term := g.lead()
+	first := g.propose("prepare 1.1 set:a:1", "set:a:2")
+	g.expect("prepare 1.1 set:a:1")
+	var second *streamed
+	for ms := 0; ms <= MaxLockWaitMs; ms += 100 {
+		if ms == 1000 {
+			second = g.propose("set:a:3")
+		}
+		g.pass(100)
+		g.beat()
+	}
+	if !errors.Is(first.err, ErrLocked) || second.err != nil {
+		t.Errorf("after the time limit: %v and %v", first.err, second.err)
+	}
+	g.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	g.pass(100)
+	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.h.PendingBytes() != 0 {
+		t.Errorf("after the leadership: %v, with %d bytes", second.err, g.h.PendingBytes())
+	}
+}
+
+func TestGate_LeaderAloneAcknowledgesNoWriteWhileABatchMayBePending(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	g.propose("prepare 1.1 set:a:1")
+	var early told
+	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AnswerEarly})
+	g.work()
+	if early.done {
+		t.Error("the write is acknowledged")
+	}
+}
+
+func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
+	g := newGated(t)
+	g.lead()
+	first := g.propose("prepare 1.1 set:a:1", "set:a:2!")
+	g.expect("prepare 1.1 set:a:1")
+	for ms := 0; ms < MaxLockWaitMs-100; ms += 100 {
+		if ms == 1000 {
+			g.propose("set:b:1!")
+		}
+		g.pass(100)
+		g.beat()
+	}
+	g.pass(50)
+	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}}) // the tick finds it in the queue
+	g.pass(50)
+	if !errors.Is(first.err, ErrLocked) {
+		t.Fatalf("after the time limit: %v", first.err)
+	}
+	g.expect("set:b:1", "set:b:2")
+}

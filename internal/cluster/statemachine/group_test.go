@@ -1,0 +1,149 @@
+package statemachine
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func entry() []byte { return command.AppendClock(command.Begin(nil)) }
+
+func prepare(g *Group, now int64, entry []byte) (rec wal.Record) {
+	g.Prepare(&rec, now, entry)
+	return rec
+}
+
+func table(t testing.TB) *store.Table {
+	table := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
+	t.Cleanup(table.Close)
+	return table
+}
+
+func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
+	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Stamp: 1000})
+	tab := table(t)
+	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
+		e := entry()
+		rec := prepare(g, step.now, e)
+		if got := command.Timestamp(e); got != step.want {
+			t.Errorf("at %d: stamp %d, want %d", step.now, got, step.want)
+		}
+		g.Accept(e)
+		if err := g.Apply(tab, rec.Index, rec.Term, e, nil); err != nil {
+			t.Fatal(err)
+		}
+		if s := g.State(); s.Stamp != step.want || s.Index != rec.Index || s.Term != 3 {
+			t.Errorf("at %d: state %+v", step.now, s)
+		}
+	}
+}
+
+func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
+	g := NewGroup(types.Table(), 1, State{})
+	first := prepare(g, 10_000, entry())
+	e := entry()
+	again := prepare(g, 10, e)
+	if first.Index != 1 || again.Index != 1 || command.Timestamp(e) != 10 || g.Last() != 0 {
+		t.Errorf("indexes %d and %d, stamp %d, last %d", first.Index, again.Index, command.Timestamp(e), g.Last())
+	}
+}
+
+// After a clock that was ahead is corrected, the next entry sets log time back. Replicas that have swept what expired meanwhile
+// and replicas that have not are equal from then on, and a retry of an earlier write has no second effect.
+func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
+	const now, hour = int64(1_000_000_000), int64(3_600_000)
+	var states []string
+	for _, swept := range []bool{false, true} {
+		g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+		apply := func(at int64, e []byte) (r command.Result) {
+			t.Helper()
+			rec := prepare(g, at, e)
+			g.Accept(e)
+			if err := g.Apply(tab, rec.Index, rec.Term, e, resultFunc(func(got *command.Result) { r = *got })); err != nil {
+				t.Fatal(err)
+			}
+			return r
+		}
+		set := func(key string, expireAt int64) []byte {
+			return command.AppendPut(command.Begin(nil), []byte(key), nil, command.PutOp{ExpireAt: expireAt})
+		}
+		session := command.Session{ID: [16]byte{8: 1}, Seq: 1}
+		binary.BigEndian.PutUint64(session.ID[:], uint64(now))
+		incr := func() []byte {
+			return command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, command.IncrOp{})
+		}
+		apply(now, set("minute", now+60_000))
+		apply(now, set("day", now+24*hour))
+		apply(now, incr())
+		for at := now; at <= now+hour; at += leapMs {
+			apply(at, entry())
+		}
+		other := session
+		other.ID[9]++
+		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, command.IncrOp{})) // refused; the session is forgotten
+		if swept {
+			tab.Sweep(now+hour, 1000)
+		}
+		e := set("new", now+10*60_000)
+		apply(now+1, e)
+		if !command.StepsBack(e) || g.State().Stamp != now+1 {
+			t.Errorf("swept %v: log time is %d ms ahead", swept, g.State().Stamp-now)
+		}
+		if r := apply(now+2, incr()); r.Status != wire.SessionExpired {
+			t.Errorf("swept %v: a retry of a write that was forgotten is answered with %v", swept, r.Status)
+		}
+		var keys []string
+		tab.Scan(0, 1000, func(e *store.Entry) { keys = append(keys, string(e.Key)) })
+		slices.Sort(keys)
+		states = append(states, fmt.Sprint(keys, tab.Len()))
+	}
+	if want := "[counter day new] 3"; states[0] != want || states[1] != want {
+		t.Errorf("entries after the step back: %q, want %q for both", states, want)
+	}
+}
+
+// incrementAt applies the first write of a session that was created at a time.
+func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r command.Result) {
+	t.Helper()
+	session := command.Session{Seq: 1}
+	binary.BigEndian.PutUint64(session.ID[:], uint64(created))
+	e := command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, command.IncrOp{})
+	rec := prepare(g, at, e)
+	g.Accept(e)
+	if err := g.Apply(tab, rec.Index, rec.Term, e, resultFunc(func(got *command.Result) { r = *got })); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
+	const now, hour = int64(1_000_000_000), int64(3_600_000)
+	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
+		incrementAt(t, g, tab, now, at)
+	}
+	if r := incrementAt(t, g, tab, now, now+1); r.Status != wire.OK || r.Int != 1 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
+	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+	for i := range int64(3 * leapSessions) {
+		at := 1_000_000_000 + i*2*leapMs
+		if incrementAt(t, g, tab, at, at); g.Sessions() > leapSessions+5 {
+			t.Fatalf("%d sessions", g.Sessions())
+		}
+	}
+}
+
+type resultFunc func(*command.Result)
+
+func (f resultFunc) Result(_ int, r *command.Result) { f(r) }

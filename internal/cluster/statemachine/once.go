@@ -1,0 +1,104 @@
+package statemachine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// An entry can hold the writes of several sessions (command.AppendOnce): scripts and transactions
+// that were executed one after the other before the entry was written. If one of them repeats an
+// earlier write, the results of those after it are wrong, so nothing of the entry is executed. The
+// leader then asks for the result of the earlier write (Outcome), and writes a new entry without it.
+
+// Outcome returns the result of a session's write if the group has executed it, or SessionExpired
+// if the result is no longer stored, or Busy if it has not executed the predecessor. isNew is true if
+// the write may be executed.
+func (g *Group) Outcome(id command.Session) (r command.Result, isNew bool) {
+	return g.sessions.lookup(id, g.appliedStamp)
+}
+
+// OutcomeAt is Outcome for the next entry of a single node, whose time is now (unix ms). The session may
+// have expired since the last entry.
+func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
+	return g.sessions.lookup(id, max(now, g.appliedStamp))
+}
+
+// lookup returns the same decision as begin, and changes nothing.
+func (s *Sessions) lookup(id command.Session, stamp int64) (r command.Result, isNew bool) {
+	expired := command.Result{Status: wire.SessionExpired}
+	created := id.CreatedAt()
+	if created > stamp+lifetimeMs || created+lifetimeMs <= stamp || id.Seq == 0 {
+		return expired, false
+	}
+	ses := s.byID[id.ID]
+	isNew = created > s.floor
+	if ses != nil {
+		if at, known := ses.search(id.Seq); known {
+			ses.outcomes[at].replay(command.SinkFunc(func(_ int, kept *command.Result) { r = *kept }), 1)
+			return r, false
+		}
+		isNew = id.Seq > ses.acked
+	}
+	if isNew && id.After != 0 && !ses.mayFollow(id.After) && !mutant.On(mutant.OrphanScript) {
+		return command.Result{Status: wire.Busy}, false
+	}
+	return expired, isNew
+}
+
+// allNew reports whether no write of an entry with AppendOnce is a repetition or lacks its predecessor.
+// It changes nothing, because Group.Lock also asks for entries that never reach the log.
+func (s *Sessions) allNew(entry []byte, stamp int64) bool {
+	all := true
+	var room [16]command.Session
+	earlier := room[:0]
+	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) { // Apply reports the error
+		for i := len(earlier) - 1; i >= 0 && id.After != 0; i-- {
+			if earlier[i].Seq == id.After && earlier[i].ID == id.ID {
+				id.After = 0
+			}
+		}
+		_, isNew := s.lookup(id, stamp)
+		all = all && isNew
+		if command.MayBeFollowed(r) {
+			earlier = append(earlier, id)
+		}
+	})
+	return all
+}
+
+// checkedByLock reports whether Group.Lock checks the sessions of an entry. Nothing may change the
+// answer before the entry is applied, because the entries of other groups are applied in any case.
+func checkedByLock(entry []byte) bool {
+	if command.HasOnce(entry) {
+		return true
+	}
+	_, _, swaps := command.Swaps(entry)
+	return swaps && command.HasSessions(entry)
+}
+
+// executes reports whether begin would execute a write.
+func (s *Sessions) executes(id command.Session, stamp int64) bool {
+	_, isNew := s.lookup(id, stamp)
+	ses := s.byID[id.ID]
+	return isNew && (ses == nil || !s.atOutcomeLimit(ses) || id.Seq > ses.outcomes[ses.head].seq)
+}
+
+// recordAll stores the results of an entry with AppendOnce that was executed.
+func (s *Sessions) recordAll(entry []byte, stamp int64) {
+	s.purge(stamp)
+	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
+		id.After = 0 // allNew has checked it
+		// A session can expire while its batch is pending. If that was the effect of a wrong clock, the
+		// session becomes valid again, and must then know of this write.
+		alive := stamp
+		if s.find(id.ID) != nil {
+			alive = min(stamp, id.CreatedAt()+lifetimeMs-1)
+		}
+		if record, isNew := s.begin(id, alive, 1, nil); isNew {
+			s.recording.at = stamp
+			record.Result(0, r)
+			s.end()
+		}
+	})
+}

@@ -1,0 +1,114 @@
+package statemachine
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Two scripts in one entry, of which the first is repeated with another one after it.
+func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
+	table := store.New(store.Options{})
+	defer table.Close()
+	g := NewGroup(types.Table(), 1, State{})
+	const now = 1_800_000_000_000
+	write := func(seq uint64) command.Session {
+		id := command.Session{Seq: seq}
+		binary.BigEndian.PutUint64(id.ID[:], now)
+		return id
+	}
+	index := uint64(0)
+	apply := func(key string, version uint64, seqs ...uint64) (status wire.Status) {
+		entry := command.Begin(nil)
+		command.SetOnce(entry)
+		for _, seq := range seqs {
+			entry = command.AppendOnce(entry, write(seq), []byte{'+', byte('0' + seq)})
+		}
+		entry = command.AppendCheck(entry, []byte(key), version)
+		entry = command.AppendIncr(entry, []byte(key), 1, command.IncrOp{})
+		command.SetCount(entry, len(seqs)+2)
+		command.SetTimestamp(entry, now)
+		index++
+		if err := g.Apply(table, index, 1, entry, command.SinkFunc(func(_ int, r *command.Result) { status = r.Status })); err != nil {
+			t.Fatal(err)
+		}
+		return status
+	}
+	if got := apply("a", 7, 1, 2); got != wire.VersionMismatch {
+		t.Errorf("a check does not hold: %v", got)
+	}
+	if _, isNew := g.Outcome(write(1)); !isNew {
+		t.Error("a write that was refused by a check is remembered as executed")
+	}
+	if got := apply("a", 0, 1, 2); got != wire.OK {
+		t.Errorf("new writes: %v", got)
+	}
+	if got := apply("b", 0, 3, 2); got != wire.VersionMismatch || table.Len() != 1 {
+		t.Errorf("with a repeated write: %v, %d keys", got, table.Len())
+	}
+	for seq, want := range map[uint64]string{1: "+1", 2: "+2"} {
+		if r, isNew := g.Outcome(write(seq)); isNew || string(r.Bytes) != want {
+			t.Errorf("the result of write %d: %q, new %v", seq, r.Bytes, isNew)
+		}
+	}
+	if _, isNew := g.Outcome(write(3)); !isNew {
+		t.Error("write 3 was never executed")
+	}
+}
+
+func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
+	const now, noScript = 1_800_000_000_000, "-NOSCRIPT No matching script.\r\n"
+	type write struct {
+		seq, after, acked uint64
+		reply             string // of a script; "": a command
+	}
+	table := store.New(store.Options{})
+	defer table.Close()
+	g := NewGroup(types.Table(), 1, State{})
+	for i, step := range []struct {
+		what     string
+		writes   []write
+		executed bool
+	}{
+		{"in an unknown session", []write{{2, 1, 0, ""}}, false},
+		{"the first", []write{{1, 0, 0, ""}}, true},
+		{"behind a gap", []write{{3, 2, 0, ""}}, false},
+		{"a script behind a gap", []write{{3, 2, 0, "+OK"}}, false},
+		{"the refused one again", []write{{2, 1, 0, ""}}, true},
+		{"the same once more", []write{{2, 1, 0, ""}}, false},
+		{"scripts in the wrong order", []write{{4, 3, 0, "+OK"}, {3, 2, 0, "+OK"}}, false},
+		{"scripts in one entry", []write{{3, 2, 0, "+OK"}, {4, 3, 0, "+OK"}}, true},
+		{"a command behind a script", []write{{5, 4, 3, ""}}, true},
+		{"behind NOSCRIPT in one entry", []write{{6, 5, 3, noScript}, {7, 6, 3, "+OK"}}, false},
+		{"NOSCRIPT", []write{{6, 5, 3, noScript}}, true},
+		{"behind NOSCRIPT", []write{{7, 6, 3, "+OK"}}, false},
+		{"another write gives up 7", []write{{9, 0, 7, ""}}, true},
+		{"behind one that was given up", []write{{8, 7, 3, ""}}, false},
+	} {
+		entry, key := command.Begin(nil), []byte(step.what)
+		for n, w := range step.writes {
+			id := command.Session{Seq: w.seq, After: w.after, Acked: w.acked}
+			binary.BigEndian.PutUint64(id.ID[:], now)
+			if w.reply == "" {
+				entry = command.BeginSession(nil, id)
+				continue
+			}
+			command.SetOnce(entry)
+			command.SetCount(entry, n+2)
+			entry = command.AppendOnce(entry, id, []byte(w.reply))
+		}
+		entry = command.AppendIncr(entry, key, 1, command.IncrOp{})
+		command.SetTimestamp(entry, now)
+		before := table.Len()
+		if err := g.Apply(table, uint64(i+1), 1, entry, nil); err != nil {
+			t.Fatal(err)
+		}
+		if executed := table.Len() > before; executed != step.executed {
+			t.Errorf("%s: executed %v, want %v", step.what, executed, step.executed)
+		}
+	}
+}

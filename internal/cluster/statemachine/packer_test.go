@@ -1,0 +1,63 @@
+package statemachine
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
+	const ahead = 1 << 40
+	for name, learn := range map[string]func(g *gated){
+		"from an entry": func(g *gated) {
+			e := &raftpb.Entry{Term: proto.Uint64(2), Index: proto.Uint64(2), Data: putEntry("k", "v")}
+			command.SetTimestamp(e.Data, ahead)
+			m := newMessage(raftpb.MsgApp, 2, 2)
+			m.Index, m.LogTerm, m.Commit = proto.Uint64(1), proto.Uint64(1), proto.Uint64(2)
+			m.Entries = []*raftpb.Entry{e}
+			g.hear(m)
+			g.work()
+		},
+		"from a snapshot": func(g *gated) {
+			g.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
+			g.work()
+			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Stamp: ahead})
+			g.h.Installed(testGroup, 50, 2)
+			g.work()
+		},
+	} {
+		g := newGated(t)
+		learn(g)
+		g.lead()
+		g.ack()
+		e := putEntry("k", "v")
+		command.SetTimestamp(e, ahead-5)
+		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: e})
+		g.work()
+		if got := command.Timestamp(e); got != ahead {
+			t.Errorf("%s: the timestamp is %d, want %d", name, got, int64(ahead))
+		}
+	}
+}
+
+func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
+	g := newGated(t)
+	for line, want := range map[string]raftgroup.Traits{
+		"set:a:1":             {},
+		"prepare 1.1 set:a:1": {Urgent: true},
+		"finish 1.1 commit":   {Urgent: true, Essential: true},
+		"fence 2":             {Urgent: true, Essential: true},
+	} {
+		if got := Classify(g.entry(line)); got != want {
+			t.Errorf("%s: %+v, want %+v", line, got, want)
+		}
+	}
+	if got := Classify(command.AppendSplit(command.Begin(nil), command.Split{At: 1, Into: 1})); got != (raftgroup.Traits{Exclusive: true}) {
+		t.Errorf("a split: %+v", got)
+	}
+}

@@ -1,0 +1,115 @@
+package statemachine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Flags of an encoded pending batch.
+const (
+	batchPending    = 1
+	batchWhole      = 2
+	batchAllWritten = 4
+)
+
+// append encodes the state. Numbers are uvarints, lists begin with their length, and so do bytes.
+//
+//	high | shared: partition, id | flags u8, 0 without a pending batch |
+//	id | participants | keys: key, written u8 | writes | replies | log time varint
+//
+// The snapshot's own time is that of the table, so a pending batch has the log time of the group.
+func (s *participant) append(dst []byte, logTime int64) []byte {
+	dst = binary.AppendUvarint(appendID(dst, s.high), uint64(len(s.shared)))
+	for _, other := range slices.Sorted(maps.Keys(s.shared)) {
+		dst = appendID(binary.AppendUvarint(dst, uint64(other)), s.shared[other])
+	}
+	if s.pending == nil || mutant.On(mutant.SnapshotWithoutPending) {
+		return append(dst, 0)
+	}
+	l := s.pending.locks
+	dst = append(dst, batchPending|flagIf(l.Whole, batchWhole)|flagIf(l.allWritten, batchAllWritten))
+	dst = binary.AppendUvarint(appendID(dst, l.ID), uint64(len(l.Participants)))
+	for _, p := range l.Participants {
+		dst = binary.AppendUvarint(dst, uint64(p))
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(l.keys)))
+	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
+		dst = append(command.AppendBytes(dst, []byte(key)), flagIf(l.keys[key], 1))
+	}
+	dst = command.AppendBytes(command.AppendBytes(dst, s.pending.writes), s.pending.replies)
+	return binary.AppendVarint(dst, logTime)
+}
+
+func appendID(dst []byte, id txn.ID) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, id.Epoch), id.Counter)
+}
+
+func flagIf(set bool, flag byte) byte {
+	if set {
+		return flag
+	}
+	return 0
+}
+
+// participant reads what participant.append writes. logTime is 0 without a pending batch.
+func (d *decoder) participant() (s participant, logTime int64) {
+	s.high = d.id()
+	if s.high.IsZero() {
+		d.Fail()
+	}
+	s.shared = map[int]txn.ID{}
+	for range d.Count(3) {
+		other := d.partition()
+		s.shared[other] = d.id()
+	}
+	flags := d.Byte()
+	if flags == 0 {
+		return s, 0
+	}
+	l := &Locks{
+		ID:         d.id(),
+		Whole:      flags&batchWhole != 0,
+		allWritten: flags&batchAllWritten != 0,
+		keys:       map[string]bool{},
+	}
+	for range d.Count(1) {
+		l.Participants = append(l.Participants, d.partition())
+	}
+	for range d.Count(2) {
+		key := d.Bytes()
+		l.keys[string(key)] = d.Byte() == 1
+	}
+	s.pending = &pendingBatch{locks: l, writes: d.entry(), replies: d.entry()}
+	l.lockSessions(s.pending.replies)
+	return s, d.Signed()
+}
+
+func (d *decoder) id() txn.ID { return txn.ID{Epoch: d.Number(), Counter: d.Number()} }
+
+func (d *decoder) partition() int {
+	n := d.Number()
+	if n >= ring.Slots {
+		d.Fail()
+	}
+	return int(n)
+}
+
+// entry returns a copy of an entry of package command, or nil.
+func (d *decoder) entry() []byte {
+	b := d.Bytes()
+	if len(b) == 0 {
+		return nil
+	}
+	if len(b) < command.HeaderBytes || command.Count(b) > len(b) {
+		d.Fail()
+		return nil
+	}
+	return bytes.Clone(b)
+}

@@ -1,0 +1,319 @@
+package statemachine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+var update = flag.Bool("update", false, "write the output in testdata/participant anew")
+
+// Each file in testdata/participant applies entries to partition 0, one by one. The README.md there explains the commands.
+// -update writes the output anew.
+func TestParticipant_TracesAreTrue(t *testing.T) {
+	if *update {
+		if err := flag.Set("rewrite", "true"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	datadriven.Walk(t, "testdata/participant", func(t *testing.T, path string) {
+		if !strings.HasSuffix(path, ".txt") {
+			return
+		}
+		p := &participantTrace{t: t, now: traceStart}
+		for i := range p.replicas {
+			p.replicas[i] = tracedReplica{NewGroup(types.Table(), 1, State{}), table(t)}
+		}
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			var out []string
+			for line := range strings.Lines(d.Input) {
+				out = append(out, fmt.Sprintf("%-50s %s", strings.TrimSpace(line), p.run(strings.Fields(line))))
+			}
+			return strings.Join(out, "\n")
+		})
+	})
+}
+
+// traceStart is the log time 0 of a trace, in unix ms.
+const traceStart = 1_700_000_000_000
+
+type tracedReplica struct {
+	group *Group
+	table *store.Table
+}
+
+// participantTrace has a leader and a follower. The follower sweeps its table, and restarts from a snapshot, after each
+// entry. Both must always have the same state.
+type participantTrace struct {
+	t        *testing.T
+	replicas [2]tracedReplica
+	now      int64
+	stepBack bool
+}
+
+func (p *participantTrace) run(words []string) string {
+	leader := p.replicas[0]
+	switch words[0] {
+	case "clock":
+		now := traceStart + int64(number(words[1]))
+		p.stepBack, p.now = now < p.now, now
+		return p.apply(command.AppendClock(command.Begin(nil)))
+	case "show":
+		return p.show(leader)
+	case "changes":
+		return p.changes(words[1], number(words[2]))
+	case "split":
+		result := p.apply(command.AppendSplit(command.Begin(nil), command.Split{At: uint16(number(words[1])), Into: 9}))
+		if fork := leader.group.Fork(); fork != nil {
+			result += fmt.Sprintf("; the new partition has high %v and %d shared ids", fork.participant.high, len(fork.participant.shared))
+		}
+		return result
+	case "watch":
+		return p.apply(command.AppendWatch(command.Begin(nil), command.Watch{Key: words[1], Until: p.now + 60_000}))
+	case "prepare", "finish", "fence":
+		return p.apply(messageEntry(parseMessage(words, p.now)))
+	}
+	return p.apply(parseWrite(words, p.now))
+}
+
+func number(s string) uint64 {
+	n, err := strconv.ParseUint(s, 10, 64)
+	if err != nil {
+		panic(err)
+	}
+	return n
+}
+
+func parseID(s string) txn.ID {
+	epoch, counter, _ := strings.Cut(s, ".")
+	return txn.ID{Epoch: number(epoch), Counter: number(counter)}
+}
+
+func messageEntry(m txn.Message) []byte {
+	return command.AppendTransaction(command.Begin(nil), m.Append(nil))
+}
+
+// parseSession reads "5", or "6>5" for a write with a predecessor.
+func parseSession(s string) (id command.Session) {
+	binary.BigEndian.PutUint64(id.ID[:], traceStart)
+	seq, after, follows := strings.Cut(s, ">")
+	id.Seq = number(seq)
+	if follows {
+		id.After = number(after)
+	}
+	return id
+}
+
+// appendOp appends a command whose arguments are divided by colons, such as "set:a:1".
+func appendOp(dst []byte, text string, now int64) []byte {
+	args := bytes.Split([]byte(text), []byte(":"))
+	switch string(args[0]) {
+	case "flushall":
+		return command.AppendFlush(dst, database.All)
+	case "swapdb":
+		return command.AppendSwap(dst, 0, 1)
+	}
+	spec, err := types.Table().Resolve(args)
+	if err == nil {
+		dst, err = spec.Encode(dst, args, now)
+	}
+	if err != nil {
+		panic(err)
+	}
+	return dst
+}
+
+// parseWrite reads an ordinary entry.
+func parseWrite(words []string, now int64) []byte {
+	entry := appendOp(command.Begin(nil), words[0], now)
+	if len(words) > 1 {
+		entry = command.SetSession(entry, parseSession(strings.TrimPrefix(words[1], "session=")))
+	}
+	return entry
+}
+
+func parseMessage(words []string, now int64) txn.Message {
+	switch words[0] {
+	case "fence":
+		return &txn.Fence{Epoch: number(words[1])}
+	case "finish":
+		m := &txn.Finish{ID: parseID(words[1]), Commit: words[2] == "commit"}
+		m.Epoch = m.ID.Epoch
+		if len(words) > 3 {
+			m.Epoch = number(strings.TrimPrefix(words[3], "epoch="))
+		}
+		return m
+	}
+	m := &txn.Prepare{ID: parseID(words[1]), Participants: []int{0, 1}}
+	body := command.NewCommit(command.MaxValueBytes)
+	var ops []byte
+	count, empty := 0, true
+	for _, word := range words[2:] {
+		name, value, _ := strings.Cut(word, "=")
+		key, version, checks := strings.Cut(word, "@")
+		switch {
+		case word == "whole":
+			m.AllKeys = true
+			continue
+		case name == "with":
+			m.Participants[1] = int(number(value))
+		case name == "after":
+			m.AfterIndex = number(value)
+		case name == "lastslot":
+			m.LastSlot = uint16(number(value))
+		case name == "session":
+			body.Once(parseSession(value), []byte(":42\r\n"))
+		case checks:
+			body.Check([]byte(key), number(version))
+		default:
+			ops = appendOp(ops, word, now)
+			count++
+		}
+		empty = false
+	}
+	if !empty {
+		body.Execute(now, ops, count)
+		m.Body = body.Entry()
+	}
+	return m
+}
+
+// apply applies an entry to both replicas, and describes the result.
+func (p *participantTrace) apply(entry []byte) string {
+	command.SetTimestamp(entry, p.now)
+	if p.stepBack {
+		command.StepBack(entry, p.now)
+	}
+	leader, follower := p.replicas[0], &p.replicas[1]
+	if LogTime(leader.group.appliedStamp).Behind(p.now) {
+		command.MarkClockJump(entry)
+	}
+	index := leader.group.State().Index + 1
+	text := "ok"
+	_, isMessage := command.TransactionOf(entry)
+	err := leader.group.Apply(leader.table, index, 1, entry, resultFunc(func(r *command.Result) {
+		switch {
+		case isMessage:
+			text = describeAnswer(p.t, r.Bytes)
+		case r.Status != 0:
+			text = r.Status.String()
+		case r.Kind == command.ResultReply:
+			text = fmt.Sprintf("%q", r.Bytes)
+		}
+	}))
+	if err != nil && !Refused(err) {
+		p.t.Fatal(err)
+	}
+	if err != nil {
+		text = "refused: " + err.Error()
+	}
+	p.stepBack = p.stepBack && (err != nil || isMessage)
+	if got := follower.group.Apply(follower.table, index, 1, entry, nil); got != err {
+		p.t.Errorf("index %d: the follower has %v, the leader %v", index, got, err)
+	}
+	p.restart(follower)
+	if got, want := p.show(*follower), p.show(leader); got != want ||
+		!bytes.Equal(follower.group.AppendState(nil), leader.group.AppendState(nil)) {
+		p.t.Errorf("index %d: the follower's state differs. It has %s, the leader %s", index, got, want)
+	}
+	return fmt.Sprintf("%2d  %s", index, text)
+}
+
+// restart replaces a replica as a snapshot does, which leaves out the keys that have expired by its time.
+func (p *participantTrace) restart(r *tracedReplica) {
+	state := r.group.State()
+	group, err := RestoreGroup(types.Table(), 1, state, r.group.AppendState(nil))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	loaded, image := table(p.t), r.table.NewView()
+	defer image.Close()
+	loaded.SetTime(state.Stamp)
+	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
+		expired := func(e store.Entry) bool { return command.Expired(e.ExpireAt, state.Stamp) }
+		if err := loaded.LoadAll(slices.DeleteFunc(some, expired)); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	*r = tracedReplica{group, loaded}
+}
+
+func describeAnswer(t *testing.T, encoded []byte) string {
+	a, err := txn.DecodeAnswer(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := a.Verdict.String()
+	if a.Participants != nil {
+		text += fmt.Sprintf(", pending %v in %v", a.Pending, a.Participants)
+	}
+	if a.Shared != nil {
+		text += fmt.Sprint(", shared ", a.Shared)
+	}
+	return text
+}
+
+// show lists the keys with their versions, and the locks.
+func (p *participantTrace) show(r tracedReplica) string {
+	var items []string
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		cursor = r.table.Scan(cursor, 100, func(e *store.Entry) {
+			db, key := database.Split(e.Key)
+			item := fmt.Sprintf("%s@%d", key, e.Version)
+			if e.Kind == store.KindString {
+				item += "=" + string(e.Value)
+			}
+			if db != 0 {
+				item = fmt.Sprintf("db%d/%s", db, item)
+			}
+			items = append(items, item)
+		})
+	}
+	slices.Sort(items)
+	text := fmt.Sprint("    ", items)
+	if l := r.group.Locks(); l != nil {
+		var locked, written []string
+		for _, key := range []string{"a", "b", "c", "d"} {
+			if l.HasKey([]byte(key)) {
+				locked = append(locked, key)
+			}
+			if l.Writes([]byte(key)) {
+				written = append(written, key)
+			}
+		}
+		text += fmt.Sprintf("; %v stops writes of %v, reads of %v", l.ID, locked, written)
+	}
+	return text
+}
+
+// changes lists the changes of a watched key from an index on.
+func (p *participantTrace) changes(key string, from uint64) string {
+	found, ok := p.replicas[0].group.Changes(key, false, wire.WatchPosition{Index: from}, 1<<20)
+	if !ok {
+		return "    unknown: the client must read the key again"
+	}
+	var items []string
+	for _, body := range found.Bodies {
+		var c wire.Change
+		if _, err := c.Decode(body); err != nil {
+			p.t.Fatal(err)
+		}
+		kind := map[wire.ChangeType]string{wire.ChangePut: "put", wire.ChangeDelete: "delete", wire.ChangeClear: "clear"}[c.Type]
+		items = append(items, fmt.Sprintf("%s@%d", kind, c.At.Index))
+	}
+	return fmt.Sprint("    ", items)
+}

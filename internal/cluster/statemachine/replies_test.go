@@ -1,0 +1,318 @@
+package statemachine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// replyGroup applies each entry to two replicas. The second one is restored from its snapshot
+// before each entry, and builds no replies. Both must keep the same state.
+type replyGroup struct {
+	t      *testing.T
+	groups [2]*Group
+	tables [2]*store.Table
+	term   uint64
+	now    int64
+	room   command.ReplyBudget
+}
+
+const (
+	replyEpoch = 1_800_000_000_000
+	mebibyte   = 1 << 20
+)
+
+func newReplyGroup(t *testing.T) *replyGroup {
+	r := &replyGroup{t: t, term: 1, now: replyEpoch}
+	for i := range r.groups {
+		r.groups[i], r.tables[i] = NewGroup(types.Table(), 1, State{}), store.New(store.Options{})
+		t.Cleanup(r.tables[i].Close)
+	}
+	return r
+}
+
+func writeOf(client byte, seq, acked uint64) command.Session {
+	id := command.Session{Seq: seq, Acked: acked}
+	binary.BigEndian.PutUint64(id.ID[:], replyEpoch)
+	id.ID[8] = client
+	return id
+}
+
+// do applies commands as one entry, and returns the status of the last one and all values.
+func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.Status, values string) {
+	r.t.Helper()
+	entry := command.Begin(nil)
+	if id != nil {
+		entry = command.BeginSession(nil, *id)
+	}
+	for _, line := range commands {
+		args := bytes.Fields([]byte(line))
+		spec, err := types.Table().Resolve(args)
+		if err == nil {
+			entry, err = spec.Encode(entry, args, r.now)
+		}
+		if err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	command.SetCount(entry, len(commands))
+	r.apply(entry, func(_ int, result *command.Result) {
+		status, values = result.Status, values+string(result.Bytes)
+	})
+	return status, values
+}
+
+func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
+	r.t.Helper()
+	command.SetValueLimit(entry, 4*mebibyte)
+	command.SetTimestamp(entry, r.now)
+	if r.room != (command.ReplyBudget{}) {
+		command.SetReplyBudget(entry, r.room)
+	}
+	restored, err := RestoreGroup(types.Table(), 1, r.groups[1].State(), r.groups[1].AppendState(nil))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.groups[1] = restored
+	for i, sink := range []command.Sink{sink, nil} {
+		if err := r.groups[i].Apply(r.tables[i], r.groups[i].Last()+1, r.term, entry, sink); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	a, b := r.groups[0], r.groups[1]
+	if a.sessions.stored != b.sessions.stored || !bytes.Equal(a.AppendState(nil), b.AppendState(nil)) {
+		r.t.Fatalf("the replicas differ after entry %d", a.Last())
+	}
+}
+
+// pop pushes a job of this size to a queue of the client, and pops it with the write seq.
+func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
+	r.t.Helper()
+	key := "q" + string('a'+client)
+	r.do(nil, "LTRIM "+key+" 1 0")
+	r.do(nil, "RPUSH "+key+" "+strings.Repeat("j", size))
+	id := writeOf(client, seq, acked)
+	status, _ := r.do(&id, "LPOP "+key)
+	if _, left := r.do(nil, "RPUSHX "+key+" next"); (left == ":0\r\n") != (status == wire.OK) {
+		r.t.Fatalf("the status is %v, and RPUSHX answers %q", status, left)
+	}
+	return status
+}
+
+// stored reports whether a retry of the write would get its reply.
+func (r *replyGroup) stored(client byte, seq uint64) bool {
+	result, isNew := r.groups[0].Outcome(writeOf(client, seq, 0))
+	return !isNew && result.Status == wire.OK
+}
+
+func (r *replyGroup) want(what string, got, want wire.Status) {
+	r.t.Helper()
+	if got != want {
+		r.t.Fatalf("%s: %v, want %v", what, got, want)
+	}
+}
+
+// dataWrites has every write that returns stored values. It follows the command that stores JOB.
+var dataWrites = [][2]string{
+	{"SET k JOB", "GETDEL k"}, {"SET k JOB", "GETSET k v"}, {"SET k JOB", "SET k v GET"},
+	{"SET k JOB", "GETEX k EX 100"}, {"SET k JOB EX 100", "GETEX k PERSIST"},
+	{"RPUSH k JOB JOB JOB", "LPOP k 100"}, {"RPUSH k JOB", "RPOP k"}, {"RPUSH k JOB", "LMPOP 1 k LEFT"},
+	{"RPUSH k JOB", "BLPOP k 0"}, {"RPUSH k JOB", "BRPOP k 0"}, {"RPUSH k JOB", "BLMPOP 0 1 k LEFT"},
+	{"RPUSH k JOB", "LMOVE k to LEFT LEFT"}, {"RPUSH k JOB", "BLMOVE k to LEFT LEFT 0"},
+	{"RPUSH k JOB", "RPOPLPUSH k to"}, {"RPUSH k JOB", "BRPOPLPUSH k to 0"}, {"SADD k JOB", "SPOP k"},
+	{"ZADD k 1 JOB", "ZPOPMIN k"}, {"ZADD k 1 JOB", "ZPOPMAX k"}, {"ZADD k 1 JOB", "ZMPOP 1 k MIN"},
+	{"ZADD k 1 JOB", "BZPOPMIN k 0"}, {"ZADD k 1 JOB", "BZPOPMAX k 0"}, {"ZADD k 1 JOB", "BZMPOP 0 1 k MIN"},
+	{"HSET k f JOB", "HGETDEL k FIELDS 1 f"}, {"HSET k f JOB", "HGETEX k EX 100 FIELDS 1 f"},
+	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k >"},
+	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XCLAIM k g d 0 1-1"},
+	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XAUTOCLAIM k g d 0 0"},
+}
+
+func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
+	job := strings.Repeat("j", 20_000)
+	for _, c := range dataWrites {
+		t.Run(c[1], func(t *testing.T) {
+			r := newReplyGroup(t)
+			r.do(nil, strings.Split(strings.ReplaceAll(c[0], "JOB", job), ";")...)
+			r.pop(1, 1, 0, mebibyte)
+			id := writeOf(1, 2, 0)
+			status, _ := r.do(&id, c[1])
+			r.want("without room", status, wire.Busy)
+			id.Acked = 1
+			status, first := r.do(&id, c[1])
+			if _, again := r.do(&id, c[1]); status != wire.OK || !strings.Contains(first, job) || again != first {
+				t.Errorf("%v with %d bytes, and the retry has %d", status, len(first), len(again))
+			}
+		})
+	}
+}
+
+func TestSessions_AFullSessionStallsNobodyElse(t *testing.T) {
+	r := newReplyGroup(t)
+	r.want("the first", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
+	r.want("a large one of the same session", r.pop(1, 3, 0, 5000), wire.Busy)
+	r.want("a small one", r.pop(1, 4, 0, 4000), wire.OK)
+	r.want("its oldest write", r.pop(1, 1, 0, 5000), wire.OK)
+	r.want("another session", r.pop(2, 1, 0, mebibyte), wire.OK)
+	if r.groups[0].HasRoom(writeOf(1, 5, 0), 5000, r.room) || !r.groups[0].HasRoom(writeOf(1, 5, 4), 5000, r.room) {
+		t.Error("HasRoom must count the replies that the write does not acknowledge")
+	}
+	r.now += 10 * ProtectedMs
+	r.do(nil, "SET a 1")
+	if !r.stored(1, 2) {
+		t.Error("a reply was dropped although nobody needed its room")
+	}
+}
+
+func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
+	r := newReplyGroup(t)
+	for client := range byte(3) {
+		r.want("a dead client", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
+	}
+	r.want("all room is used", r.pop(9, 1, 0, 5000), wire.Busy)
+	r.want("a small one", r.pop(9, 2, 0, 4000), wire.OK)
+	r.now, r.term = r.now+10*ProtectedMs, 2
+	r.want("after an election", r.pop(9, 3, 2, 5000), wire.Busy)
+	if !r.stored(0, 1) {
+		t.Error("a reply was dropped before its client could ask the new leader")
+	}
+	r.now += ProtectedMs
+	r.want("later", r.pop(9, 3, 2, 5000), wire.OK)
+	id := writeOf(0, 1, 0)
+	status, _ := r.do(&id, "LPOP qa")
+	r.want("the retry of a write whose reply was dropped", status, wire.UnknownOutcome)
+}
+
+func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
+	s := NewSessions()
+	value := command.Result{Bytes: make([]byte, command.SmallReplyBytes)}
+	for client := range byte(3) {
+		for seq := uint64(1); ; seq++ {
+			id := writeOf(client, seq, 0)
+			g := &Group{groupState: groupState{sessions: s}, appliedStamp: replyEpoch}
+			if !g.HasRoom(id, len(value.Bytes), command.ReplyBudget{}) {
+				break
+			}
+			s.begin(id, replyEpoch, 1, nil)
+			s.recording.at = replyEpoch
+			s.Result(0, &value)
+			s.end()
+		}
+		if want := min(int64(client+1)*smallRoom/2, smallRoom); s.stored[smallReply] != want {
+			t.Errorf("%d sessions hold %d bytes, want %d", client+1, s.stored[smallReply], want)
+		}
+	}
+	if !s.hasRoomFor(&session{}, writeOf(9, 1, 0), 10) || !s.hasRoomFor(&session{}, writeOf(9, 1, 0), mebibyte) {
+		t.Error("small replies have used the room of others")
+	}
+}
+
+func TestSessions_RefuseABatchWhoseRepliesExceedTheLimit(t *testing.T) {
+	r := newReplyGroup(t)
+	r.do(nil, "SET k "+strings.Repeat("j", mebibyte))
+	id := writeOf(1, 1, 0)
+	status, _ := r.do(&id, append(slices.Repeat([]string{"GETEX k PERSIST"}, 6), "GETDEL k")...)
+	r.want("7 MiB", status, wire.TooLarge)
+	status, _ = r.do(&id, "GETEX k PERSIST", "GETDEL k")
+	r.want("a late attempt that would fit", status, wire.TooLarge)
+	id.Seq++
+	status, values := r.do(&id, "GETEX k PERSIST", "GETDEL k")
+	if status != wire.OK || len(values) != 2*mebibyte {
+		t.Errorf("2 MiB: %v, %d bytes", status, len(values))
+	}
+}
+
+func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
+	r := newReplyGroup(t)
+	r.pop(1, 1, 0, 50_000)
+	r.apply(command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1}), func(int, *command.Result) {})
+	for _, g := range []*Group{r.groups[0], r.groups[0].Fork()} {
+		if result, _ := g.Outcome(writeOf(1, 1, 0)); len(result.Bytes) < 50_000 {
+			t.Errorf("group %d has %d bytes", g.ID(), len(result.Bytes))
+		}
+	}
+}
+
+func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
+	r := newReplyGroup(t)
+	r.pop(1, 1, 0, 50_000)
+	for range 12 {
+		r.now += purgeEveryMs
+		if r.groups[0].NeedsPurge(r.now) {
+			r.apply(command.AppendClock(command.Begin(nil)), func(int, *command.Result) {})
+		}
+	}
+	if g := r.groups[0]; g.sessions.stored[largeReply] != 0 || g.NeedsPurge(r.now+purgeEveryMs) {
+		t.Errorf("%d bytes are left", g.sessions.stored[largeReply])
+	}
+}
+
+func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
+	r := newReplyGroup(t)
+	r.room = command.ReplyBudget{Large: 8000}
+	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
+	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
+	r.now += ProtectedMs
+	r.want("a small one", r.pop(2, 2, 0, 4000), wire.OK)
+	if !r.stored(1, 1) {
+		t.Error("a reply was dropped although the node has room")
+	}
+	r.room.Large, r.term = command.NoReplyBudget, 2
+	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
+	if !r.stored(1, 1) || !r.groups[0].HasRoom(writeOf(1, 2, 1), mebibyte, r.room) {
+		t.Error("a reply must stay after an election, and its session may replace it")
+	}
+	r.now += ProtectedMs
+	r.do(nil, "SET a 1")
+	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
+		t.Errorf("only the large reply must be dropped: %v", kept)
+	}
+	r.room.Small = command.NoReplyBudget
+	r.want("a small one without room", r.pop(3, 1, 0, 4000), wire.Busy)
+	r.want("a tiny one", r.pop(3, 1, 0, 10), wire.OK)
+}
+
+func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
+	r := newReplyGroup(t)
+	for client := range byte(100) {
+		r.do(new(writeOf(client, 1, 0)), "INCR n")
+	}
+	r.now += ProtectedMs
+	r.do(new(writeOf(0, 2, 0)), "INCR n")
+	before := r.groups[0].Kept()[KeptSessions]
+	r.room.FewerSessions = true
+	for range 10 {
+		r.do(nil, "SET a 1")
+	}
+	if after := r.groups[0].Kept()[KeptSessions]; after >= before || !r.stored(0, 2) {
+		t.Errorf("%d bytes, and then %d; the active session is kept: %v", before, after, r.stored(0, 2))
+	}
+	status, _ := r.do(new(writeOf(1, 1, 0)), "INCR n")
+	r.want("the retry of a dropped session", status, wire.SessionExpired)
+}
+
+func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
+	r := newReplyGroup(t)
+	r.apply(begin("k", false, r.now+60_000), func(int, *command.Result) {})
+	write := func() (bytes int64, next wire.WatchPosition) {
+		for range 10 {
+			next = wire.WatchPosition{Index: r.groups[0].Last() + 1}
+			r.do(nil, "SET k "+strings.Repeat("v", 1000))
+		}
+		return r.groups[0].Kept()[KeptChanges], next
+	}
+	before, _ := write()
+	r.room.NoMoreChanges = true
+	after, last := write()
+	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {
+		t.Errorf("%d bytes, and then %d, with %d new changes", before, after, len(c.Bodies))
+	}
+}

@@ -1,0 +1,248 @@
+package statemachine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// newSharing returns a leader whose writes share entries.
+func newSharing(t *testing.T) *gated {
+	g := newGated(t)
+	g.packer.c.SharedBytes = 64 << 10
+	g.lead()
+	g.ack()
+	return g
+}
+
+// queue proposes writes without letting the host work. A line may end with the name of its stream, as
+// in "set:a:1 @x".
+func (g *gated) queue(lines ...string) (waiters []*streamed) {
+	for _, line := range lines {
+		w := &streamed{}
+		line, stream, ordered := strings.Cut(line, " @")
+		if ordered {
+			w.stream = stream
+		}
+		w.entry = g.entry(line)
+		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: w.entry, Waiter: w})
+		waiters = append(waiters, w)
+	}
+	return waiters
+}
+
+// commit commits the queued writes, and returns the number of members of each new entry.
+func (g *gated) commit() (members []int) {
+	g.records = nil
+	g.work()
+	g.ack()
+	for _, rec := range g.records {
+		if rec.Type == raftgroup.RecordEntry {
+			members = append(members, len(slices.Collect(command.Members(rec.Payload))))
+		}
+	}
+	if bytes := g.h.PendingBytes(); bytes != 0 {
+		g.t.Errorf("%d bytes are still counted", bytes)
+	}
+	return members
+}
+
+func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
+	for _, c := range []struct {
+		writes []string
+		want   []int
+	}{
+		{[]string{"set:a:1", "set:b:1 @x", "set:c:1 session=1"}, []int{3}},
+		{[]string{"incr:a @x", "incr:b @y", "incr:a @x", "incr:b @y"}, []int{4}},
+		{[]string{"incr:a session=1", "incr:b session=2>1", "incr:c", "incr:a session=3>2"}, []int{4}},
+		{[]string{"incr:a", "incr:b", "incr:a", "incr:b"}, []int{2, 2}},
+		{[]string{"incr:a @x", "incr:a @x", "incr:a @y"}, []int{2, 1}},
+		{[]string{"incr:a session=1", "incr:a session=2"}, []int{1, 1}},
+		{[]string{"incr:a session=1", "incr:b session=2", "incr:a session=3>2"}, []int{2, 1}},
+		{[]string{"set:a:1 @x", "rename:b:a @y"}, []int{1, 1}},
+	} {
+		g := newSharing(t)
+		g.queue(c.writes...)
+		if got := g.commit(); !slices.Equal(got, c.want) {
+			t.Errorf("%q: the entries have %v members, want %v", c.writes, got, c.want)
+		}
+	}
+}
+
+func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(g *gated, third *streamed)
+		want   []int
+	}{
+		"nothing":       {func(*gated, *streamed) {}, []int{5}},
+		"alone":         {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
+		"a watched key": {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
+		"a later time":  {func(_ *gated, w *streamed) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
+		"a step back":   {func(_ *gated, w *streamed) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
+		"its size":      {func(g *gated, _ *streamed) { g.packer.c.SharedBytes = 100 }, []int{2, 2, 1}},
+		"many members": {func(g *gated, _ *streamed) {
+			g.queue(slices.Repeat([]string{"incr:a @x"}, maxMembers)...)
+		}, []int{maxMembers, 5}},
+	} {
+		g := newSharing(t)
+		c.change(g, g.queue(slices.Repeat([]string{"incr:a @x"}, 5)...)[2])
+		if got := g.commit(); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the entries have %v members, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
+	g := newSharing(t)
+	for i := range maxSlowMembers + 2 {
+		entry := command.AppendLimits(g.entry(fmt.Sprint("incr:k", i)), command.Limits{Work: 1000})
+		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: entry, Waiter: &streamed{}})
+	}
+	if got := g.commit(); !slices.Equal(got, []int{maxSlowMembers, 2}) {
+		t.Errorf("the entries have %v members", got)
+	}
+}
+
+// outcomeText describes what a waiter was told.
+func outcomeText(w *streamed) string {
+	switch {
+	case w.err != nil && !w.done && len(w.results) == 0:
+		return w.err.Error()
+	case w.err != nil || !w.done || len(w.results) != 1:
+		return fmt.Sprintf("%+v", w.told)
+	case w.results[0].Status != wire.OK:
+		return w.results[0].Status.String()
+	}
+	return fmt.Sprint(w.results[0].Int)
+}
+
+func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
+	g := newSharing(t)
+	g.queue("set:text:x", "incr:old session=1")
+	g.commit()
+	const moved = "a" // it has the highest slot of these keys
+	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
+	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
+	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
+		t.Fatalf("the entries have %v members", got)
+	}
+	for i, want := range []string{"1", ErrMoved.Error(), wire.NotInteger.String(), "1", wire.Busy.String(), "2"} {
+		if got := outcomeText(waiters[i]); got != want {
+			t.Errorf("write %d: %s, want %s", i, got, want)
+		}
+	}
+}
+
+func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
+	g := newSharing(t)
+	waiters := g.queue("incr:a", "incr:b")
+	g.work()
+	g.hear(newMessage(raftpb.MsgHeartbeat, 2, g.status().Term+1))
+	g.work()
+	g.pass(2000)
+	for i, w := range waiters {
+		if !errors.Is(w.err, raftgroup.ErrUnknown) {
+			t.Errorf("write %d: %s", i, outcomeText(w))
+		}
+	}
+}
+
+// sharedEntry returns an entry with these members.
+func sharedEntry(members ...[]byte) []byte {
+	entry := command.BeginShared(nil, members[0])
+	for _, member := range members {
+		entry = command.AppendBytes(entry, member)
+	}
+	return entry
+}
+
+// Otherwise WATCH could get the version of a key before its last change in the entry.
+func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
+	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	results := 0
+	entry := sharedEntry(putEntry("a", "1"), putEntry("b", "1"), putEntry("c", "1"), putEntry("a", "2"))
+	err := g.Apply(data, 1, 1, entry, resultFunc(func(*command.Result) {
+		results++
+		if s := data.Stripe(data.Hash([]byte("a"))); s.TryLock() {
+			s.Unlock()
+			t.Errorf("a can be read during write %d", results)
+		}
+	}))
+	if err != nil || results != 4 {
+		t.Errorf("%d results, %v", results, err)
+	}
+}
+
+// A replica looks at the ops of all members at once, and then skips its own look at plain members.
+func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
+	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	checked := func(key string, version uint64) []byte {
+		entry := command.AppendCheck(command.Begin(nil), []byte(key), version)
+		command.SetCount(entry, 2)
+		return command.AppendPut(entry, []byte(key), nil, command.PutOp{})
+	}
+	var got []wire.Status
+	sink := resultFunc(func(r *command.Result) { got = append(got, r.Status) })
+	for i, entry := range [][]byte{
+		sharedEntry(putEntry("a", "1"), putEntry("b", "1")),
+		checked("a", 7),
+		sharedEntry(putEntry("c", "1"), checked("a", 7), checked("b", 1)),
+	} {
+		if err := g.Apply(data, uint64(1+i), 1, entry, sink); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const ok, failed = wire.OK, wire.VersionMismatch
+	if want := []wire.Status{ok, ok, failed, failed, ok, failed, failed, ok, ok}; !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
+	put := putEntry("a", "1")
+	whole := sharedEntry(put, put)
+	for name, entry := range map[string][]byte{
+		"cut short":  whole[:len(whole)-1],
+		"unknown op": sharedEntry(put, append(command.Begin(nil), 99, 0)),
+		"nested":     sharedEntry(put, whole),
+	} {
+		data, g := table(t), NewGroup(types.Table(), 1, State{})
+		if err := g.Apply(data, 1, 1, entry, nil); err == nil || Refused(err) || data.Len() != 0 || g.State().Index != 0 {
+			t.Errorf("%s: %v, with %d keys", name, err, data.Len())
+		}
+	}
+}
+
+func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
+	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	for i, entry := range [][]byte{
+		command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: traceStart}),
+		sharedEntry(putEntry("a", "1"), putEntry("b", "2"), putEntry("a", "3")),
+	} {
+		if err := g.Apply(data, uint64(1+i), 1, entry, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got []string
+	changes, _ := g.Changes("", true, wire.WatchPosition{Index: 2}, 1<<20)
+	for _, body := range changes.Bodies {
+		var c wire.Change
+		if _, err := c.Decode(body); err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, fmt.Sprintf("%s=%s at %d.%d", c.Key, c.Value, c.At.Index, c.At.Seen))
+	}
+	if want := []string{"a=3 at 2.0", "b=2 at 2.1"}; !slices.Equal(got, want) {
+		t.Errorf("the changes are %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,135 @@
+package statemachine
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
+// entry was executed.
+var ErrMoved error = raftgroup.RefusedError("the key belongs to another partition now")
+
+// borders describes the slots that splits have moved to other groups. Splits cut slots off at the
+// end of a partition, so every slot from end on belongs to others. The slots before the partition's
+// first one need no check: requests only come to a partition that has or had their slots.
+type borders struct {
+	end    uint16          // the first slot that is not the group's; 0: the group has all its original slots
+	splits []command.Split // oldest first
+}
+
+// beyond reports whether a key belongs to another group.
+func (b *borders) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
+
+// Splits returns the splits of this group, oldest first.
+func (g *Group) Splits() []command.Split { return g.borders.splits }
+
+// Moved returns a function that reports whether a split has moved a key to another group. It can be
+// called without a lock.
+func (g *Group) Moved() func(key []byte) bool {
+	b := g.borders
+	return func(key []byte) bool { return b.end != 0 && b.beyond(key) }
+}
+
+// MaySplit reports whether an entry with this split would have an effect now. A group does not
+// split while its replicas change.
+func (g *Group) MaySplit(s command.Split) bool {
+	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) &&
+		s.Into >= 0 && s.Into < ring.Slots &&
+		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
+		!g.HasSplit(s.Into)
+}
+
+// HasSplit reports whether a split of this group has made the partition into.
+func (g *Group) HasSplit(into int) bool {
+	return slices.ContainsFunc(g.borders.splits, func(s command.Split) bool { return s.Into == into })
+}
+
+// split gives slots to a new group, which begins with the members, the sessions and the watches of
+// this one, and at the same index. So versions and session tokens do not go back, and a repeated
+// write is found.
+func (g *Group) split(s command.Split) error {
+	if !g.MaySplit(s) {
+		return nil
+	}
+	conf := *g.conf
+	conf.Index, conf.Revision = g.applied, 0
+	state := groupState{
+		conf:        &conf,
+		sessions:    g.sessions,
+		watches:     g.watches,
+		borders:     borders{end: g.borders.end},
+		outline:     changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+		participant: participant{high: g.participant.high},
+	}
+	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
+	if err != nil {
+		return err
+	}
+	g.fork = fork
+	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
+	record := changelog.Record{Index: g.applied, Time: g.appliedStamp, Split: changelog.Split{Into: s.Into, At: s.At}}
+	g.outline.Records = append(slices.Clip(g.outline.Records), record)
+	g.outline.Last = g.applied
+	if g.watches != nil {
+		g.splitWatches(s)
+	}
+	return nil
+}
+
+// splitWatches ends the watches of the keys that have moved. Watches of prefixes get
+// a change that names the new partition, where their clients go on after this index.
+func (g *Group) splitWatches(s command.Split) {
+	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
+	isPrefix := func(w *keyWatch) bool { return w.Prefix }
+	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
+	body := c.Append(nil)
+	for _, w := range g.watches.sorted() {
+		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
+			g.watches.push(w, change{c.At, g.appliedStamp, body})
+		}
+	}
+	g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
+	if g.watches.none() {
+		g.watches = nil
+	}
+}
+
+// Fork returns the group that began with the last applied entry; nil: none. Its table has the
+// entries of this group's table at this moment that belong to its slots.
+func (g *Group) Fork() *Group {
+	fork := g.fork
+	g.fork = nil
+	return fork
+}
+
+// append encodes the borders: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
+func (b *borders) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(b.end))
+	dst = binary.AppendUvarint(dst, uint64(len(b.splits)))
+	for _, s := range b.splits {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.At)), uint64(s.Into))
+	}
+	return dst
+}
+
+func (d *decoder) borders() (b borders) {
+	slot := func() uint16 {
+		n := d.Number()
+		if n >= ring.Slots {
+			d.Fail()
+		}
+		return uint16(n)
+	}
+	b.end = slot()
+	for range d.Count(2) {
+		b.splits = append(b.splits, command.Split{At: slot(), Into: int(slot())})
+	}
+	return b
+}

@@ -1,0 +1,179 @@
+package statemachine
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// divided is a group with its table.
+type divided struct {
+	t *testing.T
+	*Group
+	table *store.Table
+	index uint64
+}
+
+func newDivided(t *testing.T) *divided {
+	d := &divided{t, NewGroup(types.Table(), 1, State{}), store.New(store.Options{}), 0}
+	t.Cleanup(d.table.Close)
+	d.SetConfiguration(raftgroup.Among(raftgroup.Replica{1, ring.NodeID{1}, raftgroup.Voter}, raftgroup.Replica{2, ring.NodeID{2}, raftgroup.Voter}))
+	return d
+}
+
+func (d *divided) apply(entry []byte, sink command.Sink) error {
+	d.index++
+	command.SetTimestamp(entry, 1_000_000+int64(d.index))
+	return d.Apply(d.table, d.index, 3, entry, sink)
+}
+
+func put(key string) []byte {
+	return command.AppendPut(command.Begin(nil), []byte(key), []byte("v"), command.PutOp{})
+}
+
+func split(at uint16, into int) []byte {
+	return command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into})
+}
+
+// "low" has slot 2113 and "high" 12983; "{low}x" and "{high}x" the same.
+var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
+
+func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
+	d := newDivided(t)
+	at := max(low, high)
+	kept, gone := "low", "high"
+	if low > high {
+		kept, gone = gone, kept
+	}
+	for _, key := range []string{kept, gone} {
+		if err := d.apply(put(key), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := d.apply(split(at, 5), nil); err != nil {
+		t.Fatal(err)
+	}
+	fork := d.Fork()
+	if fork == nil || fork.ID() != 6 || fork.State() != d.State() || d.Fork() != nil {
+		t.Fatalf("the new group is %+v", fork)
+	}
+	both := command.AppendPut(put(kept), []byte(gone), nil, command.PutOp{})
+	command.SetCount(both, 2)
+	sort := command.AppendCall(command.Begin(nil), [][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + gone + "}*"), []byte("STORE"), []byte(kept)})
+	for name, c := range map[string]struct {
+		entry []byte
+		want  error
+	}{
+		"its own": {put(kept), nil}, "one that has moved": {put(gone), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
+		"a check":             {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
+		"a watch of a prefix": {command.AppendWatch(command.Begin(nil), command.Watch{Key: gone, Prefix: true, Until: 1 << 50}), nil},
+		"all":                 {command.AppendClock(command.Begin(nil)), nil},
+		"SWAPDB, which would exchange only its own": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
+	} {
+		told := false
+		err := d.apply(c.entry, command.SinkFunc(func(int, *command.Result) { told = true }))
+		if err != c.want || told != (err == nil) || d.State().Index != d.index {
+			t.Errorf("%s: %v, a result: %v", name, err, told)
+		}
+	}
+	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(gone), nil); err != nil {
+		t.Errorf("the new group refuses its key: %v", err)
+	}
+	// All of it is the same after a restart.
+	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
+	if err != nil || len(again.Splits()) != 1 || again.Splits()[0] != (command.Split{At: at, Into: 5}) {
+		t.Fatalf("%v, %v", again, err)
+	}
+	if err := again.Apply(d.table, d.index+1, 3, put(gone), nil); err != ErrMoved {
+		t.Errorf("after a restart: %v", err)
+	}
+}
+
+func TestSplit_NewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
+	d := newDivided(t)
+	end := max(low, high)
+	for i, at := range []uint16{end, end / 2} {
+		if err := d.apply(split(at, 5+i), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	gone := "low"
+	if high == end {
+		gone = "high"
+	}
+	if err := d.Fork().Apply(d.table, d.index+1, 4, put(gone), nil); err != ErrMoved {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
+	for name, c := range map[string]struct {
+		members []raftgroup.Replica
+		split   command.Split
+	}{
+		"while a replica is new":  {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}, {2, ring.NodeID{2}, raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
+		"of slots that have gone": {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
+		"into one that exists":    {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
+		"of all slots":            {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
+	} {
+		d := newDivided(t)
+		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
+			t.Fatal(err)
+		}
+		d.SetConfiguration(raftgroup.Among(c.members...))
+		before := d.AppendState(nil)
+		if err := d.apply(split(c.split.At, c.split.Into), nil); err != nil || d.Fork() != nil || !bytes.Equal(before, d.AppendState(nil)) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) {
+	d := newDivided(t)
+	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: 1}
+	entry := func() []byte {
+		return command.AppendIncr(command.BeginSession(nil, id), []byte("high"), 1, command.IncrOp{})
+	}
+	if err := d.apply(entry(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.apply(split(1, 5), nil); err != nil {
+		t.Fatal(err)
+	}
+	fork, result := d.Fork(), command.Result{}
+	again := entry()
+	command.SetTimestamp(again, 1_000_100)
+	if err := fork.Apply(d.table, d.index+1, 4, again, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
+		t.Fatal(err)
+	}
+	if result.Status != wire.OK || result.Int != 1 {
+		t.Errorf("%+v", result)
+	}
+}
+
+func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
+	d, entry := newDivided(t), split(max(low, high), 5)
+	watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
+	for _, e := range [][]byte{watch, put("high"), entry} {
+		if err := d.apply(e, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	changes, _ := d.Changes("", true, wire.WatchPosition{Index: 2}, 1<<20)
+	var last wire.Change
+	if len(changes.Bodies) != 2 {
+		t.Fatalf("%d changes, not the write and the split", len(changes.Bodies))
+	}
+	if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
+		t.Errorf("the last change is %+v: %v", last, err)
+	}
+	if changes, ok := d.Fork().Changes("", true, wire.WatchPosition{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
+		t.Errorf("the new partition has the watch: %v, with %d changes", ok, len(changes.Bodies))
+	}
+}

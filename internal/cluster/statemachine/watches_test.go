@@ -1,0 +1,260 @@
+package statemachine
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/property"
+)
+
+// watcher is a replica with a table.
+type watcher struct {
+	g   *Group
+	tab *store.Table
+}
+
+func (w *watcher) apply(t rapid.TB, index uint64, entry []byte) {
+	t.Helper()
+	if err := w.g.Apply(w.tab, index, 1, entry, nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// sweep removes expired keys as the node's sweeper does, and returns the watched ones.
+func (w *watcher) sweep() [][]byte {
+	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Stamp, Keep: w.g.Watched()}
+	return w.tab.SweepUntil(limit, w.g.State().Stamp, 1000).Kept
+}
+
+// all returns what the group remembers of a watch, decoded.
+func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
+	t.Helper()
+	c, ok := w.g.Changes(key, prefix, from, 1<<30)
+	if !ok {
+		t.Fatalf("the changes of %q since %v are not known", key, from)
+	}
+	for _, body := range c.Bodies {
+		var change wire.Change
+		if rest, err := change.Decode(body); err != nil || len(rest) != 0 {
+			t.Fatalf("%x: %v", body, err)
+		}
+		list = append(list, change)
+	}
+	return list, c.Next
+}
+
+func begin(key string, prefix bool, until int64) []byte {
+	return command.AppendWatch(command.Begin(nil), command.Watch{Key: key, Prefix: prefix, Until: until})
+}
+
+// Replicas remember the same changes, whether they sweep often or never, and whether they have begun with a snapshot. Who applies the changes
+// to a map has the data of the table.
+func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		var replicas [3]*watcher
+		for i := range replicas {
+			tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
+			defer tab.Close()
+			replicas[i] = &watcher{NewGroup(types.Table(), 1, State{}), tab}
+		}
+		index, now := uint64(0), int64(1_000_000)
+		apply := func(entry []byte) {
+			command.SetTimestamp(entry, now)
+			index++
+			for _, w := range replicas {
+				w.apply(t, index, entry)
+			}
+		}
+		keys := rapid.SampledFrom([]string{"a", "a1", "a2", "b", "b1"})
+		random := func(entry []byte) []byte {
+			key := []byte(keys.Draw(t, "key"))
+			expires := int64(0)
+			if rapid.Bool().Draw(t, "expires") {
+				expires = now + rapid.Int64Range(0, 30).Draw(t, "ttl")
+			}
+			switch rapid.IntRange(0, 6).Draw(t, "op") {
+			case 0:
+				return command.AppendDelete(entry, key, command.DeleteOp{})
+			case 1:
+				return command.AppendIncr(entry, key, 1, command.IncrOp{ExpireAt: expires})
+			case 2:
+				return command.AppendAppend(entry, key, []byte("1"))
+			case 3:
+				return command.AppendExpire(entry, key, expires, 0)
+			case 4:
+				return command.AppendCall(entry, [][]byte{[]byte("SADD"), key, []byte("m")})
+			case 5:
+				return command.AppendGet(entry, key)
+			}
+			return command.AppendPut(entry, key, []byte(fmt.Sprint(index)), command.PutOp{ExpireAt: expires})
+		}
+		for range rapid.IntRange(0, 10).Draw(t, "before") {
+			apply(random(command.Begin(nil)))
+			now += rapid.Int64Range(0, 20).Draw(t, "passes")
+			replicas[1].sweep()
+		}
+		apply(begin("a", true, now+1_000_000))
+		start := wire.WatchPosition{Index: index + 1}
+		model := map[string]string{}
+		_ = replicas[0].tab.Scan(0, 1000, func(e *store.Entry) {
+			if strings.HasPrefix(string(e.Key), "a") && !command.Expired(e.ExpireAt, now) {
+				model[string(e.Key)] = describe(e.Kind, e.Value)
+			}
+		})
+		for range rapid.IntRange(1, 40).Draw(t, "after") {
+			now += rapid.Int64Range(0, 20).Draw(t, "passes")
+			switch rapid.IntRange(0, 12).Draw(t, "event") {
+			case 0: // the leader removes what has expired
+				if kept := replicas[0].sweep(); len(kept) > 0 {
+					entry := command.Begin(nil)
+					for _, key := range kept {
+						entry = command.AppendDelete(entry, key, command.DeleteOp{Flags: command.IfVersion})
+					}
+					command.SetCount(entry, len(kept))
+					apply(entry)
+				}
+			case 1:
+				replicas[1].sweep()
+			case 2:
+				state := replicas[2].g.AppendState(nil)
+				g, err := RestoreGroup(types.Table(), 1, replicas[2].g.State(), state)
+				if err != nil {
+					t.Fatal(err)
+				}
+				replicas[2].g = g
+			case 3:
+				apply(command.AppendFlush(command.Begin(nil), database.All))
+			case 4:
+				n := rapid.IntRange(2, 4).Draw(t, "ops")
+				entry := command.Begin(nil)
+				for range n {
+					entry = random(entry)
+				}
+				command.SetCount(entry, n)
+				apply(entry)
+			default:
+				apply(random(command.Begin(nil)))
+			}
+		}
+		for now += 100; ; { // until everything has expired that does
+			apply(entry())
+			kept := replicas[0].sweep()
+			if len(kept) == 0 {
+				break
+			}
+			for _, key := range kept {
+				apply(command.AppendDelete(command.Begin(nil), key, command.DeleteOp{Flags: command.IfVersion}))
+			}
+		}
+		want := replicas[0].g.AppendState(nil)
+		for i, w := range replicas[1:] {
+			if !bytes.Equal(w.g.AppendState(nil), want) {
+				t.Errorf("replica %d remembers something else", i+2)
+			}
+		}
+		changes, _ := replicas[2].all(t, "a", true, start)
+		last := wire.WatchPosition{}
+		for _, c := range changes {
+			if !last.Before(c.At) {
+				t.Fatalf("%v comes after %v", c.At, last)
+			}
+			last = c.At
+			_, exists := model[string(c.Key)]
+			if c.Type != wire.ChangeClear && exists != (c.Previous != 0) {
+				t.Fatalf("change %+v of a key that exists: %v", c, exists)
+			}
+			switch c.Type {
+			case wire.ChangePut:
+				model[string(c.Key)] = describe(c.Kind, c.Value)
+			case wire.ChangeClear:
+				clear(model)
+			default:
+				delete(model, string(c.Key))
+			}
+		}
+		found := 0
+		_ = replicas[0].tab.Scan(0, 1000, func(e *store.Entry) {
+			if strings.HasPrefix(string(e.Key), "a") {
+				found++
+				if got := model[string(e.Key)]; got != describe(e.Kind, e.Value) {
+					t.Errorf("%s is %q, the changes say %q", e.Key, e.Value, got)
+				}
+			}
+		})
+		if found != len(model) {
+			t.Errorf("%d keys, the changes say %d: %v", found, len(model), model)
+		}
+	})
+}
+
+func describe(kind uint8, value []byte) string {
+	if kind != store.KindString {
+		return fmt.Sprintf("kind %d", kind)
+	}
+	return string(value)
+}
+
+// A watcher that reads too slowly gets an error, not a gap, and memory is bounded.
+func TestWatches_ForgetTheOldestChanges(t *testing.T) {
+	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
+	w.apply(t, 1, begin("k", false, 1))
+	value := make([]byte, 100<<10)
+	n := uint64(2 * watchBytes / len(value))
+	for i := range n {
+		w.apply(t, 2+i, command.AppendPut(command.Begin(nil), []byte("k"), value, command.PutOp{}))
+	}
+	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 2}, 1<<20); ok {
+		t.Error("the first change is still known")
+	}
+	if _, size := w.g.WatchStats(); size > watchBytes {
+		t.Errorf("%d bytes, the limit is %d", size, watchBytes)
+	}
+	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: n}, 150<<10)
+	if !ok || len(c.Bodies) != 2 || c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2 {
+		t.Fatalf("%v, %d changes, then %v", ok, len(c.Bodies), c.Next)
+	}
+	long := make([]byte, maxWatchedValue+1)
+	w.apply(t, n+2, command.AppendPut(command.Begin(nil), []byte("k"), long, command.PutOp{}))
+	changes, next := w.all(t, "k", false, wire.WatchPosition{Index: n + 2})
+	if len(changes) != 1 || !changes[0].ValueCut || !changes[0].OldCut || next.Index != n+3 {
+		t.Errorf("a long value: %d changes, then %v", len(changes), next)
+	}
+}
+
+func TestWatch_Ends(t *testing.T) {
+	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
+	put := func(index uint64, at int64) {
+		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
+		command.SetTimestamp(e, at)
+		w.apply(t, index, e)
+	}
+	w.apply(t, 1, begin("k", false, 100))
+	w.apply(t, 2, begin("", true, 200))
+	put(3, 99)
+	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
+	if !ok || c.News == nil || c.Until != 100 {
+		t.Fatalf("%+v, %v", c, ok)
+	}
+	put(4, 100)
+	<-c.News
+	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1); ok {
+		t.Error("it has not ended")
+	}
+	if changes, _ := w.all(t, "", true, wire.WatchPosition{Index: 3}); len(changes) != 2 {
+		t.Errorf("the other watch has %d changes", len(changes))
+	}
+	put(5, 200)
+	if n, size := w.g.WatchStats(); n != 0 || size != 0 || w.g.Watched() != nil {
+		t.Errorf("%d watches with %d bytes are left", n, size)
+	}
+}

@@ -1,0 +1,15 @@
+//go:build !faketime
+
+package statemachine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// witnessed reports whether a simulation sees what groups apply. The compiler removes everything behind it.
+const witnessed = false
+
+func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }
+func advances(*Group, uint64, uint64, *raftgroup.Configuration)                       {}

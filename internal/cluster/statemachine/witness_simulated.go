@@ -1,0 +1,38 @@
+//go:build faketime
+
+package statemachine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Witness sees what the groups of all nodes in a simulation apply: see sim/world.
+type Witness interface {
+	// Applies is called before a group applies an entry to t. The result gets the results of the
+	// entry, and passes them on to sink if that is not nil.
+	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
+	// Advances is called when a group has applied an entry, also one without data. conf is its new
+	// configuration, or nil.
+	Advances(g *Group, index, term uint64, conf *raftgroup.Configuration)
+}
+
+const witnessed = true
+
+// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// first node starts.
+var TheWitness Witness
+
+func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
+	if TheWitness == nil {
+		return sink
+	}
+	return TheWitness.Applies(g, t, index, term, entry, sink)
+}
+
+func advances(g *Group, index, term uint64, conf *raftgroup.Configuration) {
+	if TheWitness != nil {
+		TheWitness.Advances(g, index, term, conf)
+	}
+}
