@@ -168,7 +168,7 @@ func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
 // While a node is stopped, it only waits until every partition has a leader and a majority of its replicas.
 func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	for {
-		err := c.settled(ctx)
+		err := c.converged(ctx)
 		if err == nil {
 			return nil
 		}
@@ -180,7 +180,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	}
 }
 
-func (c *DevCluster) settled(ctx context.Context) error {
+func (c *DevCluster) converged(ctx context.Context) error {
 	nodes := c.Nodes()
 	for _, node := range nodes {
 		if node == nil {

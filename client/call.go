@@ -56,7 +56,7 @@ type call struct {
 
 	// Kept between attempts.
 	hint       *node         // next node to ask if the routes do not cover the call
-	turn       uint32        // for choosing among replicas in turn
+	rotation   uint32        // for choosing among replicas in turn
 	session    *session      // session of a write; nil: none, or the outcome is known
 	noSession  bool          // send without a session
 	unanswered []sentAttempt // earlier attempts in a session that may still be answered

@@ -51,9 +51,9 @@ type conn struct {
 	session       *session // session for new writes; nil: none yet
 	shared        sharedContext
 
-	writerIdle bool          // the writer waits on wake
-	wake       chan struct{} // capacity 1
-	room       chan struct{} // unbuffered; wakes one write that waits for room, see awaitRoom
+	writerIdle       bool          // the writer waits on wake
+	wake             chan struct{} // capacity 1
+	replyBudgetFreed chan struct{} // unbuffered; wakes one write that waits for room, see awaitReplyBudget
 
 	silent    atomic.Bool   // replies are missing, and nothing has arrived for silentAfter
 	reads     atomic.Uint32 // number of reads; grows as long as the peer sends something
@@ -84,7 +84,7 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *conn {
 		pushes:     hello.Features&wire.FeaturePush != 0,
 		sessions:   hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
 		clock:      retry.Clock{Ms: hello.TimeMs, At: time.Now()},
-		afterHello: rest, window: window, wake: make(chan struct{}, 1), room: make(chan struct{})}
+		afterHello: rest, window: window, wake: make(chan struct{}, 1), replyBudgetFreed: make(chan struct{})}
 	cn.probe.done = make(chan struct{}, 1)
 	cn.probe.partition = AnyPartition
 	return cn
@@ -127,7 +127,7 @@ func (cn *conn) submit(ctx context.Context, cl *call) bool {
 		return false
 	}
 	cl.sharesContext = cn.sharesContext(ctx, ended)
-	if cn.waiting.first != nil || !cn.windowHasRoom(cl) {
+	if cn.waiting.first != nil || !cn.fitsInWindow(cl) {
 		cl.state = callWaiting
 		cn.waiting.push(cl)
 		cn.mu.Unlock()
@@ -145,8 +145,8 @@ func (cn *conn) submit(ctx context.Context, cl *call) bool {
 	return true
 }
 
-// windowHasRoom reports whether the window has room for the call. Needs mu.
-func (cn *conn) windowHasRoom(cl *call) bool {
+// fitsInWindow reports whether the window has room for the call. Needs mu.
+func (cn *conn) fitsInWindow(cl *call) bool {
 	if cn.inFlight >= cn.window {
 		return false
 	}
@@ -208,7 +208,7 @@ func (cn *conn) freeSlot(at uint32) {
 // admitWaiting sends as many waiting calls as the window has room for. Needs mu. It reports whether the
 // writer must be woken.
 func (cn *conn) admitWaiting() (wakeWriter bool) {
-	for cn.waiting.first != nil && cn.windowHasRoom(cn.waiting.first) {
+	for cn.waiting.first != nil && cn.fitsInWindow(cn.waiting.first) {
 		cl := cn.waiting.first
 		cn.waiting.remove(cl)
 		cn.send(cl)

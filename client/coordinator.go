@@ -32,19 +32,19 @@ func (cl *call) needsCoordinator() bool {
 		cl.req.Op == wire.OpCommand && cl.req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
 }
 
-// turnToCoordinator prepares the attempt after needsCoordinator.
-func (c *Client) turnToCoordinator(cl *call) {
+// redirectToCoordinator prepares the attempt after needsCoordinator.
+func (c *Client) redirectToCoordinator(cl *call) {
 	cl.req.OpFlags |= wire.CommandAcross
 	cl.hint = nil
 	if cl.script != nil {
-		c.crossing.Add(cl.script, time.Now().UnixMilli())
+		c.crossPartitionScripts.Add(cl.script, time.Now().UnixMilli())
 	}
 }
 
 // noteScript tells the client that a call runs a script, which may be known to need the coordinator.
 func (c *Client) noteScript(cl *call, name []byte) {
 	cl.script = name
-	if c.routes.Load() != nil && c.crossing.Has(name, time.Now().UnixMilli()) {
+	if c.routes.Load() != nil && c.crossPartitionScripts.Has(name, time.Now().UnixMilli()) {
 		cl.req.OpFlags |= wire.CommandAcross
 	}
 }

@@ -43,12 +43,12 @@ func (h *History) FormatPosition(p changelog.Position) string {
 func (h *History) ParsePosition(text string) (changelog.Position, error) {
 	cluster, p, err := changelog.ParsePosition(text)
 	if err != nil {
-		return nil, historyError(wire.InvalidArgument, err.Error())
+		return nil, changeLogError(wire.InvalidArgument, err.Error())
 	}
 	return p, h.expect(cluster)
 }
 
-func historyError(status wire.Status, message string) *Error {
+func changeLogError(status wire.Status, message string) *Error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Message: message}
 }
 
@@ -58,7 +58,7 @@ func (h *History) expect(cluster string) error {
 	defer h.mu.Unlock()
 	h.cluster = cmp.Or(h.cluster, cluster)
 	if cluster != h.cluster {
-		return historyError(wire.InvalidArgument, "the position is from cluster "+h.cluster+", and this is "+cluster)
+		return changeLogError(wire.InvalidArgument, "the position is from cluster "+h.cluster+", and this is "+cluster)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody)
 		}
 		var piece wire.HistoryPiece
 		if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
-			return nil, historyError(wire.ProtocolError, "the reply is damaged")
+			return nil, changeLogError(wire.ProtocolError, "the reply is damaged")
 		}
 		if err := h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2])); err != nil {
 			return nil, err
@@ -249,7 +249,7 @@ func (h *History) askLeader(ctx context.Context, flags uint8, body wire.HistoryB
 		return nil, err
 	}
 	if reply.Status != wire.OK {
-		return nil, historyError(reply.Status, string(reply.Body))
+		return nil, changeLogError(reply.Status, string(reply.Body))
 	}
 	return reply.Body, nil
 }

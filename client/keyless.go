@@ -33,7 +33,7 @@ func (r *routes) routeKeyless(cl *call) *node {
 	if cl.hint != nil && cl.hint.health() != retry.Down {
 		return cl.hint
 	}
-	return r.parts[0].Pick(false, &cl.turn, rand.Uint64, (*node).health)
+	return r.parts[0].Pick(false, &cl.rotation, rand.Uint64, (*node).health)
 }
 
 // replaced reports whether other nodes have taken over all partitions of a node. Only then a keyless

@@ -25,12 +25,12 @@ type Client struct {
 	prefix string          // of the stored keys of Options.Database
 	idle   chan *redisConn // connections that Do may use again
 
-	seeds     []*node                // one per Options.Addresses
-	preferred atomic.Int32           // index of the seed that gets all calls while there are no routes
-	routes    atomic.Pointer[routes] // nil: a single server, or not known yet
-	tokens    atomic.Pointer[tokens] // nil without routes
-	crossing  retry.CrossPartitionScripts
-	all       atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
+	seeds                 []*node                // one per Options.Addresses
+	preferred             atomic.Int32           // index of the seed that gets all calls while there are no routes
+	routes                atomic.Pointer[routes] // nil: a single server, or not known yet
+	tokens                atomic.Pointer[tokens] // nil without routes
+	crossPartitionScripts retry.CrossPartitionScripts
+	all                   atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
 
 	mu          sync.Mutex
 	byAddress   map[string]*node // the nodes in all; guarded by mu

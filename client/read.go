@@ -41,7 +41,7 @@ func (cn *conn) read() {
 			cn.fail(err)
 			return
 		}
-		r.makeRoom()
+		r.reserveInWindow()
 		n, err := cn.nc.Read(r.buf[r.end:])
 		r.end += n
 		if n > 0 {
@@ -59,9 +59,9 @@ func (cn *conn) read() {
 	}
 }
 
-// makeRoom moves an incomplete frame to the front of the buffer, and doubles the buffer if it is full. So
+// reserveInWindow moves an incomplete frame to the front of the buffer, and doubles the buffer if it is full. So
 // the memory depends on the bytes that have arrived, not on the length that the peer announces.
-func (r *reader) makeRoom() {
+func (r *reader) reserveInWindow() {
 	switch {
 	case r.start == r.end:
 		r.start, r.end = 0, 0
@@ -186,7 +186,7 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		s.Release(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
-			cn.signalRoom()
+			cn.signalReplyBudget()
 		}
 	}
 	return cl, nil

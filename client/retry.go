@@ -37,8 +37,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 		if !again {
 			return c.failure(cl, nil)
 		}
-		if cl.lacksRoom() {
-			if err := cl.via.awaitRoom(ctx, wait, began); err != nil {
+		if cl.exceedsReplyBudget() {
+			if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
 				return c.failure(cl, err)
 			}
 		} else if wait > 0 && !timeutil.Sleep(ctx, wait) {
@@ -80,7 +80,7 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 // there must be no other attempt.
 func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	if cl.needsCoordinator() {
-		c.turnToCoordinator(cl)
+		c.redirectToCoordinator(cl)
 		return 0, true
 	}
 	elsewhere := cl.try.Outcome == retry.Replied && cl.try.Status == wire.NotLeader &&
@@ -89,7 +89,7 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
 	}
-	if cl.lacksRoom() && !cl.try.MayHaveExecuted && cl.session != nil {
+	if cl.exceedsReplyBudget() && !cl.try.MayHaveExecuted && cl.session != nil {
 		cl.clearSession() // its sequence number would block the acknowledgement of later replies, which frees room
 	}
 	if decision.Renew != retry.Keep {

@@ -61,7 +61,7 @@ func (c *Client) route(cl *call) *node {
 	if to < 0 || to >= len(r.parts) {
 		return c.anyNode(r)
 	}
-	if n := r.parts[to].Pick(cl.allowsFollower(), &cl.turn, rand.Uint64, (*node).health); n != nil {
+	if n := r.parts[to].Pick(cl.allowsFollower(), &cl.rotation, rand.Uint64, (*node).health); n != nil {
 		return n
 	}
 	return c.anyNode(r)

@@ -170,7 +170,7 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 }
 
 // The server may be waiting for the acknowledgement of large replies.
-func TestSession_ARetryWithoutRoomAcknowledgesAllEarlierWrites(t *testing.T) {
+func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		const timeout = 5 * time.Second
 		began, attempts := time.Now(), uint64(0)

@@ -121,8 +121,8 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	defer tx.c.release(cl)
 	cl.setCommand([]string{"VEGA", "COMMIT", strconv.Itoa(len(tx.keys))})
 	cl.name = txnName
-	var room [8]string
-	keys := room[:0]
+	var scratch [8]string
+	keys := scratch[:0]
 	for _, k := range tx.keys {
 		keys = append(keys, k.key)
 		cl.body = wire.AppendCommandArg(cl.body, k.key)

@@ -34,7 +34,7 @@ func (t *narrator) onMembers(m world.Members) {
 		t.step("good", code, "The change is complete. From now on **%s** decide.", voters)
 	case before != voters:
 		t.step("bad", code, "From one moment to the next, **%s** decide, and no longer %s.", voters, before)
-		t.leap = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common",
+		t.indexJump = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common",
 			voters, before)
 	case len(m.Learners) > len(old.Learners):
 		t.step("", code, "The new node becomes a **learner**: it gets a copy of everything, and has no vote yet.")

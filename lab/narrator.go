@@ -19,17 +19,17 @@ type narrator struct {
 	visible bool          // the story includes the current time
 	ended   bool
 
-	people  []*person
-	nodes   []*nodeView
-	texts   map[world.Write]string // text of each write's log entry
-	tags    map[world.Write]int    // short numbers for the idempotency keys
-	values  map[string]*values     // by key
-	lost    map[[2]int]string      // text of the last important message from one node to another, if it got lost
-	changes []world.Applied        // of Order.Key, as the first node has applied them
-	group   uint32                 // Raft group that the story describes: that of Order.Key
-	snapped bool                   // snapshots were explained
-	members world.Members          // the present configuration
-	leap    string                 // describes a change of the voters without a joint configuration
+	people    []*person
+	nodes     []*nodeView
+	texts     map[world.Write]string // text of each write's log entry
+	tags      map[world.Write]int    // short numbers for the idempotency keys
+	values    map[string]*values     // by key
+	lost      map[[2]int]string      // text of the last important message from one node to another, if it got lost
+	changes   []world.Applied        // of Order.Key, as the first node has applied them
+	group     uint32                 // Raft group that the story describes: that of Order.Key
+	snapped   bool                   // snapshots were explained
+	members   world.Members          // the present configuration
+	indexJump string                 // describes a change of the voters without a joint configuration
 
 	accounts []*account      // of the scenario
 	transfer txn.ID          // of the last PREPARE

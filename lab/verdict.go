@@ -24,9 +24,9 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
 		_, line, _ = strings.Cut(line, ": ") // the time
-		if t.order.Flags == "" && t.leap != "" && strings.Contains(line, "in common") {
+		if t.order.Flags == "" && t.indexJump != "" && strings.Contains(line, "in common") {
 			// for readers who do not know the simulator's notation
-			line = t.leap
+			line = t.indexJump
 		}
 		v.Broken = append(v.Broken, line)
 	}

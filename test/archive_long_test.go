@@ -68,7 +68,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	}
 	state, err := checker.Restored(t.Context(), undo.FromArchive(r), undo.Latest())
 	if err == nil {
-		err = work.Check(state, work.Settled(archived), time.Now())
+		err = work.Check(state, work.AppliedBy(archived), time.Now())
 	}
 	if err != nil {
 		t.Fatal("the newest state:", err)

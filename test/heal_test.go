@@ -70,7 +70,7 @@ func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
-		faults: []clustertest.Fault{{Name: "snapshots damaged", For: 100 * time.Millisecond, Strike: damagedSnapshots}},
+		faults: []clustertest.Fault{{Name: "snapshots damaged", For: 100 * time.Millisecond, Inject: damagedSnapshots}},
 		count:  3, calm: 200 * time.Millisecond,
 	}.run(t)
 	healed := 0

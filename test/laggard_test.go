@@ -56,7 +56,7 @@ func laggard(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map
 	return c, n, all
 }
 
-func TestLaggard_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
+func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	t.Parallel()
 	c, n, all := laggard(t)
 	rng := rand.New(rand.NewPCG(23, 1))
@@ -79,7 +79,7 @@ func TestLaggard_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	}
 }
 
-func TestLaggard_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
+func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	c, n, all := laggard(t)

@@ -57,7 +57,7 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented
 	if s.workload.Pause == 0 {
 		s.workload.Pause = 2 * time.Millisecond
 	}
-	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Calm: s.calm, Count: s.count}
+	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Pause: s.calm, Count: s.count}
 	during := shortest
 	if *lasting > 0 {
 		nemesis.Count, during = 0, *lasting

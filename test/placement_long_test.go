@@ -94,7 +94,7 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 }
 
 // It takes a minute, because the setting waits that long.
-func TestLeaders_AutoGatherWhileWritesCross(t *testing.T) {
+func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, ":%d")

@@ -23,7 +23,7 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 		s, _ := c.Status(t.Context()) // 0 while no node answers
 		return len(s.Partitions)
 	}
-	kills := clustertest.Nemesis{Calm: time.Second, Faults: []clustertest.Fault{
+	kills := clustertest.Nemesis{Pause: time.Second, Faults: []clustertest.Fault{
 		clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond),
 	}}
 	others := []clustertest.Nemesis{{Faults: []clustertest.Fault{clustertest.Snapshots()}}}
@@ -32,7 +32,7 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 		goal = partitions() + 1
 		kills.Faults = append(kills.Faults, clustertest.Kill(clustertest.AnyLeader, 1500*time.Millisecond))
 		others = append(others, clustertest.Nemesis{
-			Faults: []clustertest.Fault{clustertest.PartitionSplit()}, Calm: max(time.Second, *lasting/20),
+			Faults: []clustertest.Fault{clustertest.PartitionSplit()}, Pause: max(time.Second, *lasting/20),
 		})
 	}
 	var all sync.WaitGroup

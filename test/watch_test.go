@@ -21,7 +21,7 @@ import (
 // killAll kills all nodes at once, and starts them again.
 func killAll() clustertest.Fault {
 	return clustertest.Fault{Name: "kill all nodes", For: 200 * time.Millisecond,
-		Strike: func(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+		Inject: func(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
 			for _, n := range c.Nodes() {
 				n.Kill()
 			}
@@ -39,7 +39,7 @@ func killAll() clustertest.Fault {
 
 // saveAll lets all nodes write snapshots, so that a restart begins with one.
 func saveAll(cl *client.Client) clustertest.Fault {
-	return clustertest.Fault{Name: "snapshot", Strike: func(ctx context.Context, _ *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+	return clustertest.Fault{Name: "snapshot", Inject: func(ctx context.Context, _ *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		_ = cl.Snapshot(ctx, client.WithWait()) // a node may be down

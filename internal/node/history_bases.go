@@ -97,7 +97,7 @@ func (n *Node) historyStats() *stats.ChangeLog {
 			continue
 		}
 		if span := newest[p.Number]; span.Since == changelog.NoBaseSnapshot {
-			st.WithoutBase++
+			st.WithoutBaseSnapshot++
 		} else {
 			since = max(since, span.Since)
 		}

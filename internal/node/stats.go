@@ -70,7 +70,7 @@ func (n *Node) unusableNets(history *stats.ChangeLog) map[string]int64 {
 		}
 	}
 	if history != nil {
-		add("undo", history.WithoutBase > 0)
+		add("undo", history.WithoutBaseSnapshot > 0)
 	}
 	if c := n.opts.Cluster; c != nil && c.Archiver != nil {
 		if s := c.Archiver.Status(); s != nil {

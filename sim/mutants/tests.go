@@ -24,8 +24,8 @@ type tests struct {
 }
 
 const (
-	// testPatience is the time limit for one test. A mutant also counts as found if the test hangs.
-	testPatience = 90 * time.Second
+	// testTimeout is the time limit for one test. A mutant also counts as found if the test hangs.
+	testTimeout = 90 * time.Second
 	// histories is the test that simulates single groups. It has the flag -seeds.
 	histories = "TestGroup_KeepsItsPromisesInRandomHistories"
 	mostSeeds = 100_000
@@ -58,10 +58,10 @@ func (t *tests) program(pkg string) string {
 // fails runs one test with a mutant and reports whether it fails. The error means that the test could not
 // be run.
 func (t *tests) fails(
-	pkg, test string, b mutant.Bug, patience time.Duration, args ...string,
+	pkg, test string, b mutant.Bug, timeout time.Duration, args ...string,
 ) (failed bool, out []byte, err error) {
 	cmd := exec.Command(t.program(pkg),
-		append([]string{"-test.v", "-test.run=^" + test + "$", "-test.timeout=" + patience.String()}, args...)...)
+		append([]string{"-test.v", "-test.run=^" + test + "$", "-test.timeout=" + timeout.String()}, args...)...)
 	cmd.Dir = filepath.Join("internal", pkg)
 	cmd.Env = append(os.Environ(), mutant.Variable+"="+b.String())
 	out, err = cmd.CombinedOutput()

@@ -28,13 +28,13 @@ func control(chosen []entry, tests *tests) error {
 				}
 			}
 		}
-		if failed, out, err := tests.fails(e.pkg, e.test, mutant.None, testPatience); err != nil || failed {
+		if failed, out, err := tests.fails(e.pkg, e.test, mutant.None, testTimeout); err != nil || failed {
 			return fmt.Errorf("%s fails without a mutant (%v):\n%s", e.test, err, out)
 		}
 		fmt.Printf("  %-22s %s\n", e.bug, "its clusters and its test keep their promises")
 	}
 	failed, out, err := tests.fails("cluster/raftgroup", histories,
-		mutant.None, testPatience, fmt.Sprint("-seeds=", controlGroups))
+		mutant.None, testTimeout, fmt.Sprint("-seeds=", controlGroups))
 	if err != nil || failed {
 		return fmt.Errorf("histories of a group fail without a mutant (%v):\n%s", err, out)
 	}
@@ -96,7 +96,7 @@ func try(e entry, tests *tests, limit time.Duration) (r row, err error) {
 			return r, err
 		}
 	}
-	r.byTest, _, err = tests.fails(e.pkg, e.test, e.bug, testPatience)
+	r.byTest, _, err = tests.fails(e.pkg, e.test, e.bug, testTimeout)
 	r.took = time.Since(began)
 	return r, err
 }

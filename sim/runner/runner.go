@@ -19,11 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// patience is the real time after which a run counts as hanging. Most take less than a second.
-const patience = 3 * time.Minute
+// timeout is the real time after which a run counts as hanging. Most take less than a second.
+const timeout = 3 * time.Minute
 
-// scalePatience replaces it for a run with the flag -scale, which takes minutes.
-const scalePatience = time.Hour
+// scaleTimeout replaces it for a run with the flag -scale, which takes minutes.
+const scaleTimeout = time.Hour
 
 // Program is the built simulator.
 type Program struct {
@@ -76,9 +76,9 @@ func (r *Run) Why() string {
 
 // Run runs one seed with flags of world.Config.
 func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
-	limit := patience
+	limit := timeout
 	if slices.Contains(flags, "-scale") || slices.Contains(flags, "-scale=true") {
-		limit = scalePatience
+		limit = scaleTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -173,13 +173,13 @@ func (m *model) advance(s *state, n, lag int) bool {
 		return true
 	}
 	for i := range batch.jobs.each {
-		home := m.ops[i].home
+		partitionOfOp := m.ops[i].partitionOfOp
 		if m.shortcut == sessionWithWrites {
-			home = t.keys.first()
+			partitionOfOp = t.keys.first()
 		}
-		p := s.owner(home)
+		p := s.owner(partitionOfOp)
 		batch.sessionsIn[p] |= one(i)
-		batch.slotsIn[p] |= one(home)
+		batch.slotsIn[p] |= one(partitionOfOp)
 		batch.parts |= one(p)
 	}
 	return true

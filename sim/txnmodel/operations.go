@@ -15,11 +15,11 @@ const (
 
 // op is a request of a client.
 type op struct {
-	name   string
-	kind   kind
-	home   int // its first declared key
-	keys   set // that its reply may show
-	script func(*tx)
+	name          string
+	kind          kind
+	partitionOfOp int // its first declared key
+	keys          set // that its reply may show
+	script        func(*tx)
 }
 
 func keyNames(keys []int) (names string, all set) {
@@ -41,7 +41,7 @@ func reading(name string, of kind, keys ...int) op {
 
 func get(keys ...int) op       { return reading("GET", read, keys...) }
 func getAcross(keys ...int) op { return reading("MGET", mget, keys...) }
-func image() op                { return reading("BACKUP", backup, a, b, c, d) }
+func snapshot() op             { return reading("BACKUP", backup, a, b, c, d) }
 
 func push(keys ...int) op {
 	names, _ := keyNames(keys)
@@ -88,8 +88,8 @@ func choose(test, ifAbsent, otherwise int) op {
 }
 
 // either is a script whose keys depend on the time or on a random number.
-func either(home int, first, second op) op {
-	return op{"{" + first.name + " or " + second.name + "}", job, home, 0, func(t *tx) {
+func either(partitionOfOp int, first, second op) op {
+	return op{"{" + first.name + " or " + second.name + "}", job, partitionOfOp, 0, func(t *tx) {
 		if t.coin {
 			second.script(t)
 		} else {

@@ -155,12 +155,12 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 	}
 	batch.committedIn |= one(p)
 	if batch.all {
-		m.takeImage(s, batch, p)
+		m.takeSnapshot(s, batch, p)
 	}
 	return accepted
 }
 
-func (m *model) takeImage(s *state, batch *batch, p int) {
+func (m *model) takeSnapshot(s *state, batch *batch, p int) {
 	i := batch.jobs.first()
 	for k := range s.parts[p].owns.each {
 		s.replies[i][k] = s.parts[p].data[k].list

@@ -5,7 +5,7 @@ package main
 // local executes an operation in its home partition alone.
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
-	p := s.owner(o.home)
+	p := s.owner(o.partitionOfOp)
 	part, l := &s.parts[p], m.locks(s, p)
 	if o.kind != job && s.answered.has(i) || l.sessions.has(i) {
 		return false

@@ -31,8 +31,8 @@ var scenarios = []scenario{
 	{name: "two-keys", ops: []op{push(a, b), get(a, d), push(d)}, epochs: 2, batches: 1},
 	{name: "expiry", ops: []op{getThenPush(a, b), expire(a), get(a), get(b)}, initial: inA, epochs: 2, batches: 1},
 	{name: "split", ops: []op{push(d, b), get(d)}, epochs: 2, batches: 2, splits: true},
-	{name: "backup", ops: []op{image(), push(d), push(b)}, epochs: 2, batches: 1, splits: true},
-	{name: "backup-and-job", ops: []op{image(), push(a, b), push(c)}, epochs: 1, batches: 2},
+	{name: "backup", ops: []op{snapshot(), push(d), push(b)}, epochs: 2, batches: 1, splits: true},
+	{name: "backup-and-job", ops: []op{snapshot(), push(a, b), push(c)}, epochs: 1, batches: 2},
 	{name: "without-a", ops: []op{push(b, c), get(b), push(c)}, epochs: 3, batches: 1},
 	{name: "no-write", ops: []op{takeLock(a, b), move(a, d)}, initial: inA, epochs: 2, batches: 2},
 
@@ -75,7 +75,7 @@ func randomScenario(r *rand.Rand) scenario {
 		case i < 3:
 			sc.ops = append(sc.ops, jobs[r.IntN(len(jobs))])
 		case i == 3 && r.IntN(3) == 0:
-			sc.ops = append(sc.ops, image())
+			sc.ops = append(sc.ops, snapshot())
 		case i == 3:
 			sc.ops = append(sc.ops, getAcross(k[0], k[1]))
 		default:

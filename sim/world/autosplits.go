@@ -29,7 +29,7 @@ func (w *World) endsAutoSplits() bool {
 	if !w.cfg.uses(featureAutoSplits) {
 		return true
 	}
-	if !w.sets("split-bytes", "0") || !w.sets("split-rate", "0") || !w.sets("auto-split", "on") || !w.settles() {
+	if !w.sets("split-bytes", "0") || !w.sets("split-rate", "0") || !w.sets("auto-split", "on") || !w.awaitConvergence() {
 		return false
 	}
 	st := w.placed
@@ -62,7 +62,7 @@ func (w *World) countAutoSplit(r *slog.Record) {
 	}
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "for" {
-			w.happened("split for " + a.Value.String())
+			w.countEvent("split for " + a.Value.String())
 		}
 		return true
 	})

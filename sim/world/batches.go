@@ -18,8 +18,8 @@ type batches struct {
 	byID map[txn.ID]*batch
 	// early has the partitions that prepared a batch while they had one replica. A crash can undo that, so
 	// they count as votes, but nobody waits for them to finish.
-	early map[txn.ID][]int
-	traps []trap
+	early    map[txn.ID][]int
+	triggers []triggeredFault
 	// coordinator is the last node that has led partition 0 when it applied an entry; nil: none.
 	coordinator *machine
 }
@@ -123,7 +123,7 @@ func (v *batches) finished(m *txn.Finish, partition int) {
 	}
 	switch {
 	case !b.pending():
-		v.w.happened("batch " + outcome)
+		v.w.countEvent("batch " + outcome)
 	case m.Epoch > m.ID.Epoch:
 		v.reached(stepRecovery)
 	default:

@@ -128,7 +128,7 @@ func (c *Config) pause() time.Duration {
 // Each purpose has its own random numbers, so that more draws for one do not change the others.
 const (
 	streamConfig = iota + 1
-	streamFate
+	streamFaults
 	streamDisk
 	streamClock
 )

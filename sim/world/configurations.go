@@ -9,32 +9,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// lineage is the history of a group's configurations.
-type lineage struct {
+// configHistory is the history of a group's configurations.
+type configHistory struct {
 	last  *raftgroup.Configuration
 	nodes map[uint64]ring.NodeID // of every replica that the group has had
 }
 
 // reconfigures checks a configuration when the first replica applies it.
 func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
-	l := w.lineages[group]
+	l := w.configHistories[group]
 	if l == nil {
-		l = &lineage{nodes: map[uint64]ring.NodeID{}}
-		w.lineages[group] = l
+		l = &configHistory{nodes: map[uint64]ring.NodeID{}}
+		w.configHistories[group] = l
 	} else if next.Index <= l.last.Index {
 		return
-	} else if wrong := l.objection(next); wrong != "" {
+	} else if wrong := l.violation(next); wrong != "" {
 		w.fail("group %d, index %d: %s: %v after %v", group, next.Index, wrong, next.Replicas(), l.last.Replicas())
 	}
-	w.happened("configuration")
+	w.countEvent("configuration")
 	l.last = next
 	for _, r := range next.Replicas() {
 		l.nodes[r.ID] = r.Node
 	}
 }
 
-// objection returns the rule that the next configuration breaks, or "".
-func (l *lineage) objection(next *raftgroup.Configuration) string {
+// violation returns the rule that the next configuration breaks, or "".
+func (l *configHistory) violation(next *raftgroup.Configuration) string {
 	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
 		return "two majorities need not have a replica in common"
 	}

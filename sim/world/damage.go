@@ -71,7 +71,7 @@ func (d *disk) damage(name string) error {
 		return err
 	}
 	before := d.batches()
-	spoiled, how := d.spoil(slices.Clone(content))
+	spoiled, how := d.corrupt(slices.Clone(content))
 	if _, err := f.WriteAt(spoiled, 0); err != nil {
 		return err
 	}
@@ -81,11 +81,11 @@ func (d *disk) damage(name string) error {
 	}
 	d.damaged = true
 	d.w.log.Info("FAULT "+how, "file", name)
-	d.w.happened("file damaged")
+	d.w.countEvent("file damaged")
 	return f.Sync()
 }
 
-func (d *disk) spoil(b []byte) (spoiled []byte, how string) {
+func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {
 	if sectors := len(b) / sectorBytes; sectors > 1 && d.rng.IntN(3) == 0 {
 		from, to := d.rng.IntN(sectors)*sectorBytes, d.rng.IntN(sectors)*sectorBytes
 		copy(b[to:], b[from:from+sectorBytes])

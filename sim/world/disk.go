@@ -47,7 +47,7 @@ func newDisk(w *World, number int) *disk {
 // can also become too small for the data, so it belongs to the fault kindFull.
 const (
 	tightDisk = 768 << 10
-	roomyDisk = 16 << 20
+	largeDisk = 16 << 20
 )
 
 // diskBytes returns the size of each disk.
@@ -55,10 +55,10 @@ func (w *World) diskBytes() int64 {
 	switch {
 	case !w.cfg.uses(featureRetention):
 		return unlimited
-	case w.has(kindFull) && !w.calm:
+	case w.has(kindFull) && !w.faultsEnded:
 		return tightDisk
 	}
-	return roomyDisk
+	return largeDisk
 }
 
 // use returns the disk for a new process.
@@ -122,7 +122,7 @@ func (d *disk) before(op vfs.Op) error {
 		d.failAt--
 		if d.failAt == 0 {
 			d.failed = true
-			d.w.strikes("disk error")
+			d.w.countFault("disk error")
 			return syscall.EIO
 		}
 	}

@@ -11,8 +11,8 @@
 //
 //	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
 //	clock.go    clocks that drift and jump      damage.go    flipped bits
-//	plague.go   chooses the faults              operator.go  administers the cluster
-//	traps.go    faults at steps of a protocol   router.go    a vega-router
+//	faults.go   chooses the faults              operator.go  administers the cluster
+//	triggered_faults.go    faults at steps of a protocol   router.go    a vega-router
 //
 // # A run
 //
@@ -127,5 +127,5 @@
 // # How to add a fault
 //
 // Write a function that strikes and heals a machine or a link, and add it to the table in
-// plague.go. Draw numbers from World.fate only. A fault that lasts must end by itself or in World.heal.
+// faults.go. Draw numbers from World.fate only. A fault that lasts must end by itself or in World.heal.
 package world

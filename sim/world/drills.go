@@ -37,7 +37,7 @@ func (w *World) drill() bool {
 		}
 		w.phase("drill " + d.feature)
 		time.Sleep(8 * time.Second) // leaders go to their preferred nodes, with an attempt every three seconds
-		if !w.settles() {
+		if !w.awaitConvergence() {
 			return false
 		}
 		first := &w.placed.Partitions[0]
@@ -47,7 +47,7 @@ func (w *World) drill() bool {
 		if err != nil {
 			w.fail("drill %s: %v", d.feature, err)
 		}
-		if !w.settles() {
+		if !w.awaitConvergence() {
 			return false
 		}
 	}
@@ -56,7 +56,7 @@ func (w *World) drill() bool {
 
 // drillWrongClock sets a leader's clock hours ahead for seconds. Afterwards, keys must expire by the true time.
 func (w *World) drillWrongClock(ctx context.Context, db *client.Client, leader *machine, key string) error {
-	leader.clock.jumped = time.Duration(2+w.fate.IntN(100)) * time.Hour
+	leader.clock.jumped = time.Duration(2+w.faultRand.IntN(100)) * time.Hour
 	if _, err := db.Put(ctx, key, nil); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (w *World) drillLargeValue(ctx context.Context, db *client.Client, leader *
 // drillWipedDisk starts a member with an empty disk and without --join. It must take no writes.
 // Then the operator starts it correctly.
 func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machine, key string) error {
-	old.scrap()
+	old.decommission()
 	stranger := w.replace(old)
 	stranger.withoutJoin = true
 	stranger.start()
@@ -102,7 +102,7 @@ func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machi
 			return errors.New("a node without its disk takes writes as a cluster of its own")
 		}
 	}
-	stranger.scrap()
+	stranger.decommission()
 	w.replace(stranger).start()
 	return nil
 }
@@ -127,7 +127,7 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 	if _, err := db.Put(ctx, key, nil); err != nil { // with it, the log records that the split is committed
 		return err
 	}
-	lost.scrap()
+	lost.decommission()
 	leader.kill()
 	leader.start()
 	behind.start()

@@ -8,7 +8,7 @@ const (
 	featureScripts      = "scripts"
 	featureSerial       = "serial"
 	featureAcross       = "across" // the keys of serial are in all partitions; without it, they share a tag
-	featureTraps        = "traps"  // faults wait for a step of a batch or a split: see traps.go
+	featureTraps        = "traps"  // faults wait for a step of a batch or a split: see triggered_faults.go
 	featureDatabases    = "databases"
 	featureLanes        = "lanes"
 	featureQueues       = "queues"

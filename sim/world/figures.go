@@ -14,7 +14,7 @@ type Figures struct {
 	Failed      int    `json:"failed"`
 	Hash        uint64 `json:"hash"` // the sum of [Result.Hash]
 	SimulatedMs int64  `json:"simulated_ms"`
-	Lives       int    `json:"lives"`    // starts of nodes
+	NodeStarts  int    `json:"lives"`    // starts of nodes
 	Features    Counts `json:"features"` // runs with each
 	Faults      Counts `json:"faults"`
 	Events      Counts `json:"events"` // elections, joins, backups and the like
@@ -81,7 +81,7 @@ func (f *Figures) Add(o *Figures) {
 	f.Failed += o.Failed
 	f.Hash += o.Hash
 	f.SimulatedMs += o.SimulatedMs
-	f.Lives += o.Lives
+	f.NodeStarts += o.NodeStarts
 	if o.Phases != nil {
 		f.Idle, f.Phases = o.Idle, o.Phases
 	}
@@ -97,7 +97,7 @@ func (f *Figures) Add(o *Figures) {
 func (f *Figures) String() string {
 	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n",
 		"seeds",
-		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.Lives, f.Hash)
+		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.NodeStarts, f.Hash)
 	for _, t := range f.tallies() {
 		if len(*t.counts) > 0 {
 			text += t.String() + "\n"

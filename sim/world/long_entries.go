@@ -20,11 +20,11 @@ func (w *World) slowEntries() {
 		return
 	}
 	random := w.cfg.random("long entries")
-	w.witness.duration = func([]byte) time.Duration {
+	w.replicaChecker.duration = func([]byte) time.Duration {
 		if random.IntN(100) > 0 {
 			return 0
 		}
-		w.happened("long entry")
+		w.countEvent("long entry")
 		return time.Duration(10<<random.IntN(8)) * time.Millisecond
 	}
 }
@@ -34,13 +34,13 @@ func (w *World) slowEntries() {
 func (w *World) drillLongCommand(ctx context.Context, db *client.Client, _ *machine, key string) error {
 	const takes, promised = 3 * time.Second, 250 * time.Millisecond
 	value := []byte("a long command")
-	w.witness.duration = func(entry []byte) time.Duration {
+	w.replicaChecker.duration = func(entry []byte) time.Duration {
 		if bytes.Contains(entry, value) {
 			return takes
 		}
 		return 0
 	}
-	defer func() { w.witness.duration = nil }()
+	defer func() { w.replicaChecker.duration = nil }()
 	done := make(chan error, 1)
 	go func() {
 		_, err := db.Put(ctx, key, value)

@@ -31,7 +31,7 @@ type machine struct {
 	address string
 	disk    *disk
 	clock   *clock
-	life    *life // nil: no process is running
+	running *processRun // nil: no process is running
 
 	id          string // of the node; "": it has never started
 	withoutJoin bool   // the node starts without --join
@@ -41,8 +41,8 @@ type machine struct {
 	gone        bool   // it never starts again
 }
 
-// life is a process.
-type life struct {
+// processRun is a process.
+type processRun struct {
 	goroutines seeded.Machine
 	network    *simnet.Process
 	node       *vegadb.Node // nil: not launched yet
@@ -59,12 +59,12 @@ func (m *machine) at(port string) string { return net.JoinHostPort(m.address, po
 
 // start starts the node, if it is not running.
 func (m *machine) start() {
-	if m.life != nil || m.gone {
+	if m.running != nil || m.gone {
 		return
 	}
-	m.w.result.Figures.Lives++
-	l := &life{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
-	m.life = l
+	m.w.result.Figures.NodeStarts++
+	l := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
+	m.running = l
 	m.w.workloads.logins.tryAtStart(m)
 	l.goroutines.Go(func() {
 		n, err := vegadb.Launch(m.w.stage.configure(m, m.config(l)))
@@ -85,12 +85,12 @@ func (m *machine) start() {
 }
 
 // ready reports whether the node runs and has its data.
-func (m *machine) ready() bool { return m.life != nil && m.life.ready }
+func (m *machine) ready() bool { return m.running != nil && m.running.ready }
 
 // fatal ends a process that must not continue, and starts it again as a service manager would. A
 // node that refuses its damaged disk stays off.
-func (m *machine) fatal(l *life, err error) {
-	if m.life != l {
+func (m *machine) fatal(l *processRun, err error) {
+	if m.running != l {
 		return
 	}
 	m.w.log.Warn("the process ends", "node", m.number, "err", err)
@@ -101,7 +101,7 @@ func (m *machine) fatal(l *life, err error) {
 	switch {
 	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
 	case m.disk.damaged && !l.ready:
-		m.w.happened("damaged disk refused")
+		m.w.countEvent("damaged disk refused")
 		m.gone = true
 	default:
 		m.w.fail("node %d ends: %v", m.number, err)
@@ -122,7 +122,7 @@ func (m *machine) startSoon() {
 
 // restart stops a ready node in order, as SIGTERM does, and starts it again.
 func (m *machine) restart() {
-	l := m.life
+	l := m.running
 	if !m.ready() {
 		return
 	}
@@ -138,8 +138,8 @@ func (m *machine) restart() {
 	})
 }
 
-// scrap switches the machine off for good.
-func (m *machine) scrap() {
+// decommission switches the machine off for good.
+func (m *machine) decommission() {
 	m.gone = true
 	m.cutPower()
 }
@@ -147,11 +147,11 @@ func (m *machine) scrap() {
 // kill ends the process at once. What it has written stays in the page cache. Called by a goroutine
 // of the machine, it does not return.
 func (m *machine) kill() {
-	l := m.life
+	l := m.running
 	if l == nil {
 		return
 	}
-	m.life = nil
+	m.running = nil
 	m.disk.leave()
 	l.network.Kill()
 	l.goroutines.Stop()
@@ -160,8 +160,8 @@ func (m *machine) kill() {
 // cutPower ends the process, and loses what was not synced. Called by a goroutine of the machine,
 // it does not return.
 func (m *machine) cutPower() {
-	l := m.life
-	m.life = nil
+	l := m.running
+	m.running = nil
 	m.disk.cutPower()
 	m.w.net.PowerOff(m.address)
 	if l != nil {
@@ -171,16 +171,16 @@ func (m *machine) cutPower() {
 
 // pause stops the process for some time.
 func (m *machine) pause(d time.Duration) {
-	if m.life != nil {
-		m.life.goroutines.Stop()
+	if m.running != nil {
+		m.running.goroutines.Stop()
 		m.w.later(d, m.resume)
 	}
 }
 
 // resume ends a pause.
 func (m *machine) resume() {
-	if m.life != nil {
-		m.life.goroutines.Resume()
+	if m.running != nil {
+		m.running.goroutines.Resume()
 	}
 }
 

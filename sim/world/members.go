@@ -43,7 +43,7 @@ func (w *World) mayLose(m *machine) bool {
 
 func (o *operator) join(*machine) {
 	if len(o.w.machines) < o.w.cfg.Nodes+mostJoins {
-		o.w.happened("join")
+		o.w.countEvent("join")
 		o.w.addMachine().start()
 	}
 }
@@ -71,7 +71,7 @@ func (o *operator) lose(m *machine) {
 		return
 	}
 	o.w.announce("machine lost", m)
-	m.scrap()
+	m.decommission()
 	if o.rng.IntN(2) == 0 {
 		o.w.replace(m).start()
 	}
@@ -79,7 +79,7 @@ func (o *operator) lose(m *machine) {
 
 // replace returns a machine with an empty disk at the address of one that is gone.
 func (w *World) replace(gone *machine) *machine {
-	w.happened("replacement")
+	w.countEvent("replacement")
 	m := w.addMachine()
 	m.address = gone.address
 	return m
@@ -95,13 +95,13 @@ func (o *operator) readdress(m *machine) {
 	m.kill()
 	m.address = fmt.Sprintf("10.1.%d.%d", o.moves, m.number)
 	o.w.log.Info("OPERATOR new address", "machine", m.number, "address", m.address)
-	o.w.happened("new address")
+	o.w.countEvent("new address")
 	o.w.later(o.w.long(), m.start)
 }
 
-// tidy does what a cluster needs its operator for: it resumes moves, removes lost nodes by force,
+// cleanUp does what a cluster needs its operator for: it resumes moves, removes lost nodes by force,
 // and switches removed nodes off.
-func (o *operator) tidy(st *wire.ClusterStatus) {
+func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	if st.Paused {
 		_ = o.ask(wire.AdminRequest{Op: wire.AdminResume})
 	}
@@ -113,8 +113,8 @@ func (o *operator) tidy(st *wire.ClusterStatus) {
 	for _, m := range o.w.present() {
 		member := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.ID == m.id })
 		if m.leaving && !member && st.Epoch > m.joinedAt {
-			o.w.happened("node switched off")
-			m.scrap()
+			o.w.countEvent("node switched off")
+			m.decommission()
 		}
 	}
 }

@@ -27,8 +27,8 @@ type neighbours struct {
 	leader  *machine // that has replied last
 }
 
-// neighbourPatience is short, so that new requests keep arriving at a node that does not answer.
-const neighbourPatience = 100 * time.Millisecond
+// neighbourTimeout is short, so that new requests keep arriving at a node that does not answer.
+const neighbourTimeout = 100 * time.Millisecond
 
 // startNeighbours starts a neighbour for each replica of the first partition. They work until ctx ends.
 func (w *World) startNeighbours(ctx context.Context) {
@@ -90,7 +90,7 @@ func (n *neighbours) run(ctx context.Context, m *machine) {
 
 // use increments or reads the counter.
 func (n *neighbours) use(ctx context.Context, db *client.Client, m *machine) {
-	ctx, cancel := context.WithTimeout(ctx, neighbourPatience)
+	ctx, cancel := context.WithTimeout(ctx, neighbourTimeout)
 	defer cancel()
 	least := n.highest
 	var value int64

@@ -26,14 +26,14 @@ const mostEvents = 1 << 20
 type observer struct {
 	statemachine.Witness // the world's own
 
-	w       *World
-	events  []Event
-	nodes   []*observed             // index: that of World.machines
-	places  map[ring.NodeID]int     // of the nodes
-	frames  map[frameID][]sentFrame // those that have not arrived
-	members map[uint32]uint64       // index of the newest configuration, by group
-	talks   map[talkID]*talk
-	applier *command.Applier // only to find the keys of entries
+	w           *World
+	events      []Event
+	nodes       []*observed             // index: that of World.machines
+	places      map[ring.NodeID]int     // of the nodes
+	frames      map[frameID][]sentFrame // those that have not arrived
+	members     map[uint32]uint64       // index of the newest configuration, by group
+	clientConns map[clientConnID]*clientConn
+	applier     *command.Applier // only to find the keys of entries
 }
 
 // observe begins to record events, if the run needs them.
@@ -42,13 +42,13 @@ func (w *World) observe() {
 		return
 	}
 	o := &observer{
-		applier: command.NewApplier(types.Table()),
-		Witness: statemachine.TheWitness,
-		w:       w,
-		places:  map[ring.NodeID]int{},
-		frames:  map[frameID][]sentFrame{},
-		members: map[uint32]uint64{},
-		talks:   map[talkID]*talk{},
+		applier:     command.NewApplier(types.Table()),
+		Witness:     statemachine.TheWitness,
+		w:           w,
+		places:      map[ring.NodeID]int{},
+		frames:      map[frameID][]sentFrame{},
+		members:     map[uint32]uint64{},
+		clientConns: map[clientConnID]*clientConn{},
 	}
 	w.observer = o
 	statemachine.TheWitness = o
@@ -72,20 +72,20 @@ func (o *observer) processes() {
 			o.nodes = append(o.nodes, &observed{})
 		}
 		n := o.nodes[i]
-		if n.life == m.life {
+		if n.run == m.running {
 			if !n.ready && m.ready() {
 				n.ready = true
 				o.add(m.number, Ready{})
 			}
 			continue
 		}
-		if n.life != nil {
+		if n.run != nil {
 			o.add(m.number, Process{})
 		}
-		if m.life != nil {
+		if m.running != nil {
 			o.add(m.number, Process{Up: true})
 		}
-		*n = observed{place: m.number, life: m.life}
+		*n = observed{place: m.number, run: m.running}
 	}
 }
 

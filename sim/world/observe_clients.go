@@ -14,14 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
-// talk is a connection between a client and a node. The observer decodes its bytes.
-type talk struct {
+// clientConn is a connection between a client and a node. The observer decodes its bytes.
+type clientConn struct {
 	client, node int
 	up, down     flow // to the node, and back
 	open         map[uint32]openRequest
 }
 
-type talkID struct{ client, node netip.AddrPort }
+type clientConnID struct{ client, node netip.AddrPort }
 
 // openRequest is a request without a response.
 type openRequest struct {
@@ -46,25 +46,25 @@ type underWay struct {
 // segment is the tap of the network.
 func (o *observer) segment(s simnet.Segment) {
 	o.processes()
-	if t := o.talk(s.From, s.To); t != nil {
+	if t := o.clientConnOf(s.From, s.To); t != nil {
 		o.advance(&t.up, s, func(frame []byte) *Message { return o.request(t, frame) })
-	} else if t := o.talk(s.To, s.From); t != nil {
+	} else if t := o.clientConnOf(s.To, s.From); t != nil {
 		o.advance(&t.down, s, func(frame []byte) *Message { return o.response(t, frame) })
 	}
 }
 
-// talk returns the connection between two addresses, or nil if they are not of a client (10.0.1.n) and a node.
-func (o *observer) talk(client, node netip.AddrPort) *talk {
-	ip, id := client.Addr().As4(), talkID{client, node}
-	if ip[2] != 1 || int(ip[3]) > o.w.cfg.Clients || o.talks[id] != nil {
-		return o.talks[id]
+// clientConnOf returns the connection between two addresses, or nil if they are not of a client (10.0.1.n) and a node.
+func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
+	ip, id := client.Addr().As4(), clientConnID{client, node}
+	if ip[2] != 1 || int(ip[3]) > o.w.cfg.Clients || o.clientConns[id] != nil {
+		return o.clientConns[id]
 	}
 	for _, m := range o.w.machines {
 		if m.at(clientPort) == node.String() {
-			o.talks[id] = &talk{client: FirstClient + int(ip[3]) - 1, node: m.number, open: map[uint32]openRequest{}}
+			o.clientConns[id] = &clientConn{client: FirstClient + int(ip[3]) - 1, node: m.number, open: map[uint32]openRequest{}}
 		}
 	}
-	return o.talks[id]
+	return o.clientConns[id]
 }
 
 // advance passes a segment to its flow. decode returns the message of a frame, or nil.
@@ -99,7 +99,7 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 	}
 }
 
-func (o *observer) request(t *talk, frame []byte) *Message {
+func (o *observer) request(t *clientConn, frame []byte) *Message {
 	var q wire.Request
 	if q.Decode(frame) != nil {
 		return nil
@@ -128,7 +128,7 @@ func (o *observer) request(t *talk, frame []byte) *Message {
 	return &r.Message
 }
 
-func (o *observer) response(t *talk, frame []byte) *Message {
+func (o *observer) response(t *clientConn, frame []byte) *Message {
 	var a wire.Response
 	if a.Decode(frame) != nil || a.Kind != wire.KindReply || t.open[a.ID].Request == nil {
 		return nil

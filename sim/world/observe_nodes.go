@@ -18,7 +18,7 @@ import (
 // observed is the observer's knowledge of one process.
 type observed struct {
 	place    int
-	life     *life
+	run      *processRun
 	ready    bool
 	replicas []Replica  // index: group
 	unsynced []unsynced // oldest first

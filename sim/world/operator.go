@@ -63,8 +63,8 @@ func (o *operator) operate(ctx context.Context) {
 	}
 }
 
-// askPatience limits the time of one request.
-const askPatience = 3 * time.Second
+// askTimeout limits the time of one request.
+const askTimeout = 3 * time.Second
 
 // connect returns a new client that knows only one machine at first.
 func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, error) {
@@ -95,13 +95,13 @@ func (o *operator) with(patience time.Duration, do func(context.Context, *client
 // ask sends a request. After an error, it may still take effect.
 func (o *operator) ask(r wire.AdminRequest) error {
 	request := r.Append(nil)
-	err := o.with(askPatience, func(ctx context.Context, db *client.Client) error {
+	err := o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Admin(ctx, request)
 		return err
 	})
 	o.w.log.Info("OPERATOR "+string(request), "err", err)
 	if err == nil {
-		o.w.happened(string(r.Op))
+		o.w.countEvent(string(r.Op))
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func (o *operator) ask(r wire.AdminRequest) error {
 // status returns the status of the cluster.
 func (o *operator) status() (*wire.ClusterStatus, error) {
 	st := new(wire.ClusterStatus)
-	return st, o.with(askPatience, func(ctx context.Context, db *client.Client) error {
+	return st, o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
 		reply, err := db.Admin(ctx, (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil))
 		if err != nil {
 			return err
@@ -135,17 +135,17 @@ func (o *operator) transfer(m *machine) {
 func (o *operator) split(*machine) {
 	partition := o.rng.IntN(o.w.cfg.Partitions + 1 + o.rng.IntN(3))
 	if o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
-		o.w.witness.batches.reached(stepCopy)
+		o.w.replicaChecker.batches.reached(stepCopy)
 	}
 }
 
 // writeAboveLimit writes a value that only some nodes accept as leaders. All must accept it as followers.
 func (o *operator) writeAboveLimit(m *machine) {
-	err := o.with(askPatience, func(ctx context.Context, db *client.Client) error {
+	err := o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Put(ctx, "large-"+strconv.Itoa(m.number), make([]byte, higherLimit))
 		return err
 	})
 	if err == nil {
-		o.w.happened("value above a node's limit")
+		o.w.countEvent("value above a node's limit")
 	}
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// placementPatience limits the time until a cluster without faults reaches its target. A silent
+// placementTimeout limits the time until a cluster without faults reaches its target. A silent
 // learner is given up after 15 s, and a lost node must first be detected and removed. Ten
 // partitions add a second.
-const placementPatience = 90 * time.Second
+const placementTimeout = 90 * time.Second
 
-// settles waits until the status shows a whole cluster at its target, and stores that status in w.placed.
-func (w *World) settles() bool {
-	patience := placementPatience + time.Duration(w.cfg.Partitions/10)*time.Second
+// awaitConvergence waits until the status shows a whole cluster at its target, and stores that status in w.placed.
+func (w *World) awaitConvergence() bool {
+	patience := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
 		wrong := fmt.Sprint("no status: ", err)
 		if err == nil {
-			w.operator.tidy(st)
+			w.operator.cleanUp(st)
 			w.acceptDamagedUsers(st)
 			wrong = w.misplaced(st)
 		}

@@ -27,7 +27,7 @@ func (r *Result) String() string {
 	c, f := &r.Config, &r.Figures
 	line := fmt.Sprintf(
 		"seed %d: %d nodes, %d partitions, %d ms; %d starts; %d operations: %d ok, %d unknown, %v; hash %016x",
-		c.Seed, c.Nodes, c.Partitions, f.SimulatedMs, f.Lives, r.History.Ops,
+		c.Seed, c.Nodes, c.Partitions, f.SimulatedMs, f.NodeStarts, r.History.Ops,
 		r.History.OK, r.History.Unknown, r.History.Verdict, r.Hash)
 	if !r.Failed() {
 		return line

@@ -63,7 +63,7 @@ func (w *World) rewind() {
 	if archived {
 		w.workloads.archives.checkRewind(last)
 	}
-	w.happened("rewinds")
+	w.countEvent("rewinds")
 }
 
 // count increments rewoundKey some times, and returns its value.

@@ -36,7 +36,7 @@ func (w *World) runRouter(ctx context.Context) {
 		})
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
 			time.Sleep(beat - time.Since(w.began)%beat + upTo(rng, 5*time.Millisecond))
-			w.strikes("router killed")
+			w.countFault("router killed")
 		} else {
 			<-ctx.Done()
 		}

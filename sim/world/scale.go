@@ -69,7 +69,7 @@ func (w *World) timed(name string, run func() bool) bool {
 func (w *World) newestEpoch() (epoch uint64) {
 	for _, m := range w.machines {
 		if m.ready() {
-			epoch = max(epoch, m.life.node.Facts().Cluster.Epoch)
+			epoch = max(epoch, m.running.node.Facts().Cluster.Epoch)
 		}
 	}
 	return epoch
@@ -78,11 +78,11 @@ func (w *World) newestEpoch() (epoch uint64) {
 // startAll starts the machines that are off, and waits until the cluster has settled.
 func (w *World) startAll() bool {
 	for _, m := range w.present() {
-		if m.life == nil {
+		if m.running == nil {
 			m.start()
 		}
 	}
-	return w.ready() && w.allowMoves() && w.settles()
+	return w.ready() && w.allowMoves() && w.awaitConvergence()
 }
 
 // allowMoves lets three partitions for each node move at the same time.
@@ -122,7 +122,7 @@ func (w *World) measureIdle() {
 // joinTenth starts several new nodes at the same time, and waits until they have their replicas.
 func (w *World) joinTenth() bool {
 	for range max(w.cfg.Nodes/10, 1) {
-		w.happened("join")
+		w.countEvent("join")
 		w.addMachine()
 	}
 	return w.startAll()
@@ -141,7 +141,7 @@ func (w *World) loseZone() bool {
 			left = append(left, m)
 		}
 	}
-	w.strikes("zone lost")
+	w.countFault("zone lost")
 	began := time.Now()
 	countsDown := func(m *machine) bool { return m.countsDown() == len(lost) }
 	failover := func() bool { return w.within(began, zoneFailover, "knows the new leaders", left, knowsLeaders) }
@@ -166,9 +166,9 @@ func (w *World) within(began time.Time, limit time.Duration, what string, all []
 
 // knowsLeaders reports whether a node expects no leader on a machine that is off.
 func knowsLeaders(m *machine) bool {
-	c := m.life.node.Facts().Cluster
+	c := m.running.node.Facts().Cluster
 	for _, member := range c.Members {
-		if other := m.w.machineOf(member.ID); member.Leads > 0 && (other == nil || other.life == nil) {
+		if other := m.w.machineOf(member.ID); member.Leads > 0 && (other == nil || other.running == nil) {
 			return false
 		}
 	}
@@ -177,7 +177,7 @@ func knowsLeaders(m *machine) bool {
 
 // countsDown returns how many members are down, as far as a node knows.
 func (m *machine) countsDown() (down int) {
-	for _, member := range m.life.node.Facts().Cluster.Members {
+	for _, member := range m.running.node.Facts().Cluster.Members {
 		if member.State == wire.NodeDown {
 			down++
 		}
@@ -197,6 +197,7 @@ func (w *World) removeFifth() bool {
 			return false
 		}
 	}
-	return w.settles() && w.within(time.Now(), zoneFailover, "knows all leaders", w.machines[:stay], knowsLeaders) &&
+	return w.awaitConvergence() &&
+		w.within(time.Now(), zoneFailover, "knows all leaders", w.machines[:stay], knowsLeaders) &&
 		w.serves()
 }

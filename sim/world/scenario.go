@@ -80,8 +80,8 @@ type ScheduledFault struct {
 // NoFlip is part of a line of Result.Broken if the fault "flip" did not find its text. The reason follows.
 const NoFlip = "no bit flips: "
 
-// Patience is how long a client of a scenario waits for an answer before its connection is reset.
-const Patience = 400 * time.Millisecond
+// ClientTimeout is how long a client of a scenario waits for an answer before its connection is reset.
+const ClientTimeout = 400 * time.Millisecond
 
 // placeOf returns the number of the node that a name means, or 0. The roles are those at the beginning.
 func placeOf(name string) int {

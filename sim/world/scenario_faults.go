@@ -22,7 +22,7 @@ func (s *stage) begin(f ScheduledFault) {
 	for _, m := range s.machines(f.Node) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
 		o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer)})
-		end := s.strike(f, m)
+		end := s.injectFault(f, m)
 		o.processes()
 		if f.ForMs == 0 {
 			continue
@@ -35,8 +35,8 @@ func (s *stage) begin(f ScheduledFault) {
 	}
 }
 
-// strike begins a fault at one machine, and returns the function that ends it.
-func (s *stage) strike(f ScheduledFault, m *machine) (end func()) {
+// injectFault begins a fault at one machine, and returns the function that ends it.
+func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
 	switch f.What {
 	case "replies", "requests":

@@ -136,7 +136,7 @@ func (p *person) lock(ctx context.Context) history.Reply {
 // connection is reset, as a proxy with a time-out does. The client decides what happens next.
 func (p *person) asks(r *Request) {
 	p.attempt = r
-	time.AfterFunc(Patience, func() {
+	time.AfterFunc(ClientTimeout, func() {
 		if p.attempt != r || p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0 {
 			return
 		}

@@ -72,7 +72,7 @@ func (s *stage) prepare() error {
 		if !m.ready() {
 			return fmt.Errorf("node %d is not ready", m.number)
 		}
-		if err := m.life.node.Snapshot(ctx); err != nil {
+		if err := m.running.node.Snapshot(ctx); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (s *stage) fatal(m *machine, err error) {
 	}) {
 		s.w.fail("node %d ends: %v", m.number, err)
 	}
-	s.w.observer.add(m.number, Fatal{err.Error(), !m.life.ready})
+	s.w.observer.add(m.number, Fatal{err.Error(), !m.running.ready})
 	m.kill()
 }
 

@@ -19,7 +19,7 @@ const (
 
 // config returns the settings of the node. The sizes are small, so that short runs write snapshots,
 // truncate the log, and send snapshots to followers.
-func (m *machine) config(l *life) vegadb.Config {
+func (m *machine) config(l *processRun) vegadb.Config {
 	run := &m.w.cfg
 	c := vegadb.DefaultConfig()
 	c.Addr = m.at(clientPort)

@@ -21,12 +21,12 @@ import (
 // and the first snapshot of a new partition can take as long as that of a large one.
 
 const (
-	stepCopy       trapStep = "during the copy for a split"
-	stepSwitch     trapStep = "at the entry of a split"
-	stepFirstWrite trapStep = "at a write to a partition that may have no snapshot"
+	stepCopy       triggerStep = "during the copy for a split"
+	stepSwitch     triggerStep = "at the entry of a split"
+	stepFirstWrite triggerStep = "at a write to a partition that may have no snapshot"
 )
 
-var splitSteps = []trapStep{stepCopy, stepSwitch, stepFirstWrite}
+var splitSteps = []triggerStep{stepCopy, stepSwitch, stepFirstWrite}
 
 // slowestFirstSnapshot is the longest delay of a new partition's first snapshot.
 const slowestFirstSnapshot = 2 * time.Second
@@ -37,14 +37,14 @@ func (c *Config) splits() bool {
 }
 
 // reachSplitSteps is called when a replica applies an entry.
-func (v *witness) reachSplitSteps(g *statemachine.Group, entry []byte) {
+func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
 		v.splitAt = time.Now()
 		v.batches.reached(stepSwitch)
 		return
 	}
 	age := time.Since(v.splitAt)
-	if int(g.ID()) > v.w.cfg.Partitions && age < slowestFirstSnapshot && v.w.fate.IntN(30) == 0 {
+	if int(g.ID()) > v.w.cfg.Partitions && age < slowestFirstSnapshot && v.w.faultRand.IntN(30) == 0 {
 		v.batches.reached(stepFirstWrite)
 	}
 }
@@ -65,8 +65,8 @@ func (d *disk) delayFirstSnapshot(path string) {
 
 // delayDrop lets every other partition keep its moved keys as long as a large one does.
 func (w *World) delayDrop(ctx context.Context) {
-	if w.cfg.splits() && w.fate.IntN(2) == 0 {
-		timeutil.Sleep(ctx, upTo(w.fate, slowestFirstSnapshot))
+	if w.cfg.splits() && w.faultRand.IntN(2) == 0 {
+		timeutil.Sleep(ctx, upTo(w.faultRand, slowestFirstSnapshot))
 	}
 }
 

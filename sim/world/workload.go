@@ -26,11 +26,11 @@ type workload interface {
 type workloads struct {
 	all      []workload
 	running  sync.WaitGroup
-	serial   *serial     // nil: the run does not have it
-	logins   *logins     // nil: the run has no users, or its clients have not begun
-	standby  *secondSite // nil: the run has none
-	archives *archives   // nil: the run has no archive
-	backups  *backups    // nil: the run takes none
+	serial   *serial          // nil: the run does not have it
+	logins   *logins          // nil: the run has no users, or its clients have not begun
+	standby  *standbyWorkload // nil: the run has none
+	archives *archives        // nil: the run has no archive
+	backups  *backups         // nil: the run takes none
 }
 
 // startWorkloads starts the workloads of the run's features.
@@ -59,7 +59,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(newLanes(w))
 		case featureQueues:
 			start(newObjects(w, name, queueModel, queueStep, readQueue))
-			start(&sleepers{w: w})
+			start(&blockedPops{w: w})
 		case featureSorted:
 			start(newObjects(w, name, sortedModel, sortedStep, readSorted))
 		case featureStreams:
@@ -87,7 +87,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(newFeed(replayed))
 		case featureUndo:
 			if w.cfg.uses(featureSerial) {
-				start(&pasts{user: w.newUser(name, 2), began: w.rec.Now()})
+				start(&restorePoints{user: w.newUser(name, 2), began: w.rec.Now()})
 			}
 		case featureStandby:
 			if l := w.workloads.standby; l != nil && l.target != nil {

@@ -64,7 +64,7 @@ func (l *archives) run(ctx context.Context) {
 			l.lose()
 		case 1:
 			l.refused = pick(l.rng, l.w.present())
-			l.w.happened("archive: refused nodes")
+			l.w.countEvent("archive: refused nodes")
 		case 2:
 			l.refused = nil
 		}
@@ -86,7 +86,7 @@ func (l *archives) lose() {
 	l.w.log.Info("LOST " + name)
 	l.remove(name)
 	l.lostAt = time.Now()
-	l.w.happened("archive: losses")
+	l.w.countEvent("archive: losses")
 }
 
 func (l *archives) remove(name string) {
@@ -150,11 +150,11 @@ func (l *archives) sample() {
 	}
 	if trusted {
 		c.complete = max(c.complete, until)
-		l.w.happened("archive: restores that the status promised")
+		l.w.countEvent("archive: restores that the status promised")
 	}
 	if err == nil {
 		l.claims = append(l.claims, c)
-		l.w.happened("archive: restores")
+		l.w.countEvent("archive: restores")
 	}
 }
 
@@ -215,5 +215,5 @@ func (l *archives) checkRewind(want int64) {
 	if c, _, err := l.restore(""); err != nil || fmt.Sprint(c.state[rewoundKey]) != "["+strconv.FormatInt(want, 10)+"]" {
 		w.fail("the chosen timeline of the archive has %v instead of %d: %v", c.state[rewoundKey], want, err)
 	}
-	w.happened("archive: forks")
+	w.countEvent("archive: forks")
 }

@@ -72,19 +72,19 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		}
 		return nil
 	})
-	options := backup.Options{Resume: resume, Patience: requestTime}
+	options := backup.Options{Resume: resume, RetryTimeout: requestTime}
 	_, failed := backup.Take(ctx, l.client, backup.Local(disk, l.dir), options)
 	l.w.log.Info("BACKUP", "dir", l.dir, "resumed", resume, "err", failed)
 	l.disk = l.disk.CutPower(oldRand(l.rng.Int64()))
 	switch b, err := backup.Open(backup.Local(l.disk, l.dir)); {
 	case err == nil:
-		l.w.happened("backups: complete")
+		l.w.countEvent("backups: complete")
 		l.checkComplete(b)
 		l.newest, l.dir = l.dir, ""
 	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
 		l.w.fail("%s has ended with the error %v, and cannot be opened: %v", l.dir, failed, err)
 	default:
-		l.w.happened("backups: interrupted")
+		l.w.countEvent("backups: interrupted")
 	}
 	return failed
 }
@@ -101,7 +101,7 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		if err != nil {
 			l.w.fail("reading %s: %v", l.dir, err)
 		}
-		serial.txns.AddImage(l.dir, l.since.time, state)
+		serial.txns.AddSnapshot(l.dir, l.since.time, state)
 	}
 	for _, p := range l.ledger.pairs {
 		one, other := got[p.keys[0]], got[p.keys[1]]

@@ -57,14 +57,14 @@ func (l *cache) run(ctx context.Context) {
 
 // check fills the cache beyond its limit, and looks at the keys that are left.
 func (l *cache) check(ctx context.Context) {
-	room := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
-	fullest, ok := l.fill(ctx, max(l.written+2*newestKeys, room/cacheValue*5/4))
+	capacity := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
+	fullest, ok := l.fill(ctx, max(l.written+2*newestKeys, capacity/cacheValue*5/4))
 	if ok && fullest < cacheLimit/10*9 { // a split may have freed the memory of its moved keys just now
 		time.Sleep(10 * time.Second)
 		var cancel context.CancelFunc
 		ctx, cancel = l.w.liveness()
 		defer cancel()
-		fullest, ok = l.fill(ctx, l.written+room/cacheValue)
+		fullest, ok = l.fill(ctx, l.written+capacity/cacheValue)
 	}
 	if !ok {
 		return
@@ -77,8 +77,8 @@ func (l *cache) check(ctx context.Context) {
 	}
 	switch {
 	case !ok:
-	case left*cacheValue > room+room/16:
-		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, room)
+	case left*cacheValue > capacity+capacity/16:
+		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, capacity)
 	case newestKeys-newest > mayLose:
 		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left",
 			newestKeys-newest, newestKeys, left-newest)
@@ -96,7 +96,7 @@ func (l *cache) fill(ctx context.Context, last int) (fullest int64, ok bool) {
 	}
 	for _, m := range l.w.present() {
 		if m.ready() {
-			fullest = max(fullest, m.life.node.Facts().Memory.UsedBytes)
+			fullest = max(fullest, m.running.node.Facts().Memory.UsedBytes)
 		}
 	}
 	return fullest, true

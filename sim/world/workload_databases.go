@@ -81,14 +81,16 @@ func (l *databases) read(ctx context.Context, u *user) history.Reply {
 }
 
 // send executes a command in the workload's database, and records it as a request of databasesModel.
-func (l *databases) send(ctx context.Context, u *user, kind history.Kind, request string, args ...string) history.Reply {
+func (l *databases) send(
+	ctx context.Context, u *user, kind history.Kind, request string, args ...string,
+) history.Reply {
 	if reply := u.redis.do(ctx, "select", ownDatabase); reply.Outcome != history.OK {
 		return reply
 	}
 	v := visit{u, &object{key: "database " + ownDatabase, rec: l.rec}, ctx}
 	reply := v.record(kind, request, func() history.Reply { return u.redis.do(ctx, args...) })
 	l.unknown += v.unknown
-	l.w.happened("databases: " + string(reply.Outcome))
+	l.w.countEvent("databases: " + string(reply.Outcome))
 	return reply
 }
 

@@ -63,13 +63,13 @@ func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) 
 	}
 	switch {
 	case err == nil:
-		l.w.happened("expiry: found")
+		l.w.countEvent("expiry: found")
 		if late := began.Sub(e.at); e.gone || late > l.w.skew.behind+rounding {
 			l.w.fail("%s is there %v after its expiry; clocks were at most %v behind; a write has missed it before: %v",
 				e.key, late, l.w.skew.behind, e.gone)
 		}
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrConditionFailed):
-		l.w.happened("expiry: gone")
+		l.w.countEvent("expiry: gone")
 		e.gone = e.gone || write
 		if early := time.Until(e.at); early > l.w.skew.ahead+rounding {
 			l.w.fail("%s is missing %v before its expiry; clocks were at most %v ahead", e.key, early, l.w.skew.ahead)

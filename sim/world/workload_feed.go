@@ -45,7 +45,7 @@ func (l *feed) run(ctx context.Context) {
 		for _, key := range l.keys {
 			args = append(args, key, value)
 		}
-		l.w.happened("feed: writes " + string(l.send(ctx, l.keys[0], false, args...).Outcome))
+		l.w.countEvent("feed: writes " + string(l.send(ctx, l.keys[0], false, args...).Outcome))
 	})
 }
 

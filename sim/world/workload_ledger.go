@@ -80,7 +80,7 @@ func (l *ledger) increment(ctx context.Context) {
 		}
 	}
 	outcome := replyOf("", err).Outcome
-	l.w.happened("batches: " + string(outcome))
+	l.w.countEvent("batches: " + string(outcome))
 	switch outcome {
 	case history.OK:
 		l.checkCounter("a batch", p, r[0].Int, p.least()+1)
@@ -191,7 +191,7 @@ func (l *ledger) check(ctx context.Context) {
 
 // checkHidden is called between two writes of a log entry. Goroutines of a simulation are never
 // interrupted there, but real ones are. So the witness tries what a reader could do now.
-func (v *witness) checkHidden(t *store.Table, index uint64, entry []byte) {
+func (v *replicaChecker) checkHidden(t *store.Table, index uint64, entry []byte) {
 	_ = types.Table().EachKey(entry, func(key []byte) { // the replica reports an invalid entry
 		h := t.Hash(key)
 		if s := t.Stripe(h); s.TryLock() {

@@ -63,9 +63,9 @@ func (l *logins) tryAtStart(m *machine) {
 	if l == nil || len(l.applied) == 0 {
 		return
 	}
-	life, applied := m.life, l.applied
+	life, applied := m.running, l.applied
 	m.w.outside.Go(func() {
-		for pause := time.Millisecond; m.life == life && !l.try(m, applied); pause = min(pause*3/2, beat) {
+		for pause := time.Millisecond; m.running == life && !l.try(m, applied); pause = min(pause*3/2, beat) {
 			time.Sleep(pause)
 		}
 	})
@@ -99,7 +99,7 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 			return false
 		}
 	}
-	m.w.happened("logins: tried at a start")
+	m.w.countEvent("logins: tried at a start")
 	return true
 }
 

@@ -72,7 +72,7 @@ func (l *objects) check(ctx context.Context) {
 		h := o.rec.History()
 		for _, op := range h {
 			l.w.result.note(op.String())
-			l.w.happened(l.name + ": " + string(op.Outcome))
+			l.w.countEvent(l.name + ": " + string(op.Outcome))
 		}
 		l.w.checkObject(l.name, h, l.model)
 	}
@@ -126,6 +126,6 @@ func (w *World) checkObject(workload string, h history.History, model history.Ob
 	case history.Illegal:
 		w.fail("%v", problem)
 	case history.Undecided:
-		w.happened(workload + ": history too hard to check")
+		w.countEvent(workload + ": history too hard to check")
 	}
 }

@@ -149,7 +149,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	isolates := len(l.lists) == 3 && l.w.has(kindLinks) && u.rng.IntN(3) == 0 // early in the run
 	deadline := time.Now().Add(pushGroups*pushGap + pushTime)
 	for group := range pushGroups {
-		if isolates && group == 2 && !l.w.calm {
+		if isolates && group == 2 && !l.w.faultsEnded {
 			l.isolate(c.to)
 		}
 		var commands []byte
@@ -195,7 +195,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 			list.length = max(list.length, pushed)
 		}
 		list.pushes[i].reply = reply
-		l.w.happened(featurePipelines + ": " + string(reply.Outcome))
+		l.w.countEvent(featurePipelines + ": " + string(reply.Outcome))
 		if list.pushes[i].marker == "" {
 			continue
 		}
@@ -210,12 +210,12 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 // faults are shorter than its timeout.
 func (l *pipelines) isolate(m *machine) {
 	w := l.w
-	w.strikes("proxy cut off")
+	w.countFault("proxy cut off")
 	for _, other := range w.others(m) {
 		from, to := m.address, other.address
 		w.net.SetPath(from, to, simnet.Path{Cut: true})
 		w.later(pushGap, func() { w.net.Reset(from, to) })
-		w.lasting = append(w.lasting, func() { w.net.SetPath(from, to, normal) })
+		w.faultEnders = append(w.faultEnders, func() { w.net.SetPath(from, to, normal) })
 	}
 }
 

@@ -103,7 +103,7 @@ func (l *messages) listen(s *subscriber) {
 			l.w.fail("a subscriber gets message %d of publisher %d after its message %d",
 				n, l.sent[n].publisher, last[l.sent[n]])
 		default:
-			l.w.happened("pubsub: delivered")
+			l.w.countEvent("pubsub: delivered")
 			s.got[n], last[l.sent[n]] = true, n
 		}
 	}

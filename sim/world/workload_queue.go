@@ -97,16 +97,16 @@ func queueModel(state, request string) (reply, next string) {
 	return reply, strings.Join(list, " ")
 }
 
-// sleepers is a workload that finds lost wake-ups. Two users wait at empty lists during all faults.
+// blockedPops is a workload that finds lost wake-ups. Two users wait at empty lists during all faults.
 // At the end they must get an element.
-type sleepers struct {
+type blockedPops struct {
 	w      *World
 	asleep [2]*user // nil: it has got an element
 }
 
-func (l *sleepers) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
+func (l *blockedPops) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
 
-func (l *sleepers) run(context.Context) {
+func (l *blockedPops) run(context.Context) {
 	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newUser("sleeper", 1).speakRedis(clientPort)}
 	for i, u := range l.asleep {
 		go func() {
@@ -118,7 +118,7 @@ func (l *sleepers) run(context.Context) {
 	}
 }
 
-func (l *sleepers) check(ctx context.Context) {
+func (l *blockedPops) check(ctx context.Context) {
 	if u := l.asleep[1]; u != nil && u.redis.orphaned() {
 		u.redis.close()
 	}

@@ -25,7 +25,7 @@ type redisConn struct {
 	conn  net.Conn // nil: not connected
 	in    *resp.ReplyReader
 	to    *machine
-	life  *life
+	run   *processRun
 	dials int // connections so far
 }
 
@@ -42,8 +42,8 @@ func (c *redisConn) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	c.to = cmp.Or(c.only, pick(c.u.rng, c.u.w.machines))
-	c.life = c.to.life
-	if c.life == nil {
+	c.run = c.to.running
+	if c.run == nil {
 		return errors.New("the node is down")
 	}
 	conn, err := c.u.network.DialContext(ctx, "tcp", c.to.at(c.port))
@@ -57,7 +57,7 @@ func (c *redisConn) connect(ctx context.Context) error {
 
 // orphaned reports whether the process at the other end is gone. After a power cut, only keepalive
 // probes would show that, minutes later.
-func (c *redisConn) orphaned() bool { return c.conn != nil && c.to.life != c.life }
+func (c *redisConn) orphaned() bool { return c.conn != nil && c.to.running != c.run }
 
 func (c *redisConn) close() {
 	if c.conn != nil {

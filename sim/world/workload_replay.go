@@ -64,7 +64,7 @@ func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 	case errors.Is(err, client.ErrCompacted) && w.mayLoseHistory():
-		w.happened("feed: gaps")
+		w.countEvent("feed: gaps")
 		return true
 	default:
 		w.fail("a reader of the history ends: %v", err)
@@ -74,7 +74,7 @@ func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 
 // apply applies a transaction to the tables.
 func (l *replay) apply(t *changelog.Transaction) error {
-	l.w.happened("feed: transactions")
+	l.w.countEvent("feed: transactions")
 	for _, part := range t.Parts {
 		if err := l.applier.Apply(l.tables[part.Partition], part.Record); err != nil {
 			return err
@@ -119,9 +119,9 @@ func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *
 }
 
 func keysOf(t *store.Table) (keys [][]byte) {
-	image := t.NewView()
-	defer image.Close()
-	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
+	view := t.NewView()
+	defer view.Close()
+	for some := view.Next(nil); len(some) > 0; some = view.Next(some[:0]) {
 		for i := range some {
 			keys = append(keys, bytes.Clone(some[i].Key))
 		}
@@ -157,7 +157,7 @@ func (l *replay) check(ctx context.Context) {
 			err = l.compare(want)
 		}
 		if err == nil {
-			l.w.happened("feed: replays compared")
+			l.w.countEvent("feed: replays compared")
 		}
 		return err
 	})

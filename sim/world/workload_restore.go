@@ -44,14 +44,14 @@ func (w *World) restoreElsewhere() {
 	defer second.stop()
 	want, _ := l.read(from)
 	large := largeEntries(l.rng)
-	if second.born() && second.restore(from, large, l.rng) {
+	if second.startCluster() && second.restore(from, large, l.rng) {
 		for _, e := range large {
 			want[string(e.Key)] = client.Entry{
 				Key: string(e.Key), Value: e.Value, Typed: true, ExpiresAt: time.UnixMilli(e.ExpireAt),
 			}
 		}
 		second.holds(want, from.Files)
-		w.happened("backups: restored")
+		w.countEvent("backups: restored")
 	}
 }
 
@@ -100,7 +100,7 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 	others.Go(func() {
 		safety, cancel := timeLimit(500 * time.Millisecond)
 		defer cancel()
-		w.plague(safety)
+		w.injectFaults(safety)
 		w.heal()
 	})
 	others.Go(func() {
@@ -124,7 +124,7 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 	interrupted, stop := timeLimit(upTo(rng, 300*time.Millisecond))
 	defer stop()
 	if load(interrupted) != nil {
-		w.happened("backups: restore interrupted")
+		w.countEvent("backups: restore interrupted")
 	}
 	return w.eventually(ctx, "a restore", func() error { return load(ctx) })
 }

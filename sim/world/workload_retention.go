@@ -79,7 +79,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	release, err := past.Hold(ctx, undo.At(target), true)
+	release, err := past.Retain(ctx, undo.At(target), true)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 			w.fail("the state at %v has write %d, which write %d contradicts", target.Sub(w.began), restored, number)
 		}
 	}
-	w.happened("retention: restores")
+	w.countEvent("retention: restores")
 	return nil
 }
 
@@ -124,10 +124,10 @@ func (l *retention) checkErasure() {
 			if err := errorOf(conn.do(ctx, "bgrewriteaof")); err != nil {
 				return err
 			}
-			for m.life.node.Facts().Snapshot.Erasing {
+			for m.running.node.Facts().Snapshot.Erasing {
 				time.Sleep(20 * time.Millisecond)
 			}
-			if s := m.life.node.Facts().Snapshot; s.EraseFailed {
+			if s := m.running.node.Facts().Snapshot; s.EraseFailed {
 				return fmt.Errorf("node %d: %s", m.number, s.LastError)
 			}
 			return nil
@@ -136,7 +136,7 @@ func (l *retention) checkErasure() {
 		if found := fileWith(m.disk.mem, dataDir, secretValue); erased && found != "" && !m.disk.damaged {
 			w.fail("after BGREWRITEAOF, node %d has a deleted value in %s", m.number, found)
 		}
-		w.happened("retention: disks searched")
+		w.countEvent("retention: disks searched")
 	}
 }
 

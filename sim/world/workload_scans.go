@@ -30,7 +30,7 @@ func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) err
 	since := l.ledger.mark()
 	got, err := scanAll(ctx, l.client, pageSize, pause)
 	if err == nil {
-		l.w.happened("scans completed")
+		l.w.countEvent("scans completed")
 		l.ledger.checkCopy("a scan", since, got)
 	}
 	return err

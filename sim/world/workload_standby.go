@@ -18,9 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// secondSite is a workload that keeps a standby with the product's follower. The standby is a second cluster, with
+// standbyWorkload is a workload that keeps a standby with the product's follower. The standby is a second cluster, with
 // faults of its own. Whenever its status calls it usable, it must have all writes up to the time that it names.
-type secondSite struct {
+type standbyWorkload struct {
 	*user
 	second *World
 	target *client.Client
@@ -40,14 +40,14 @@ func (w *World) startStandby() {
 	if !w.cfg.uses(featureStandby) || w.has(kindClocks) {
 		return
 	}
-	l := &secondSite{user: w.newUser(featureStandby, 1)}
+	l := &standbyWorkload{user: w.newUser(featureStandby, 1)}
 	observed := statemachine.TheWitness
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
 	statemachine.TheWitness = observed
 	w.workloads.standby = l
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	if l.second.born() {
+	if l.second.startCluster() {
 		l.target = l.second.clients[0].client
 		go l.follow(ctx)
 		time.Sleep(100 * time.Millisecond) // every node must answer when a cluster becomes a standby
@@ -55,7 +55,7 @@ func (w *World) startStandby() {
 }
 
 // follow runs the follower as a service, with an operator who orders a new copy when one is needed.
-func (l *secondSite) follow(ctx context.Context) {
+func (l *standbyWorkload) follow(ctx context.Context) {
 	w := l.w
 	for { // Replace also deletes the keys of World.serves
 		err := (&standby.Follower{Source: l.client, Target: l.target, Replace: true}).Run(ctx)
@@ -66,14 +66,14 @@ func (l *secondSite) follow(ctx context.Context) {
 			w.fail("the follower ends: %v", err)
 		}
 		w.log.Info("the follower begins a new copy", "err", err)
-		w.happened("standby: new copies")
+		w.countEvent("standby: new copies")
 		l.copies++
 		time.Sleep(200 * time.Millisecond)
 	}
 }
 
-func (l *secondSite) run(ctx context.Context) {
-	go l.second.plague(ctx)
+func (l *standbyWorkload) run(ctx context.Context) {
+	go l.second.injectFaults(ctx)
 	defer l.second.heal()
 	for sleepAbout(ctx, l.rng, 500) {
 		if l.w.workloads.serial != nil {
@@ -83,7 +83,7 @@ func (l *secondSite) run(ctx context.Context) {
 }
 
 // usable returns the status of the standby, or nil unless it calls the standby usable.
-func (l *secondSite) usable(ctx context.Context) *wire.StandbyStatus {
+func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 	var reply wire.AdminStandbyReply
 	text, err := l.target.Admin(ctx, (&wire.AdminRequest{Op: wire.AdminStandby}).Append(nil))
 	if err != nil || json.Unmarshal(text, &reply) != nil || reply.Standby == nil || reply.Standby.Problem != "" {
@@ -93,7 +93,7 @@ func (l *secondSite) usable(ctx context.Context) *wire.StandbyStatus {
 }
 
 // sample copies the keys of the workload serial from the standby.
-func (l *secondSite) sample(ctx context.Context) {
+func (l *standbyWorkload) sample(ctx context.Context) {
 	copies, status := l.copies, l.usable(ctx)
 	if status == nil {
 		return
@@ -111,19 +111,19 @@ func (l *secondSite) sample(ctx context.Context) {
 	}
 }
 
-func (l *secondSite) check(context.Context) {
+func (l *standbyWorkload) check(context.Context) {
 	const clockError = 2 * time.Millisecond
 	for _, c := range l.claims {
 		if err := l.w.workloads.serial.txns.CheckPrefix(c.state, c.complete-clockError, c.at); err != nil {
 			l.w.fail("the standby at %v, which is complete up to %v: %v", c.at, c.complete, err)
 		}
-		l.w.happened("standby: states")
+		l.w.countEvent("standby: states")
 	}
 }
 
 // promote waits until the status says that the standby has all writes. After the promotion, it must have the data of
 // the first cluster. l may be nil.
-func (l *secondSite) promote() {
+func (l *standbyWorkload) promote() {
 	if l == nil || len(l.w.result.Broken) > 0 {
 		return
 	}
@@ -143,9 +143,9 @@ func (l *secondSite) promote() {
 		return err
 	}) {
 		l.second.holds(want, nil)
-		w.happened("standby: promoted")
+		w.countEvent("standby: promoted")
 	}
 }
 
 // runsHere reports whether the calling goroutine belongs to a node of the standby. l may be nil.
-func (l *secondSite) runsHere() bool { return l != nil && l.second.running() != nil }
+func (l *standbyWorkload) runsHere() bool { return l != nil && l.second.running() != nil }

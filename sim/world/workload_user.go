@@ -60,7 +60,7 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 // disconnect resets the connections of the user's machine. Faults at random times rarely fall
 // between a request and its reply.
 func (u *user) disconnect() {
-	u.w.strikes("reset during a request")
+	u.w.countFault("reset during a request")
 	for _, m := range u.w.present() {
 		u.w.net.Reset(u.address(), m.address)
 	}

@@ -92,7 +92,7 @@ func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 }
 
 func (f *watcher) see(c client.Change) {
-	f.w.happened("watches: changes")
+	f.w.countEvent("watches: changes")
 	if c.Version <= f.versions[c.Key] {
 		f.w.fail("the watch of %s shows version %d of %s after version %d", f.key, c.Version, c.Key, f.versions[c.Key])
 	}
@@ -113,7 +113,7 @@ func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
-		f.w.happened("watches: begun anew")
+		f.w.countEvent("watches: begun anew")
 	default:
 		f.w.fail("the watch of %s ends: %v", f.key, err)
 	}

@@ -22,27 +22,27 @@ import (
 
 // World is a simulated cluster with its clients.
 type World struct {
-	cfg      Config
-	began    time.Time
-	fate     *rand.Rand // draws the faults
-	net      *simnet.Network
-	machines []*machine
-	clients  []*worker
-	rec      *history.Recorder
-	log      *slog.Logger
-	result   *Result
-	witness  *witness
-	calm     bool // the faults have ended
+	cfg            Config
+	began          time.Time
+	faultRand      *rand.Rand // draws the faults
+	net            *simnet.Network
+	machines       []*machine
+	clients        []*worker
+	rec            *history.Recorder
+	log            *slog.Logger
+	result         *Result
+	replicaChecker *replicaChecker
+	faultsEnded    bool // the faults have ended
 
 	workloads workloads
 	skew      skew
 
-	operator *operator
-	outside  seeded.Machine      // runs what a node begins and must not end with it, such as its restart
-	lasting  []func()            // each ends a fault
-	victim   *machine            // see mayLose
-	placed   *wire.ClusterStatus // when the cluster last settled
-	lineages map[uint32]*lineage // by group
+	operator        *operator
+	outside         seeded.Machine            // runs what a node begins and must not end with it, such as its restart
+	faultEnders     []func()                  // each ends a fault
+	victim          *machine                  // see mayLose
+	placed          *wire.ClusterStatus       // when the cluster last settled
+	configHistories map[uint32]*configHistory // by group
 
 	observer *observer // nil: no events are recorded
 	stage    *stage    // nil: the run has no scenario
@@ -70,27 +70,27 @@ func Run(cfg Config) *Result {
 	w.result.Events = w.observer.all()
 	w.stop()
 	w.restoreElsewhere()
-	w.conclude()
+	w.checkHistory()
 	return w.result
 }
 
 // newWorld returns a cluster whose machines are still off.
 func newWorld(cfg Config) *World {
 	w := &World{
-		cfg:    cfg,
-		began:  time.Now(),
-		fate:   cfg.stream(streamFate),
-		net:    simnet.New(cfg.Seed),
-		result: &Result{Config: cfg},
+		cfg:       cfg,
+		began:     time.Now(),
+		faultRand: cfg.stream(streamFaults),
+		net:       simnet.New(cfg.Seed),
+		result:    &Result{Config: cfg},
 	}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
-	w.rec = history.NewRecorder(w.unique())
+	w.rec = history.NewRecorder(w.uniqueClock())
 	w.operator = newOperator(w)
 	w.outside = seeded.NewMachine()
-	w.lineages = map[uint32]*lineage{}
-	w.witness = newWitness(w)
-	statemachine.TheWitness = w.witness
+	w.configHistories = map[uint32]*configHistory{}
+	w.replicaChecker = newReplicaChecker(w)
+	statemachine.TheWitness = w.replicaChecker
 	for range cfg.Nodes {
 		w.addMachine()
 	}
@@ -105,8 +105,8 @@ func newWorld(cfg Config) *World {
 
 func (c *Config) stream(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(c.Seed, purpose)) }
 
-// unique returns a clock for the history on which no two events have the same time.
-func (w *World) unique() func() time.Duration {
+// uniqueClock returns a clock for the history on which no two events have the same time.
+func (w *World) uniqueClock() func() time.Duration {
 	last := time.Duration(0)
 	return func() time.Duration {
 		last = max(last+1, time.Since(w.began))
@@ -114,18 +114,18 @@ func (w *World) unique() func() time.Duration {
 	}
 }
 
-// born starts the machines and the clients, and waits until the cluster serves.
-func (w *World) born() bool {
+// startCluster starts the machines and the clients, and waits until the cluster serves.
+func (w *World) startCluster() bool {
 	w.phase("birth")
 	for _, m := range w.machines {
 		m.start()
 	}
-	return w.ready() && w.settles() && w.drill() && w.serves()
+	return w.ready() && w.awaitConvergence() && w.drill() && w.serves()
 }
 
 // live executes all phases.
 func (w *World) live() {
-	if !w.born() {
+	if !w.startCluster() {
 		return
 	}
 	w.startStandby()
@@ -133,11 +133,11 @@ func (w *World) live() {
 	w.slowEntries()
 	safety, cancel := timeLimit(time.Duration(w.cfg.SafetyMs) * time.Millisecond)
 	defer cancel()
-	go w.plague(safety)
-	go w.setTraps(safety)
+	go w.injectFaults(safety)
+	go w.armTriggeredFaults(safety)
 	context.AfterFunc(safety, func() {
 		w.heal()
-		w.witness.batches.awaitFinished()
+		w.replicaChecker.batches.awaitFinished()
 	})
 	w.operator.operate(safety)
 	w.startWorkloads(safety)
@@ -148,7 +148,7 @@ func (w *World) live() {
 	}
 	w.phase("placement")
 	w.operator.busy.Wait()
-	if !w.endsAutoSplits() || !w.settles() || !w.serves() {
+	if !w.endsAutoSplits() || !w.awaitConvergence() || !w.serves() {
 		return
 	}
 	w.end()
@@ -161,9 +161,9 @@ func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
 	w.readAll()
-	w.witness.batches.awaitFinished()
+	w.replicaChecker.batches.awaitFinished()
 	if w.serves() { // the witness learns of a restarted replica by its first write
-		w.witness.compare()
+		w.replicaChecker.compare()
 	}
 }
 
@@ -209,8 +209,8 @@ func (w *World) liveness() (context.Context, context.CancelFunc) {
 	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
 }
 
-// happened counts an event for the figures.
-func (w *World) happened(what string) { w.result.Figures.Events.add(what, 1) }
+// countEvent counts an event for the figures.
+func (w *World) countEvent(what string) { w.result.Figures.Events.add(what, 1) }
 
 // mostBroken limits the length of a report. Later failures mostly follow from the first.
 const mostBroken = 5

@@ -233,7 +233,7 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 			fs := vfs.NewMem()
 			_, err := backup.Take(t.Context(), hooked{db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 				return p == 1, answer(reply)
-			}}, backup.Local(fs, "/b"), backup.Options{Patience: time.Millisecond, Parallel: 1})
+			}}, backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
 				t.Errorf("%v", err)
 			}

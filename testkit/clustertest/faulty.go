@@ -68,7 +68,7 @@ func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
 		Name: "power cut of all",
 		For:  down,
-		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			return c.cutPower(rng, c.running()...)
 		},
 	}

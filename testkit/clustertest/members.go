@@ -76,7 +76,7 @@ func (c *Cluster) Replace(ctx context.Context, pick Pick, rng *rand.Rand) error 
 func Replacement(pick Pick) Fault {
 	return Fault{
 		Name: "replace a node",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			// It must not be interrupted halfway.
 			return func(ctx context.Context) error { return c.Replace(ctx, pick, rng) }, nil
 		},
@@ -87,7 +87,7 @@ func Replacement(pick Pick) Fault {
 func Transfer() Fault {
 	return Fault{
 		Name: "transfer of leadership",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			s, err := c.Status(ctx)
 			if err != nil {
 				return nil, err
@@ -108,7 +108,7 @@ func Transfer() Fault {
 func PartitionSplit() Fault {
 	return Fault{
 		Name: "split of a partition",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			s, err := c.Status(ctx)
 			if err == nil {
 				number := rng.IntN(len(s.Partitions))
@@ -126,7 +126,7 @@ func PartitionSplit() Fault {
 func Snapshots() Fault {
 	return Fault{
 		Name: "snapshots",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			if n, err := AnyNode(ctx, c, rng); err == nil {
 				_, err = n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
 				c.Event("snapshots of %s: %v", n, err) // another nemesis may kill the node
@@ -157,7 +157,7 @@ func (n *Node) Upgrade(ctx context.Context, server string) error {
 func rolling(name, server string) Fault {
 	return Fault{
 		Name: name,
-		Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
+		Inject: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
 			return func(ctx context.Context) error {
 				for _, n := range c.running() {
 					c.Event("restart %s", n)

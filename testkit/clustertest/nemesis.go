@@ -18,8 +18,8 @@ type Fault struct {
 	Name string
 	// For is its duration, with a random factor between 0.5 and 1.5.
 	For time.Duration
-	// Strike starts the fault, and returns the function that ends it. It takes all random choices from rng.
-	Strike func(ctx context.Context, c *Cluster, rng *rand.Rand) (heal Heal, err error)
+	// Inject starts the fault, and returns the function that ends it. It takes all random choices from rng.
+	Inject func(ctx context.Context, c *Cluster, rng *rand.Rand) (heal Heal, err error)
 }
 
 // Heal ends a fault.
@@ -29,7 +29,7 @@ type Heal = func(context.Context) error
 type Nemesis struct {
 	Seed   uint64 // seed for all random choices; the test should print it
 	Faults []Fault
-	Calm   time.Duration // average time between two faults; default 500 ms
+	Pause  time.Duration // average time between two faults; default 500 ms
 	Count  int           // number of faults; default 0: until the time is over
 }
 
@@ -43,15 +43,15 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 		return 0, nil
 	}
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
-	calm := n.Calm
-	if calm == 0 {
-		calm = 500 * time.Millisecond
+	pause := n.Pause
+	if pause == 0 {
+		pause = 500 * time.Millisecond
 	}
 	for n.Count == 0 || struck < n.Count {
-		if !timeutil.Sleep(ctx, around(rng, calm)) {
+		if !timeutil.Sleep(ctx, around(rng, pause)) {
 			return struck, nil
 		}
-		if err := n.strike(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
+		if err := n.injectOnce(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
 			return struck, err
 		}
 		struck++
@@ -59,9 +59,9 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 	return struck, nil
 }
 
-func (n Nemesis) strike(ctx context.Context, c *Cluster, f Fault, rng *rand.Rand) error {
+func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.Rand) error {
 	c.Event("%s", f.Name)
-	heal, err := f.Strike(ctx, c, rng)
+	heal, err := f.Inject(ctx, c, rng)
 	if err != nil && ctx.Err() != nil {
 		err = nil // it was interrupted
 	}
@@ -152,7 +152,7 @@ func picked(
 	return Fault{
 		Name: name,
 		For:  during,
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			n, err := pick(ctx, c, rng)
 			if err != nil {
 				return nil, err

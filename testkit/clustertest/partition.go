@@ -83,7 +83,7 @@ func Split(during time.Duration) Fault {
 	return Fault{
 		Name: "split",
 		For:  during,
-		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
 			rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 			minority, majority := nodes[:len(nodes)/2], nodes[len(nodes)/2:]
@@ -109,9 +109,9 @@ func Flap(pick Pick, during, each time.Duration) Fault {
 func Lossy(during, delay time.Duration) Fault {
 	return Fault{
 		Name: "lossy network",
-		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
-			calm := func(context.Context) error {
+			pause := func(context.Context) error {
 				var err error
 				for _, d := range c.directions() {
 					err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
@@ -128,11 +128,11 @@ func Lossy(during, delay time.Duration) Fault {
 					c.Network.Reset(to.Number, from.Number),
 				)
 				if err != nil {
-					return calm, err
+					return pause, err
 				}
 				timeutil.Sleep(ctx, around(rng, delay))
 			}
-			return calm, nil
+			return pause, nil
 		},
 	}
 }

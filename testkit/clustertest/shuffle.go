@@ -96,7 +96,7 @@ func (c *Cluster) ShuffleFrames(on bool) (frames int, err error) {
 func Shuffled() Fault {
 	return Fault{
 		Name: "shuffled frames",
-		Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
+		Inject: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
 			_, err := c.ShuffleFrames(true)
 			return nil, err
 		},

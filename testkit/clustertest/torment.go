@@ -46,7 +46,7 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 	stores := c.stores(t, w.Clients)
 	var work sync.WaitGroup
 	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
-	struck := c.strike(ctx, t, nemeses)
+	struck := c.runNemeses(ctx, t, nemeses)
 	if !slices.ContainsFunc(nemeses, func(n Nemesis) bool { return n.Count == 0 }) {
 		for succeeded(rec) < enough && timeutil.Sleep(ctx, 20*time.Millisecond) {
 		}
@@ -72,8 +72,8 @@ func succeeded(rec *history.Recorder) (n int) {
 	return n
 }
 
-// strike runs the nemeses and returns the number of faults.
-func (c *Cluster) strike(ctx context.Context, t testing.TB, nemeses []Nemesis) int {
+// runNemeses runs the nemeses and returns the number of faults.
+func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesis) int {
 	var all sync.WaitGroup
 	var struck atomic.Int64
 	for _, n := range nemeses {

@@ -15,7 +15,7 @@ import (
 func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	t, ctx := w.t, w.t.Context()
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for err := db.Flush(ctx); err != nil; err = db.Flush(ctx) { // there may be an election
 		if time.Now().After(deadline) {
 			t.Fatal(err)
@@ -59,7 +59,7 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 		if err != nil {
 			w.t.Fatalf("traffic: the state at %v: %v", at.Sub(w.Began), err)
 		}
-		margins = append(margins, max(at.Sub(w.Settled(at)), 0).Round(time.Millisecond))
+		margins = append(margins, max(at.Sub(w.AppliedBy(at)), 0).Round(time.Millisecond))
 		if !slices.ContainsFunc(states, func(s checker.State) bool { return maps.EqualFunc(s, state, slices.Equal) }) {
 			states = append(states, state)
 		}

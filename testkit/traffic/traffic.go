@@ -28,7 +28,7 @@ type Options struct {
 const (
 	callers     = 4
 	requestTime = 10 * time.Second
-	patience    = 3 * time.Minute // the machine may be busy
+	timeout     = 3 * time.Minute // the machine may be busy
 	// ClockError is how much a node's clock, which it corrects in steps, may differ from the system's.
 	ClockError = 25 * time.Millisecond
 )
@@ -41,7 +41,7 @@ type Traffic struct {
 	seed      uint64
 	txns      *checker.Transactions
 	reader    *checker.Caller
-	settling  checker.Settling
+	applyLag  checker.ApplyLag
 	succeeded atomic.Int64
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
@@ -68,7 +68,7 @@ func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 	}
 	w.running.Go(func() {
 		for timeutil.Sleep(ctx, 50*time.Millisecond) {
-			w.settling.Observe(ctx, db, w.now)
+			w.applyLag.Observe(ctx, db, w.now)
 		}
 	})
 	return w
@@ -92,11 +92,11 @@ func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Durati
 // Await waits until so many more requests have succeeded.
 func (w *Traffic) Await(requests int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
 	defer cancel()
 	for goal := w.succeeded.Load() + int64(requests); w.succeeded.Load() < goal; {
 		if !timeutil.Sleep(ctx, 5*time.Millisecond) {
-			w.t.Fatalf("traffic: fewer than %d requests have succeeded within %v", requests, patience)
+			w.t.Fatalf("traffic: fewer than %d requests have succeeded within %v", requests, timeout)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (w *Traffic) Halt() {
 func (w *Traffic) Stop() {
 	w.t.Helper()
 	w.Halt()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
 	defer cancel()
 	if unread := w.reader.ReadAll(ctx); unread > 0 {
 		w.t.Fatalf("traffic: %d keys cannot be read at the end", unread)
@@ -134,13 +134,13 @@ func (w *Traffic) Check(s checker.State, since, until time.Time) error {
 
 // CheckAt is Check for a restore to a time.
 func (w *Traffic) CheckAt(s checker.State, target time.Time) error {
-	return w.Check(s, w.Settled(target), target.Add(ClockError))
+	return w.Check(s, w.AppliedBy(target), target.Add(ClockError))
 }
 
-// Settled returns a time: a restore to target must have the writes that were acknowledged before it. Without
+// AppliedBy returns a time: a restore to target must have the writes that were acknowledged before it. Without
 // faults, it is about 100 ms before target.
-func (w *Traffic) Settled(target time.Time) time.Time {
-	return w.Began.Add(w.settling.By(target.Sub(w.Began) - ClockError))
+func (w *Traffic) AppliedBy(target time.Time) time.Time {
+	return w.Began.Add(w.applyLag.By(target.Sub(w.Began) - ClockError))
 }
 
 // Scan returns the state of a running cluster at one moment. A change of a leader may cause an error.

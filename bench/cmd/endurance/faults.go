@@ -20,13 +20,13 @@ func faults() []clustertest.Fault {
 		clustertest.Pause(clustertest.AnyNode, 4*time.Second),
 		clustertest.Terminate(clustertest.AnyNode, 0),
 		clustertest.Transfer(),
-		{Name: "a fourth node", Strike: joinAndLeave},
-		{Name: "drain", For: 5 * time.Second, Strike: drain},
+		{Name: "a fourth node", Inject: joinAndLeave},
+		{Name: "drain", For: 5 * time.Second, Inject: drain},
 	}
 	for i, fault := range all {
-		all[i].Strike = func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (heal, error) {
+		all[i].Inject = func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (heal, error) {
 			log.Print(fault.Name)
-			end, err := fault.Strike(ctx, c, rng)
+			end, err := fault.Inject(ctx, c, rng)
 			return func(ctx context.Context) (err error) {
 				if end != nil {
 					err = end(ctx)

@@ -92,7 +92,7 @@ func run(ctx context.Context, o options) (err error) {
 	all.Go(func() error { return o.load(ctx, goRedis(addrs), "a", 1) })
 	all.Go(func() error { return check(running, db, o.seed) })
 	all.Go(func() error {
-		count, err := clustertest.Nemesis{Seed: o.seed, Calm: o.rest, Faults: faults()}.Run(running, c)
+		count, err := clustertest.Nemesis{Seed: o.seed, Pause: o.rest, Faults: faults()}.Run(running, c)
 		log.Printf("%d faults", count)
 		return err
 	})

@@ -97,7 +97,7 @@ func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.
 func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
 	plan, err := past.Plan(ctx, target)
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
-		hint := status.History(reachOf(past), a.env.Now())
+		hint := status.ChangeLogReach(reachOf(past), a.env.Now())
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "cluster history --archive lists the gaps; cluster undo --archive restores a moment outside of them"
 		}

@@ -332,14 +332,14 @@ starts it now.`,
 	return cmd
 }
 
-// calmLooks is how many requests in a row must show no moves. There may be a short time without moves
+// pollsWithoutMoves is how many requests in a row must show no moves. There may be a short time without moves
 // between two of them.
-const calmLooks = 4
+const pollsWithoutMoves = 4
 
 func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
 	begin := a.env.Now()
 	moved := 0
-	calm := 0
+	withoutMoves := 0
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		moving := 0
 		for _, p := range v.Status.Partitions {
@@ -353,11 +353,11 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		if v.Status.Paused {
 			text += " (placement is paused)"
 		}
-		calm++
+		withoutMoves++
 		if moving > 0 {
-			calm = 0
+			withoutMoves = 0
 		}
-		return calm == calmLooks, text
+		return withoutMoves == pollsWithoutMoves, text
 	})
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 		return err
 	}
 	fields := map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)}
-	lines := []string{status.History(reachOf(past), a.env.Now())}
+	lines := []string{status.ChangeLogReach(reachOf(past), a.env.Now())}
 	if archived != nil {
 		for _, gap := range archived.Gaps() {
 			lines = append(lines, gap.Error())

@@ -186,8 +186,8 @@ func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 const (
 	// pollEvery is the interval at which a wait requests the status.
 	pollEvery = 500 * time.Millisecond
-	// pollPatience is how long requests may fail before a wait gives up. Nodes may be restarting.
-	pollPatience = 30 * time.Second
+	// pollTimeout is how long requests may fail before a wait gives up. Nodes may be restarting.
+	pollTimeout = 30 * time.Second
 )
 
 // waitFor requests the status again and again until check returns true. On a terminal it shows the text
@@ -210,7 +210,7 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 			line.show(last)
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case !transient(err) || now.Sub(lastGood) > pollPatience:
+		case !transient(err) || now.Sub(lastGood) > pollTimeout:
 			return err
 		default:
 			line.show("no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err))

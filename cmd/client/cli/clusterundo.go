@@ -142,10 +142,10 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 		return err
 	}
 	if !past.Allows(target) {
-		return refused("that moment is older than the setting history", status.History(reachOf(past), a.env.Now()))
+		return refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.env.Now()))
 	}
 	readOnly := job.dryRun || job.into != ""
-	release, err := past.Hold(ctx, target, readOnly)
+	release, err := past.Retain(ctx, target, readOnly)
 	if err != nil {
 		return err
 	}

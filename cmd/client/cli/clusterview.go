@@ -60,7 +60,7 @@ func (v *view) summaryText(s style, h status.Health) string {
 	}
 	fmt.Fprintln(&out)
 	if st.ChangeLog != nil {
-		fmt.Fprintf(&out, "  %s\n", status.History(st.ChangeLog, time.UnixMilli(st.TimeMs)))
+		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}
 	if st.Archive != nil {
 		fmt.Fprintf(&out, "  %s\n", status.Archive(st.Archive))

@@ -42,9 +42,9 @@ func newLineEditor(aids typingAids) lineEditor {
 	editor.LineFeedWriter = func(_ readline.Result, w io.Writer) (int, error) {
 		return io.WriteString(w, "\r\n")
 	}
-	editor.OnAfterRender = func(b *readline.Buffer, room int) {
-		if aids.hint != nil && b.Cursor == len(b.Buffer) && room > 1 {
-			_, _ = b.Out.WriteString(style{on: true}.dim(shorten(aids.hint(b.String()), room)))
+	editor.OnAfterRender = func(b *readline.Buffer, width int) {
+		if aids.hint != nil && b.Cursor == len(b.Buffer) && width > 1 {
+			_, _ = b.Out.WriteString(style{on: true}.dim(shorten(aids.hint(b.String()), width)))
 		}
 	}
 	editor.BindKey(keys.CtrlI, readline.AnonymousCommand(func(_ context.Context, b *readline.Buffer) readline.Result {

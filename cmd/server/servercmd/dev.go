@@ -18,8 +18,8 @@ import (
 // maxDev is the maximum number of nodes for --dev. They all run in this process.
 const maxDev = 9
 
-// devPatience limits the time until the nodes have formed a cluster.
-const devPatience = time.Minute
+// devTimeout limits the time until the nodes have formed a cluster.
+const devTimeout = time.Minute
 
 // runDev runs n nodes in this process until a signal stops them.
 func runDev(env *Env, c config.Server, n int, keep bool) error {
@@ -43,7 +43,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if keep {
 		cfg.Dir = c.DataDir
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), devPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), devTimeout)
 	defer cancel()
 	started := time.Now()
 	cluster, err := vegadb.StartDevCluster(ctx, n, cfg)

@@ -33,8 +33,8 @@ func NewLive(c Server) *Live {
 // Current returns the present settings. The caller must not change the result.
 func (l *Live) Current() *Server { return l.current.Load() }
 
-// Hold calls f with the present settings, which do not change until f returns. It returns f's error.
-func (l *Live) Hold(f func(now *Server) error) error {
+// WhileUnchanged calls f with the present settings, which do not change until f returns. It returns f's error.
+func (l *Live) WhileUnchanged(f func(now *Server) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return f(l.current.Load())

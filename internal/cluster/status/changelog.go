@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// History says how far back a restore can go.
-func History(h *wire.ChangeLogStatus, now time.Time) string {
+// ChangeLogReach says how far back a restore can go.
+func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
 		return "undo lacks the history of " + partitionList(h.Lacking)
@@ -20,8 +20,8 @@ func History(h *wire.ChangeLogStatus, now time.Time) string {
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
 
-// noteHold says that the nodes keep more history than usual.
-func (h *Health) noteHold(s *wire.ChangeLogStatus) {
+// noteRetentionHold says that the nodes keep more history than usual.
+func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 		h.note("an undo holds the history since %s, as far as the disks allow, until it is complete or until %s",

@@ -87,7 +87,7 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	}
 	if st.ChangeLog != nil {
 		add("undo", st.ChangeLog.Problem)
-		h.noteHold(st.ChangeLog)
+		h.noteRetentionHold(st.ChangeLog)
 	}
 	if st.Archive != nil {
 		add("the archive", st.Archive.Problem)

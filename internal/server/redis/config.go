@@ -71,7 +71,7 @@ func rewriteHere(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
 		w.Errorf("ERR", "The server is running without a config file")
 		return
 	}
-	if err := s.Live.Hold(s.Options.RewriteSettings); err != nil {
+	if err := s.Live.WhileUnchanged(s.Options.RewriteSettings); err != nil {
 		w.Errorf("ERR", "Rewriting config file: %s", err)
 		return
 	}

@@ -120,7 +120,7 @@ func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{newest: changelog.Cursor{Index: 4}}, 9},
 	} {
 		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
-		dropUnfit(all)
+		dropUnusable(all)
 		if got := all[0].old[len(all[0].old)-1].Index; got != c.want {
 			t.Errorf("%s: the base at %d is kept", name, got)
 		}

@@ -22,22 +22,22 @@ func parsePartitionDir(name string) (partition int, ok bool) {
 
 // chapter is a folder of objects with records.
 type chapter struct {
-	start uint64 // its first object has the records after this index
-	born  bool   // it begins with its partition, so it needs no base
+	start             uint64 // its first object has the records after this index
+	startsAtBeginning bool   // it begins with its partition, so it needs no base
 }
 
-const bornSuffix = "-born"
+const beginningSuffix = "-born"
 
 func (c chapter) String() string {
 	name := fmt.Sprintf("%020d", c.start)
-	if c.born {
-		name += bornSuffix
+	if c.startsAtBeginning {
+		name += beginningSuffix
 	}
 	return name
 }
 
 func parseChapter(name string) (c chapter, ok bool) {
-	c.born = strings.HasSuffix(name, bornSuffix)
+	c.startsAtBeginning = strings.HasSuffix(name, beginningSuffix)
 	_, _ = fmt.Sscanf(name, "%d", &c.start)
 	return c, c.String() == name
 }
@@ -73,7 +73,9 @@ func (o object) path(partition int) string {
 }
 
 // beginsPartition reports whether the object has the first records of its partition.
-func (o object) beginsPartition() bool { return o.chapter.born && o.after == o.chapter.start }
+func (o object) beginsPartition() bool {
+	return o.chapter.startsAtBeginning && o.after == o.chapter.start
+}
 
 func parseObject(in chapter, name string) (o object, ok bool) {
 	o = object{chapter: in, events: strings.HasSuffix(name, ".events")}

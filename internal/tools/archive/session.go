@@ -43,16 +43,16 @@ type session struct {
 
 	rivals atomic.Pointer[[]changelog.Timeline] // see report.Rivals
 
-	led       atomic.Pointer[[]int]
-	uploading sync.Map      // the partitions that have a goroutine
-	turns     chan struct{} // limits the uploads of records
-	baseTurn  chan struct{} // limits those of snapshots
-	buffers   sync.Pool     // of *buffers
+	led           atomic.Pointer[[]int]
+	uploading     sync.Map      // the partitions that have a goroutine
+	turns         chan struct{} // limits the uploads of records
+	baseSemaphore chan struct{} // limits those of snapshots
+	buffers       sync.Pool     // of *buffers
 }
 
 // serve uploads to a place until the setting changes, the archive is gone, or the node stops.
 func (a *Archiver) serve(place string) {
-	s := &session{Archiver: a, node: a.o.Node, turns: make(chan struct{}, atOnce), baseTurn: make(chan struct{}, 1)}
+	s := &session{Archiver: a, node: a.o.Node, turns: make(chan struct{}, atOnce), baseSemaphore: make(chan struct{}, 1)}
 	s.process = s.node.Process().Timeline
 	s.rivals.Store(new([]changelog.Timeline))
 	s.buffers.New = func() any { return new(buffers) }
@@ -168,8 +168,8 @@ func (s *session) startUploaders() {
 	}
 }
 
-// historyEnd is Node.HistoryEnd that does not delay the next round.
-func (s *session) historyEnd(partition int) (end changelog.End, confirmed bool, err error) {
+// changeLogEnd is Node.HistoryEnd that does not delay the next round.
+func (s *session) changeLogEnd(partition int) (end changelog.End, confirmed bool, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, uploadEvery)
 	defer cancel()
 	return s.node.HistoryEnd(ctx, partition)

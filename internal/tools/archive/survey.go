@@ -75,7 +75,7 @@ func (s *surveyor) round() (done bool, err error) {
 
 // reportFork names the processes of other timelines in the status, and in this node's next report.
 func (s *surveyor) reportFork(own *timeline) error {
-	if _, confirmed, err := s.historyEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
+	if _, confirmed, err := s.changeLogEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
 		return err
 	}
 	var rivals []changelog.Timeline

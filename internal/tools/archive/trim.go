@@ -35,7 +35,7 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 	if err != nil {
 		return err
 	}
-	dropUnfit(all)
+	dropUnusable(all)
 	for _, a := range all {
 		if n := len(a.old); n > 0 {
 			if err := s.trimBefore(ctx, &a.old[n-1], a.contents); err != nil {
@@ -78,9 +78,9 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 	return nil
 }
 
-// dropUnfit removes old bases from the end of each list, until a restore can surely begin with the last one. It cannot
-// if a child has no base, or if the archive may lack the other parts of a transaction.
-func dropUnfit(all []aged) {
+// dropUnusable removes old bases from the end of each list, until a restore can surely begin with the last one.
+// It cannot if a child has no base, or if the archive may lack the other parts of a transaction.
+func dropUnusable(all []aged) {
 	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
 	unmet := func(need changelog.Cursor) bool {
 		return need.Partition >= len(all) || !Reaches(all[need.Partition].newest, need)

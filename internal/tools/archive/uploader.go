@@ -31,13 +31,13 @@ type uploader struct {
 	end     head // of the node's log, at the beginning of the round
 	resumed bool // the following fields are set
 	// The archive has all records after from, up to cursor. born is set if the partition begins at from.
-	from, cursor uint64
-	born         bool
-	complete     int64     // as head.Complete, for cursor
-	chapters     []chapter // of the newest restore point; the last one gets the next object
-	objects      int       // in the last chapter
-	checkedAt    time.Time
-	bases        baseUploads
+	from, cursor      uint64
+	startsAtBeginning bool
+	complete          int64     // as head.Complete, for cursor
+	chapters          []chapter // of the newest restore point; the last one gets the next object
+	objects           int       // in the last chapter
+	checkedAt         time.Time
+	bases             baseUploads
 }
 
 // round uploads all new records. It is done if the node no longer leads, and has uploaded what it has. The next
@@ -45,7 +45,7 @@ type uploader struct {
 func (u *uploader) round() (done bool, err error) {
 	began, leads := u.node.Now(), u.leads(u.partition)
 	single := !u.node.Clustered()
-	end, confirmed, err := u.historyEnd(u.partition)
+	end, confirmed, err := u.changeLogEnd(u.partition)
 	if err != nil || !u.resumed && !(leads && confirmed) {
 		return !leads, err
 	}
@@ -66,7 +66,7 @@ func (u *uploader) round() (done bool, err error) {
 			err = u.skipGap()
 		}
 		if err == nil {
-			err = u.tendBases(leads)
+			err = u.advanceBaseUpload(leads)
 		}
 		if err != nil {
 			return false, err
@@ -133,7 +133,7 @@ func (u *uploader) resume() error {
 	switch n := len(objects); {
 	case n > 0 && objects[n-1].last >= base:
 		u.cursor = objects[n-1].last
-		u.from, u.born = unbroken(objects, u.cursor)
+		u.from, u.startsAtBeginning = unbroken(objects, u.cursor)
 		u.markIncomplete()
 	case base > 0:
 		u.restart(chapter{start: base})
@@ -146,14 +146,14 @@ func (u *uploader) resume() error {
 
 // unbroken returns the lowest index after which objects have all records up to last. They are a result of
 // withoutRepeats. born is true if the partition begins there.
-func unbroken(objects []object, last uint64) (from uint64, born bool) {
+func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {
 		if o.after <= from && from <= o.last {
-			from, born = o.after, o.beginsPartition()
+			from, startsAtBeginning = o.after, o.beginsPartition()
 		}
 	}
-	return from, born
+	return from, startsAtBeginning
 }
 
 // check looks for each object of the newest restore point. If one is lost, it returns an error, and the next
@@ -233,7 +233,7 @@ func (u *uploader) beginArchive() error {
 			start.start = span.After
 		}
 		if start.start == span.After && span.Since == 0 && (span.After == 0) == root {
-			start.born = true
+			start.startsAtBeginning = true
 		}
 	}
 	u.restart(start)
@@ -262,9 +262,9 @@ func (u *uploader) skipGap() error {
 
 // restart lets the next object begin a chapter that relies on no earlier records.
 func (u *uploader) restart(c chapter) {
-	c.born = c.born || c.start == 0
+	c.startsAtBeginning = c.startsAtBeginning || c.start == 0
 	u.chapters, u.objects = []chapter{c}, 0
-	u.from, u.born = c.start, c.born
+	u.from, u.startsAtBeginning = c.start, c.startsAtBeginning
 	u.cursor = c.start
 	u.markIncomplete()
 }
@@ -301,7 +301,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
 	page, atEnd, err := u.collect(&o, b)
 	// Even without records, an object must show that the archive has the beginning of the partition.
-	if err != nil || o.last == o.after && (u.objects > 0 || !o.chapter.born) {
+	if err != nil || o.last == o.after && (u.objects > 0 || !o.chapter.startsAtBeginning) {
 		return atEnd, err
 	}
 	if o.last >= u.end.Index {

@@ -223,9 +223,9 @@ func (m *Manifest) write(dir Folder, name string) error {
 type state int
 
 const (
-	nothing    state = iota // the directory is missing or empty
-	strange                 // files that do not belong to a backup
-	incomplete              // an interrupted backup
+	nothing        state = iota // the directory is missing or empty
+	unrelatedFiles              // files that do not belong to a backup
+	incomplete                  // an interrupted backup
 	complete
 )
 
@@ -233,7 +233,7 @@ const (
 func look(dir Folder) (state, error) {
 	names, err := dir.List()
 	if err != nil {
-		return strange, fmt.Errorf("list %s: %w", dir, err)
+		return unrelatedFiles, fmt.Errorf("list %s: %w", dir, err)
 	}
 	found := nothing
 	for _, name := range names {
@@ -245,7 +245,7 @@ func look(dir Folder) (state, error) {
 		case name == partialName+tmpSuffix || strings.HasPrefix(name, "."):
 			// an unfinished manifest; hidden files of the operating system
 		case found != incomplete:
-			found = strange
+			found = unrelatedFiles
 		}
 	}
 	return found, nil

@@ -32,7 +32,7 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 				return err
 			}
 		}
-		err = t.keepingImages(ctx, receive)
+		err = t.keepingSnapshots(ctx, receive)
 		if err == nil {
 			t.m.setPosition()
 		}
@@ -63,13 +63,13 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	return t.m.write(t.dir, partialName) // before a file of the old moment is replaced
 }
 
-// keepingImages calls receive, and keeps the images of the missing partitions open meanwhile.
-func (t *taker) keepingImages(ctx context.Context, receive func(context.Context) error) error {
+// keepingSnapshots calls receive, and keeps the images of the missing partitions open meanwhile.
+func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Context) error) error {
 	keep, cancel := context.WithCancel(ctx)
-	var keeper sync.WaitGroup
-	defer keeper.Wait()
+	var keepAlive sync.WaitGroup
+	defer keepAlive.Wait()
 	defer cancel()
-	keeper.Go(func() {
+	keepAlive.Go(func() {
 		for timeutil.Sleep(keep, keepEvery) {
 			t.askMissing(keep, wire.BackupKeep)
 		}

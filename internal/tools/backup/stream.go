@@ -54,7 +54,7 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	}
 	t.m = t.newManifest(&topology)
 	t.progress.Of = t.m.Partitions
-	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.inTurn(ctx, receive) }); err != nil {
+	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.oneAtATime(ctx, receive) }); err != nil {
 		t.release(ctx)
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	return t.m, nil
 }
 
-func (t *taker) inTurn(ctx context.Context, receive receiver) error {
+func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
 		if err := t.one(ctx, partition, receive); err != nil {
 			return err

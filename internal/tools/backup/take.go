@@ -35,9 +35,9 @@ type Options struct {
 	// Resume continues an interrupted backup: files that are already complete are verified and kept. If the
 	// nodes no longer have the images of its moment, all files are received again.
 	Resume bool
-	// Patience is how long Take retries a partition that is not available, for example during an election.
+	// RetryTimeout is how long Take retries a partition that is not available, for example during an election.
 	// Default one minute.
-	Patience time.Duration
+	RetryTimeout time.Duration
 	// Program is the name and version of the program, for the manifest.
 	Program string
 	// Progress is called after each piece, from one goroutine at a time.
@@ -69,8 +69,8 @@ func newTaker(db Cluster, dir Folder, o Options) *taker {
 	if t.o.Parallel <= 0 {
 		t.o.Parallel = 2
 	}
-	if t.o.Patience <= 0 {
-		t.o.Patience = time.Minute
+	if t.o.RetryTimeout <= 0 {
+		t.o.RetryTimeout = time.Minute
 	}
 	if t.o.Now == nil {
 		t.o.Now = time.Now
@@ -108,7 +108,7 @@ func (t *taker) lookAtFolder() (state, error) {
 	case err != nil:
 	case st == complete:
 		err = fmt.Errorf("%s %w", t.dir, ErrComplete)
-	case st == strange:
+	case st == unrelatedFiles:
 		err = fmt.Errorf("%s %w, and its files do not belong to a backup", t.dir, ErrNotEmpty)
 	case st == incomplete && !t.o.Resume:
 		err = fmt.Errorf("%s %w", t.dir, ErrIncomplete)

@@ -84,7 +84,7 @@ func (c *Caller) TryEachForm(ctx context.Context) error {
 // ReadAll reads each list and looks for each token, until that succeeds or ctx ends. It returns the
 // number of keys that it could not read. Call it when the other callers have stopped.
 func (c *Caller) ReadAll(ctx context.Context) (unread int) {
-	insist := func(try func() error) {
+	retryUntilDone := func(try func() error) {
 		for try() != nil {
 			if ctx.Err() != nil {
 				unread++
@@ -95,11 +95,11 @@ func (c *Caller) ReadAll(ctx context.Context) (unread int) {
 	}
 	for _, name := range c.w.Keys() {
 		if k := c.w.keys[name]; k != nil && k.kind != timerKey {
-			insist(func() error { return c.run(ctx, singleCommand, []step{readOf(k)}) })
+			retryUntilDone(func() error { return c.run(ctx, singleCommand, []step{readOf(k)}) })
 		}
 	}
 	for _, t := range c.w.tokens {
-		insist(func() error { return c.askToken(ctx, t, findToken, t.command("EXISTS")) })
+		retryUntilDone(func() error { return c.askToken(ctx, t, findToken, t.command("EXISTS")) })
 	}
 	return unread
 }

@@ -73,14 +73,14 @@ func (s State) Add(e backup.Entry) error {
 	return nil
 }
 
-// AddImage adds a state, such as a backup, to the history. It must show one moment between since and now.
-func (w *Transactions) AddImage(name string, since time.Duration, s State) {
+// AddSnapshot adds a state, such as a backup, to the history. It must show one moment between since and now.
+func (w *Transactions) AddSnapshot(name string, since time.Duration, s State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t := w.readOfAll(name, s, since, w.opts.Now())
 	w.txns = append(w.txns, t)
 	for _, token := range w.tokens {
-		token.images = append(token.images, token.findIn(s, &t))
+		token.snapshots = append(token.snapshots, token.findIn(s, &t))
 	}
 }
 

@@ -14,14 +14,14 @@ import (
 // looks at all of them must find it exactly once, from its creation until a caller takes it.
 // Lists cannot show such faults: their keys never disappear.
 type token struct {
-	prefix   string
-	keys     []string
-	list     bool // the value is a list with one element, not a string
-	rec      *history.Recorder
-	images   history.History // see AddImage
-	requests int             // that were sent
-	at       int             // the key to which it has probably moved last
-	taken    bool            // the callers go on with the next token
+	prefix    string
+	keys      []string
+	list      bool // the value is a list with one element, not a string
+	rec       *history.Recorder
+	snapshots history.History // see AddImage
+	requests  int             // that were sent
+	at        int             // the key to which it has probably moved last
+	taken     bool            // the callers go on with the next token
 }
 
 // The requests of tokenModel. Moves are not in the history, because they change no reply.
@@ -47,7 +47,7 @@ func tokenModel(state, request string) (reply, next string) {
 
 // history returns the requests, the images and more in the order of their calls.
 func (t *token) history(more ...history.Op) history.History {
-	return slices.Concat(t.rec.History(), t.images, more).ByCall()
+	return slices.Concat(t.rec.History(), t.snapshots, more).ByCall()
 }
 
 // command returns a command with all keys of the token.

@@ -195,7 +195,7 @@ func (f *Follower) flush(u *unit) error {
 	return nil
 }
 
-// prepareSwap moves the knowledge about keys along with a SWAPDB. It returns errAnew if keys are
+// prepareSwap moves the knowledge about keys along with a SWAPDB. It returns errFullResync if keys are
 // being repaired, or if an earlier Follower may have executed the command.
 func (f *Follower) prepareSwap(u *unit) error {
 	f.target.drain()
@@ -204,11 +204,11 @@ func (f *Follower) prepareSwap(u *unit) error {
 	}
 	args := u.requests[0].args
 	if len(args) != 3 || u.end <= f.gap || !f.repairs.idle() {
-		return errAnew
+		return errFullResync
 	}
 	a, b := databaseNumber(args[1]), databaseNumber(args[2])
 	if a < 0 || b < 0 {
-		return errAnew
+		return errFullResync
 	}
 	f.expiries.swap(a, b)
 	f.omitted.swap(a, b)
@@ -297,7 +297,7 @@ func (f *Follower) unitFailed(x *failure) error {
 		case r.changesNoData():
 		case r.is("swapdb"), r.flushes():
 			f.o.Tell("%s failed: %v", r.name(), x.err)
-			return errAnew
+			return errFullResync
 		case len(places) > 0:
 			f.fetchLater(places, x.end)
 		case !r.is("function"):

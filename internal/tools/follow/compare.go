@@ -246,7 +246,7 @@ func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
 	c.result.Keys += int64(len(keys))
 	c.tell(c.result.Keys)
 	for batch := range slices.Chunk(keys, compareBatch) {
-		if err := c.settle(db, batch, shard); err != nil {
+		if err := c.compareUntilEqual(db, batch, shard); err != nil {
 			return err
 		}
 		if len(c.result.Differences) >= maxDifferences {
@@ -256,8 +256,8 @@ func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
 	return nil
 }
 
-// settle compares a batch of keys again and again, and adds those that are never equal to the result.
-func (c *comparison) settle(db int, keys []string, shard func(string) int) error {
+// compareUntilEqual compares a batch of keys again and again, and adds those that are never equal to the result.
+func (c *comparison) compareUntilEqual(db int, keys []string, shard func(string) int) error {
 	last, changes := map[string]uint32{}, map[string]int{}
 	for attempt := 1; ; attempt++ {
 		different, err := c.batch(db, keys, shard)

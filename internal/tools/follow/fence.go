@@ -31,10 +31,10 @@ const (
 func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 	f := &Fence{}
 	followed := s.Address
-	history := ""
+	replicationID := ""
 	for range maxChain {
 		c, err := s.Dial(ctx)
-		if err != nil && history != "" {
+		if err != nil && replicationID != "" {
 			err = fmt.Errorf("%s is a replica, and its primary %s cannot be fenced (%v): nothing was changed", followed,
 				s.Address, err)
 		}
@@ -44,7 +44,7 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		info, err := c.Do("INFO", "replication")
 		field := func(name string) string { return infoField(info.Bulk, name) }
 		// The address is the one that the replica uses. From here it may lead to another server.
-		if err == nil && history != "" && history != field("master_replid") {
+		if err == nil && replicationID != "" && replicationID != field("master_replid") {
 			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary",
 				followed,
 				s.Address)
@@ -61,7 +61,7 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		if cmp.Or(field("slave_read_only"), field("replica_read_only")) == "0" {
 			f.writable = s.Address
 		}
-		history = field("master_replid")
+		replicationID = field("master_replid")
 		s.Address = net.JoinHostPort(field("master_host"), field("master_port"))
 	}
 	return nil, fmt.Errorf("%s is a replica without a primary: nothing was changed", followed)

@@ -33,8 +33,8 @@ type Options struct {
 // ErrSwitched is returned by Run after a switch-over: see Switch.
 var ErrSwitched = errors.New("the switch-over has ended following")
 
-// errAnew ends a link because VegaDB needs a new copy of everything.
-var errAnew = errors.New("VegaDB needs a new copy of everything")
+// errFullResync ends a link because VegaDB needs a new copy of everything.
+var errFullResync = errors.New("VegaDB needs a new copy of everything")
 
 // Follower keeps a VegaDB equal to another server. Create it with New.
 type Follower struct {
@@ -105,7 +105,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			return ctx.Err()
 		case errors.Is(err, ErrSwitched), errors.As(err, new(fatalError)):
 			return err
-		case errors.Is(err, errAnew):
+		case errors.Is(err, errFullResync):
 			f.id = ""
 		}
 		if f.status.phase.Load() == Following || time.Since(began) > time.Minute {

@@ -44,7 +44,7 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 	if shards[0].Slots == nil {
 		return m.follow(ctx, shards)
 	}
-	if err := m.makeRoom(ctx, shards); err != nil {
+	if err := m.awaitCapacity(ctx, shards); err != nil {
 		return err
 	}
 	for {
@@ -61,8 +61,8 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 	}
 }
 
-// makeRoom checks that the Followers of a cluster may delete the keys of their slots.
-func (m *Migration) makeRoom(ctx context.Context, shards []Shard) error {
+// awaitCapacity checks that the Followers of a cluster may delete the keys of their slots.
+func (m *Migration) awaitCapacity(ctx context.Context, shards []Shard) error {
 	if started, err := Started(ctx, shards, m.Target); started || err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, erro
 	for {
 		now, err := m.shards(ctx, known)
 		if err == nil {
-			err = checkSettled(ctx, now)
+			err = checkSlotsStable(ctx, now)
 		}
 		switch {
 		case err == nil && sameShards(now, before):

@@ -105,8 +105,8 @@ func sameShards(a, b []Shard) bool {
 	})
 }
 
-// checkSettled returns an error unless all primaries have their slots, and none is moving a slot.
-func checkSettled(ctx context.Context, shards []Shard) error {
+// checkSlotsStable returns an error unless all primaries have their slots, and none is moving a slot.
+func checkSlotsStable(ctx context.Context, shards []Shard) error {
 	for i := range shards {
 		if shards[i].Slots == nil {
 			continue

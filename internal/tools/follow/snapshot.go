@@ -15,7 +15,7 @@ import (
 
 // copySnapshot loads the snapshot at the start of a link into VegaDB. It returns what was read behind it.
 func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err error) {
-	if err := f.makeRoom(); err != nil {
+	if err := f.awaitCapacity(); err != nil {
 		return nil, err
 	}
 	f.status.phase.Store(Copying)
@@ -77,8 +77,8 @@ func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
 	return f.handleFailures()
 }
 
-// makeRoom deletes what VegaDB has, if that is allowed.
-func (f *Follower) makeRoom() error {
+// awaitCapacity deletes what VegaDB has, if that is allowed.
+func (f *Follower) awaitCapacity() error {
 	if err := f.invalidateState(); err != nil {
 		return err
 	}

@@ -67,11 +67,11 @@ func parseState(text string) (s savedState, err error) {
 
 // continues reports whether the state belongs to a complete copy of these slots.
 func (s *savedState) continues(slots []SlotRange) bool {
-	return s.id != noHistory && s.slots == slotsSum(slots)
+	return s.id != noReplicationID && s.slots == slotsSum(slots)
 }
 
-// noHistory is the id in a state whose data must be copied anew.
-const noHistory = "none"
+// noReplicationID is the id in a state whose data must be copied anew.
+const noReplicationID = "none"
 
 // invalidateState prevents that a Follower continues, or a switch-over begins, before the next
 // copy is complete. It returns ErrSwitched if it is too late for that.
@@ -90,7 +90,7 @@ func (f *Follower) invalidateState() error {
 		if string(v.Bulk) == switched {
 			return ErrSwitched
 		}
-		v, err = c.Do("SET", StateKey(&f.o.Source), noHistory+" 0 0", "IFEQ", string(v.Bulk))
+		v, err = c.Do("SET", StateKey(&f.o.Source), noReplicationID+" 0 0", "IFEQ", string(v.Bulk))
 		if err != nil || !v.Null {
 			return err
 		}
@@ -213,7 +213,7 @@ func (f *Follower) whyReplaced() error {
 		return err
 	case v.Null:
 		f.o.Tell("VegaDB has lost its data, or somebody has deleted the key %s", StateKey(&f.o.Source))
-		return errAnew
+		return errFullResync
 	case string(v.Bulk) == switched:
 		return ErrSwitched
 	}

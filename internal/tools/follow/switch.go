@@ -128,7 +128,7 @@ func (s *switchOver) check(ctx context.Context) error {
 				omissionf("the replica %s accepts writes of its own, which it does not pass on", fence.writable))
 		}
 	}
-	if err := checkSettled(ctx, s.shards); err != nil {
+	if err := checkSlotsStable(ctx, s.shards); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(s.Missing) == 0 {

@@ -36,7 +36,7 @@ type target struct {
 	ahead    int64 // VegaDB's clock minus this machine's, in ms
 	maxValue int   // the longest value that VegaDB surely accepts, in bytes
 
-	flight   chan sent
+	inFlight chan sent
 	pushed   int64 // into flight
 	repaired int64 // pushed, when the last repair was sent
 	answered atomic.Int64
@@ -53,7 +53,7 @@ type target struct {
 }
 
 const (
-	maxFlight     = 16 << 10 // requests without a reply
+	maxInFlight   = 16 << 10 // requests without a reply
 	flushBytes    = 64 << 10
 	clockMarginMs = 50 // for the accuracy with which VegaDB's clock is known
 )
@@ -65,7 +65,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, flight: make(chan sent, maxFlight),
+	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, inFlight: make(chan sent, maxInFlight),
 		done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
@@ -99,10 +99,10 @@ func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
 func (t *target) skip(u *unit) { t.push(sent{unit: unit{end: u.end, partial: u.partial}}) }
 
 func (t *target) push(s sent) {
-	if t.conn.Buffered() > flushBytes || len(t.flight) == cap(t.flight) {
+	if t.conn.Buffered() > flushBytes || len(t.inFlight) == cap(t.inFlight) {
 		t.flush() // or the replies that make room would never come
 	}
-	t.flight <- s
+	t.inFlight <- s
 	t.pushed++
 }
 
@@ -124,7 +124,7 @@ func (t *target) flush() {
 // receive reads the replies until the connection ends.
 func (t *target) receive() {
 	defer close(t.done)
-	for s := range t.flight {
+	for s := range t.inFlight {
 		err := t.reply(&s)
 		if t.ended() {
 			err = errLost
@@ -215,7 +215,7 @@ func (t *target) takeFailed() (list []failure) {
 func (t *target) close() {
 	t.flush()
 	_ = t.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) // an error ends receive, too
-	close(t.flight)
+	close(t.inFlight)
 	<-t.done
 	_ = t.conn.Close() // everything is answered or lost
 }

@@ -125,13 +125,13 @@ func checkForward(h History, _ Options) *Problem {
 			}
 			next++
 		}
-		v, floor := shown(op), shown(newest)
-		if v == 0 || floor == 0 || !op.Level.Linearizes() {
+		v, minVersion := shown(op), shown(newest)
+		if v == 0 || minVersion == 0 || !op.Level.Linearizes() {
 			continue
 		}
-		if v < floor || written(op) == floor {
+		if v < minVersion || written(op) == minVersion {
 			return broken(promiseForward, []Op{newest, op},
-				"version %d was there before the call, the reply has version %d", floor, v)
+				"version %d was there before the call, the reply has version %d", minVersion, v)
 		}
 	}
 	return nil
@@ -231,13 +231,13 @@ func checkCounter(h History, _ Options) *Problem {
 func checkSessions(h History, _ Options) *Problem {
 	newest := make(map[int]Op)
 	for _, op := range h {
-		floor := shown(newest[op.Client])
+		minVersion := shown(newest[op.Client])
 		if op.Kind == Get && op.Level == Session && op.Outcome == OK {
-			if p := notOlder(promiseSession, h, newest[op.Client], op, floor); p != nil {
+			if p := notOlder(promiseSession, h, newest[op.Client], op, minVersion); p != nil {
 				return p
 			}
 		}
-		if shown(op) > floor {
+		if shown(op) > minVersion {
 			newest[op.Client] = op
 		}
 	}
@@ -245,24 +245,24 @@ func checkSessions(h History, _ Options) *Problem {
 }
 
 // notOlder compares the version of a read with the minimum version.
-func notOlder(promise string, h History, known, read Op, floor uint64) *Problem {
+func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
 	switch {
-	case floor == 0 || read.Found && (read.Version == 0 || read.Version >= floor):
+	case minVersion == 0 || read.Found && (read.Version == 0 || read.Version >= minVersion):
 		return nil
 	case read.Found:
 		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d",
-			floor, read.Version)
+			minVersion, read.Version)
 	}
 	for _, op := range h {
 		if op.Kind != Delete || op.Outcome == Failed || op.Call > read.Return {
 			continue
 		}
-		if op.Outcome == Unknown || op.Found && (op.Version == 0 || op.Version >= floor) {
+		if op.Outcome == Unknown || op.Found && (op.Version == 0 || op.Version >= minVersion) {
 			return nil
 		}
 	}
 	return broken(promise, []Op{known, read},
-		"it must return version %d or later, but found no entry, and no client has deleted it since", floor)
+		"it must return version %d or later, but found no entry, and no client has deleted it since", minVersion)
 }
 
 // checkBounded: a bounded read must see every write that was acknowledged longer ago than the maximum age.

@@ -61,7 +61,7 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 }
 
 func (r *replica) flush() error {
-	if err := r.conn.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	if err := r.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	return r.w.Flush()
@@ -71,7 +71,7 @@ func (r *replica) flush() error {
 type deadline struct{ r *replica }
 
 func (d deadline) Write(p []byte) (int, error) {
-	if err := d.r.conn.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	if err := d.r.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return 0, err
 	}
 	return d.r.w.Write(p)

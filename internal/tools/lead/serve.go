@@ -73,8 +73,8 @@ type replica struct {
 }
 
 const (
-	// patience is how long a replica may be silent or read nothing.
-	patience  = 60 * time.Second
+	// timeout is how long a replica may be silent or read nothing.
+	timeout   = 60 * time.Second
 	pingEvery = 5 * time.Second
 )
 
@@ -95,7 +95,7 @@ func (r *replica) serve(ctx context.Context) error {
 			if len(buf) == cap(buf) {
 				buf = append(make([]byte, 0, 2*cap(buf)), buf...) // the parser's limits end this
 			}
-			if err := r.conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+			if err := r.conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 				return err
 			}
 			got, err := r.conn.Read(buf[len(buf):cap(buf)])

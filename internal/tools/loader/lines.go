@@ -28,7 +28,7 @@ func newLineReader(r io.Reader, name string, max int) *lineReader {
 func (l *lineReader) next() ([]byte, error) {
 	part, err := l.r.ReadSlice('\n')
 	if err == bufio.ErrBufferFull {
-		part, err = l.gather(part)
+		part, err = l.readLongLine(part)
 	}
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -49,9 +49,9 @@ func trimBreak(b []byte) []byte {
 	return bytes.TrimSuffix(b, []byte{'\r'})
 }
 
-// gather reads the rest of a long line. It discards everything above the limit. If the line was too long,
+// readLongLine reads the rest of a long line. It discards everything above the limit. If the line was too long,
 // the result without its line break is longer than the limit.
-func (l *lineReader) gather(part []byte) ([]byte, error) {
+func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 	l.long = append(l.long[:0], part...)
 	for {
 		part, err := l.r.ReadSlice('\n')

@@ -232,7 +232,7 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 			b.first = n
 			continue
 		}
-		if !l.settleExpiry(&r) {
+		if !l.normalizeExpiry(&r) {
 			continue
 		}
 		b.add(l.o.Prefix, &r)
@@ -244,8 +244,8 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 	}
 }
 
-// settleExpiry converts all forms of expiry to TTL, and reports whether the record has not yet expired.
-func (l *load) settleExpiry(r *Record) bool {
+// normalizeExpiry converts all forms of expiry to TTL, and reports whether the record has not yet expired.
+func (l *load) normalizeExpiry(r *Record) bool {
 	if r.ExpireAt > 0 {
 		r.TTL = r.ExpireAt - l.o.Now().UnixMilli()
 		if r.TTL <= 0 {

@@ -151,7 +151,7 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 	}
 }
 
-func TestLoad_SettlesExpiry(t *testing.T) {
+func TestLoad_NormalizesExpiry(t *testing.T) {
 	m := newMemory()
 	text := `{"key":"past","value":"1","expire_at_ms":999}
 {"key":"future","value":"1","expire_at_ms":5000}

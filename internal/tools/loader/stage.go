@@ -29,11 +29,11 @@ func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64,
 	if err != nil {
 		return 0, resp.ServerError("ERR " + err.Error())
 	}
-	image := table.NewView()
-	defer image.Close()
+	view := table.NewView()
+	defer view.Close()
 	var unsent []byte
 	for more := true; more; {
-		entries := image.Next(nil)
+		entries := view.Next(nil)
 		for i := range entries {
 			unsent = command.AppendStaged(unsent, &entries[i])
 		}

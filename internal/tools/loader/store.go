@@ -43,7 +43,7 @@ func storeSome(
 	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes {
 		// Such a record ends its batch. It stays there if the user may not stage it.
 		if err := storeStaged(ctx, db, &records[last], ifAbsent); !errors.Is(err, client.ErrPermission) {
-			if err := settle(err, func(err error) { fail(last, err) }); err != nil || last == 0 {
+			if err := reportRecordError(err, func(err error) { fail(last, err) }); err != nil || last == 0 {
 				return err
 			}
 			records = records[:last]
@@ -102,11 +102,12 @@ func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, e
 		fail(fmt.Errorf("%w; only an administrator can write a value that needs several requests", err))
 		return nil
 	}
-	return settle(staging, fail)
+	return reportRecordError(staging, fail)
 }
 
-// settle passes an error of storeStaged to fail if it concerns only the record. Otherwise it returns the error.
-func settle(err error, fail func(error)) error {
+// reportRecordError passes an error of storeStaged to fail if it concerns only the record. Otherwise it returns
+// the error.
+func reportRecordError(err error, fail func(error)) error {
 	switch {
 	case err == nil:
 	case errors.Is(err, ErrPresent), replyCode(err) != "" && !forNow(err), concernsRecords(err):

@@ -114,14 +114,14 @@ func (l *Link) snapshot() error {
 	return fmt.Errorf("the server could not write its snapshot: it sent %.80q", head)
 }
 
-// syncPatience is how long a server may be silent. It sends an empty line now and then while it
+// syncTimeout is how long a server may be silent. It sends an empty line now and then while it
 // writes a snapshot, and PING every 10 s afterwards.
-const syncPatience = 60 * time.Second
+const syncTimeout = 60 * time.Second
 
 // line reads a line. Empty ones only say that the server is alive.
 func (l *Link) line() (string, error) {
 	for {
-		if err := l.SetReadDeadline(time.Now().Add(syncPatience)); err != nil {
+		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {
 			return "", err
 		}
 		text, err := l.in.ReadSlice('\n')
@@ -140,7 +140,7 @@ func (l *Link) line() (string, error) {
 // Read reads the snapshot and the commands.
 func (l *Link) Read(p []byte) (int, error) {
 	if l.in.Buffered() == 0 {
-		if err := l.SetReadDeadline(time.Now().Add(syncPatience)); err != nil {
+		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {
 			return 0, err
 		}
 	}

@@ -86,10 +86,10 @@ func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 // Allows reports whether the setting history allows a target. The records may reach further back, to a base.
 func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 
-// Hold asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
+// Retain asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
 // run out of disk space. release ends that, also for earlier runs with the same target and readOnly.
 // An archive needs no hold.
-func (p *Past) Hold(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
+func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
 	source, ok := p.Source.(*running)
 	if !ok {
 		return func() {}, nil

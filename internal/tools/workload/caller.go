@@ -96,7 +96,7 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 	for i := range c.ops {
 		op := &c.ops[i]
 		switch {
-		case !c.settle(op):
+		case !c.finish(op):
 		case c.as[i] == ReadModifyWrite:
 			c.second = append(c.second, Op{Kind: Update, Record: op.Record, Key: op.Key, Value: op.Value})
 		default:
@@ -123,7 +123,7 @@ func (c *caller) modify(ctx context.Context, begin time.Time, batch bool) (succe
 		return 0
 	}
 	for i := range c.second {
-		if c.settle(&c.second[i]) {
+		if c.finish(&c.second[i]) {
 			succeeded++
 		}
 	}
@@ -207,10 +207,10 @@ func (c *caller) prepare(i int, kind Kind, record int64) {
 	}
 }
 
-// settle evaluates the result of a request and reports whether it succeeded.
-func (c *caller) settle(op *Op) bool {
+// finish evaluates the result of a request and reports whether it succeeded.
+func (c *caller) finish(op *Op) bool {
 	if op.Kind == Insert {
-		c.run.records.settle(op.Record)
+		c.run.records.finish(op.Record)
 	}
 	if op.Err != nil {
 		c.fail(op.Err)
@@ -272,11 +272,11 @@ func (c *caller) bulk(ctx context.Context, kind Kind, next *atomic.Int64, last i
 	for i := range c.ops {
 		c.prepare(i, kind, first+int64(i))
 	}
-	return c.insist(ctx)
+	return c.retryUntilDone(ctx)
 }
 
-// insist repeats the requests in c.ops, which have the same kind, until each has succeeded.
-func (c *caller) insist(ctx context.Context) bool {
+// retryUntilDone repeats the requests in c.ops, which have the same kind, until each has succeeded.
+func (c *caller) retryUntilDone(ctx context.Context) bool {
 	all := len(c.ops)
 	defer func() { c.ops = c.ops[:all] }()
 	for {
@@ -289,7 +289,7 @@ func (c *caller) insist(ctx context.Context) bool {
 		kind := c.ops[0].Kind
 		failed := 0
 		for i := range c.ops {
-			if c.settleBulk(&c.ops[i]) {
+			if c.finishBulk(&c.ops[i]) {
 				continue
 			}
 			c.ops[failed], c.ops[i] = c.ops[i], c.ops[failed]
@@ -308,13 +308,13 @@ func (c *caller) insist(ctx context.Context) bool {
 	}
 }
 
-// settleBulk is settle for records that are not part of the mix: loaded records are visible from the start.
-func (c *caller) settleBulk(op *Op) bool {
+// finishBulk is settle for records that are not part of the mix: loaded records are visible from the start.
+func (c *caller) finishBulk(op *Op) bool {
 	kind := op.Kind
 	if kind == Insert {
 		op.Kind = Update
 	}
-	ok := c.settle(op)
+	ok := c.finish(op)
 	op.Kind = kind
 	op.Got = op.Got[:0]
 	return ok

@@ -59,14 +59,14 @@ func TestVerification_NoticesEveryChange(t *testing.T) {
 func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r := newRecords(10)
 	a, b, c := r.claim(), r.claim(), r.claim()
-	r.settle(c)
-	r.settle(b)
+	r.finish(c)
+	r.finish(b)
 	if r.visible() != 10 {
 		t.Fatalf("visible %d while %d is not settled", r.visible(), a)
 	}
-	r.settle(a)
-	if r.visible() != 13 || len(r.settled) != 0 {
-		t.Fatalf("visible %d, %d left over", r.visible(), len(r.settled))
+	r.finish(a)
+	if r.visible() != 13 || len(r.finished) != 0 {
+		t.Fatalf("visible %d, %d left over", r.visible(), len(r.finished))
 	}
 }
 

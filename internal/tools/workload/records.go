@@ -11,12 +11,12 @@ type records struct {
 	next  atomic.Int64 // the next record to insert
 	known atomic.Int64 // all lower records are settled
 
-	mu      sync.Mutex
-	settled map[int64]struct{} // guarded by mu: settled records ≥ known
+	mu       sync.Mutex
+	finished map[int64]struct{} // guarded by mu: settled records ≥ known
 }
 
 func newRecords(loaded int64) *records {
-	r := &records{settled: make(map[int64]struct{})}
+	r := &records{finished: make(map[int64]struct{})}
 	r.next.Store(loaded)
 	r.known.Store(loaded)
 	return r
@@ -28,16 +28,16 @@ func (r *records) visible() int64 { return r.known.Load() }
 // claim returns the number of a record to insert. The caller must settle it, even if the insert fails.
 func (r *records) claim() int64 { return r.next.Add(1) - 1 }
 
-func (r *records) settle(record int64) {
+func (r *records) finish(record int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.settled[record] = struct{}{}
+	r.finished[record] = struct{}{}
 	known := r.known.Load()
 	for {
-		if _, ok := r.settled[known]; !ok {
+		if _, ok := r.finished[known]; !ok {
 			break
 		}
-		delete(r.settled, known)
+		delete(r.finished, known)
 		known++
 	}
 	r.known.Store(known)

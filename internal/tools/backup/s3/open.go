@@ -108,7 +108,7 @@ func newTransport(secure bool) (*http.Transport, error) {
 		if err != nil {
 			return nil, err
 		}
-		return impatientConn{conn}, nil
+		return stallTimeoutConn{conn}, nil
 	}
 	if bundle := os.Getenv("AWS_CA_BUNDLE"); bundle != "" && secure {
 		transport.TLSClientConfig.RootCAs, err = certs.ReadPool(bundle)
@@ -119,15 +119,15 @@ func newTransport(secure bool) (*http.Transport, error) {
 	return transport, nil
 }
 
-// impatientConn fails after stallTime without progress. net/http has no such limit for bodies.
-type impatientConn struct{ net.Conn }
+// stallTimeoutConn fails after stallTime without progress. net/http has no such limit for bodies.
+type stallTimeoutConn struct{ net.Conn }
 
-func (c impatientConn) Read(p []byte) (int, error) {
+func (c stallTimeoutConn) Read(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(stallTime)) // a closed connection fails in the next line
 	return c.Conn.Read(p)
 }
 
-func (c impatientConn) Write(p []byte) (int, error) {
+func (c stallTimeoutConn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(stallTime))
 	return c.Conn.Write(p)
 }

@@ -15,26 +15,26 @@ import (
 // smallReplyBytes is the size up to which replies rarely use up their room.
 const smallReplyBytes = 4 << 10
 
-// lacksRoom reports whether the last attempt was refused for lack of room for its reply. A full
+// exceedsReplyBudget reports whether the last attempt was refused for lack of room for its reply. A full
 // queue is BUSY too, but that reply has a time to wait.
-func (cl *call) lacksRoom() bool {
+func (cl *call) exceedsReplyBudget() bool {
 	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && cl.retryAfter() == 0
 }
 
-// signalRoom wakes the write that has waited longest, after a large reply has arrived. Otherwise the
+// signalReplyBudget wakes the write that has waited longest, after a large reply has arrived. Otherwise the
 // receiver of that reply would take the room again with its next write.
-func (cn *conn) signalRoom() {
-	timeutil.Signal(cn.room)
+func (cn *conn) signalReplyBudget() {
+	timeutil.Signal(cn.replyBudgetFreed)
 }
 
-// awaitRoom waits before the next attempt of a write that has been retried since began. It returns
+// awaitReplyBudget waits before the next attempt of a write that has been retried since began. It returns
 // an error shortly before the deadline, because an attempt that times out may pop a job that no
 // client receives.
-func (cn *conn) awaitRoom(ctx context.Context, maxWait time.Duration, began time.Time) error {
+func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, began time.Time) error {
 	timer := time.NewTimer(maxWait)
 	defer timer.Stop()
 	select {
-	case <-cn.room:
+	case <-cn.replyBudgetFreed:
 	case <-timer.C:
 	case <-ctx.Done():
 		return ctx.Err()

@@ -13,19 +13,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// pasts is a workload that checks earlier states of the workload serial: restore points, which it makes at the end
-// of the run.
-type pasts struct {
+// restorePoints is a workload that checks earlier states of the workload serial: restore points, which it makes
+// at the end of the run.
+type restorePoints struct {
 	*user
-	settling     checker.Settling
+	applyLag     checker.ApplyLag
 	began, ended time.Duration // of the work
 }
 
 const pointsPerRun = 3
 
-func (l *pasts) run(ctx context.Context) {
+func (l *restorePoints) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 300) {
-		l.settling.Observe(ctx, l.client, l.w.rec.Now)
+		l.applyLag.Observe(ctx, l.client, l.w.rec.Now)
 	}
 	l.ended = l.w.rec.Now()
 }
@@ -38,7 +38,7 @@ func (w *World) clockError() time.Duration {
 	return w.skew.ahead + w.skew.behind + time.Second
 }
 
-func (l *pasts) check(ctx context.Context) {
+func (l *restorePoints) check(ctx context.Context) {
 	w := l.w
 	var past *undo.Past
 	opened := w.eventually(ctx, "the list of bases", func() (err error) {
@@ -54,22 +54,22 @@ func (l *pasts) check(ctx context.Context) {
 	}
 }
 
-func (l *pasts) checkPoint(past *undo.Past, target time.Time) {
+func (l *restorePoints) checkPoint(past *undo.Past, target time.Time) {
 	w := l.w
 	ctx, cancel := w.liveness()
 	defer cancel()
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	_, gap := errors.AsType[*changelog.GapError](err)
 	if (gap || errors.Is(err, client.ErrCompacted)) && w.mayLoseHistory() {
-		w.happened("undo: gaps")
+		w.countEvent("undo: gaps")
 		return
 	}
 	at := target.Sub(w.began)
 	if err == nil {
-		err = w.workloads.serial.txns.CheckPrefix(state, l.settling.By(at-w.clockError()), at+w.clockError())
+		err = w.workloads.serial.txns.CheckPrefix(state, l.applyLag.By(at-w.clockError()), at+w.clockError())
 	}
 	if err != nil {
 		w.fail("the restore to %v: %v", at, err)
 	}
-	w.happened("undo: restore points")
+	w.countEvent("undo: restore points")
 }

@@ -17,7 +17,7 @@ import (
 type fault struct {
 	kind   string // one of kinds
 	name   string // for the figures
-	strike func(w *World, m *machine)
+	inject func(w *World, m *machine)
 }
 
 // faults are all faults that the seed can choose. One that lasts ends by itself.
@@ -25,7 +25,7 @@ var faults = []fault{
 	{kindPower, "power cut", (*World).cutPower},
 	{kindPower, "power cut while writing", func(w *World, m *machine) {
 		m.disk.cut = func() { w.cutPower(m) }
-		m.disk.cutAt = 1 + w.fate.IntN(60)
+		m.disk.cutAt = 1 + w.faultRand.IntN(60)
 	}},
 	{kindPower, "power cut of all", func(w *World, _ *machine) {
 		for _, m := range w.present() {
@@ -41,7 +41,7 @@ var faults = []fault{
 		w.link(m, w.other(m), simnet.Path{Cut: true})
 	}},
 	{kindLinks, "machine cut off", func(w *World, m *machine) {
-		way := w.fate.IntN(3) // 0: both directions
+		way := w.faultRand.IntN(3) // 0: both directions
 		for _, o := range w.machines {
 			if o != m {
 				w.cut(m, o, way != 1, way != 2)
@@ -49,7 +49,7 @@ var faults = []fault{
 		}
 	}},
 	{kindLinks, "machines split", func(w *World, _ *machine) {
-		sides := w.fate.Uint64()
+		sides := w.faultRand.Uint64()
 		for i, a := range w.machines {
 			for j, b := range w.machines[:i] {
 				if sides>>i&1 != sides>>j&1 {
@@ -62,11 +62,11 @@ var faults = []fault{
 		w.link(m, w.other(m), simnet.Path{
 			Latency:   w.short(),
 			Jitter:    w.short(),
-			Bandwidth: 10_000 + w.fate.Int64N(1_000_000),
+			Bandwidth: 10_000 + w.faultRand.Int64N(1_000_000),
 		})
 	}},
 	{kindLinks, "link lossy", func(w *World, m *machine) {
-		w.link(m, w.other(m), simnet.Path{Latency: time.Millisecond, Loss: w.fate.Float64() / 4})
+		w.link(m, w.other(m), simnet.Path{Latency: time.Millisecond, Loss: w.faultRand.Float64() / 4})
 	}},
 	{kindLinks, "connections reset", func(w *World, m *machine) { w.net.Reset(m.address, w.other(m).address) }},
 	{kindLinks, "large packets dropped", func(w *World, m *machine) { w.link(m, w.other(m), blackHole) }},
@@ -81,7 +81,7 @@ var faults = []fault{
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
-		m.disk.fails, m.disk.failAt = kinds[w.fate.IntN(len(kinds))], 1+w.fate.IntN(20)
+		m.disk.fails, m.disk.failAt = kinds[w.faultRand.IntN(len(kinds))], 1+w.faultRand.IntN(20)
 	}},
 	{kindFull, "disk full", func(w *World, m *machine) {
 		m.disk.fill(true)
@@ -89,9 +89,9 @@ var faults = []fault{
 	}},
 	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.long()) }},
 	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
-	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.fate.IntN(2))) }},
+	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.faultRand.IntN(2))) }},
 	{kindClocks, "clock jump", func(w *World, m *machine) {
-		m.clock.jumped = upTo(w.fate, 2*time.Hour) - time.Hour
+		m.clock.jumped = upTo(w.faultRand, 2*time.Hour) - time.Hour
 	}},
 }
 
@@ -100,7 +100,7 @@ func (w *World) has(kind string) bool { return listed(w.cfg.Faults, kind) }
 
 // short and long draw durations of up to 0.3 s and 3 s.
 func (w *World) short() time.Duration {
-	return upTo(w.fate, 300*time.Millisecond)
+	return upTo(w.faultRand, 300*time.Millisecond)
 }
 func (w *World) long() time.Duration { return 10 * w.short() }
 
@@ -108,34 +108,34 @@ func (w *World) long() time.Duration { return 10 * w.short() }
 func (w *World) later(d time.Duration, do func()) {
 	w.outside.Go(func() {
 		time.Sleep(d)
-		if !w.calm {
+		if !w.faultsEnded {
 			do()
 		}
 	})
 }
 
-// strikes counts a fault.
-func (w *World) strikes(what string) { w.result.Figures.Faults.add(what, 1) }
+// countFault counts a fault.
+func (w *World) countFault(what string) { w.result.Figures.Faults.add(what, 1) }
 
-// plague lets one fault after another happen until ctx ends.
-func (w *World) plague(ctx context.Context) {
+// injectFaults lets one fault after another happen until ctx ends.
+func (w *World) injectFaults(ctx context.Context) {
 	possible := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !w.has(f.kind) })
 	if len(possible) == 0 {
 		return
 	}
-	for sleepAbout(ctx, w.fate, int64(w.cfg.EveryMs)) {
-		m, f := pick(w.fate, w.present()), pick(w.fate, possible)
+	for sleepAbout(ctx, w.faultRand, int64(w.cfg.EveryMs)) {
+		m, f := pick(w.faultRand, w.present()), pick(w.faultRand, possible)
 		w.announce(f.name, m)
-		f.strike(w, m)
+		f.inject(w, m)
 	}
 }
 
 // heal ends all faults. Clocks keep their rates and errors.
 func (w *World) heal() {
 	w.phase("liveness")
-	w.witness.duration = nil
-	w.calm = true
-	for _, end := range w.lasting {
+	w.replicaChecker.duration = nil
+	w.faultsEnded = true
+	for _, end := range w.faultEnders {
 		end()
 	}
 	for _, m := range w.present() {
@@ -145,10 +145,10 @@ func (w *World) heal() {
 	}
 }
 
-// lasts calls end after up to 3 s, and when the faults end.
-func (w *World) lasts(end func()) {
+// endFaultLater calls end after up to 3 s, and when the faults end.
+func (w *World) endFaultLater(end func()) {
 	w.later(w.long(), end)
-	w.lasting = append(w.lasting, end)
+	w.faultEnders = append(w.faultEnders, end)
 }
 
 // sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
@@ -169,10 +169,10 @@ func (w *World) cutPower(m *machine) {
 
 // exhaustDescriptors lets a running node open no file and no socket for some time.
 func (w *World) exhaustDescriptors(m *machine) {
-	if l := m.life; m.ready() {
+	if l := m.running; m.ready() {
 		m.disk.shortage = true
 		l.network.SetDescriptors(1)
-		w.lasts(func() {
+		w.endFaultLater(func() {
 			m.disk.shortage = false
 			l.network.SetDescriptors(0)
 		})
@@ -185,11 +185,13 @@ func (w *World) other(m *machine) *machine {
 	if len(others) == 0 {
 		return m
 	}
-	return pick(w.fate, others)
+	return pick(w.faultRand, others)
 }
 
 // anyClient returns the address of a client.
-func (w *World) anyClient() string { return fmt.Sprintf("10.0.1.%d", 1+w.fate.IntN(w.cfg.Clients)) }
+func (w *World) anyClient() string {
+	return fmt.Sprintf("10.0.1.%d", 1+w.faultRand.IntN(w.cfg.Clients))
+}
 
 // link changes the network from one machine to another for some time.
 func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, to.address, p) }
@@ -197,7 +199,7 @@ func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, t
 // route is link for addresses.
 func (w *World) route(from, to string, p simnet.Path) {
 	w.net.SetPath(from, to, p)
-	w.lasts(func() { w.net.SetPath(from, to, normal) })
+	w.endFaultLater(func() { w.net.SetPath(from, to, normal) })
 }
 
 // cut cuts the network between two machines for some time.
@@ -216,5 +218,5 @@ var normal = simnet.Path{Latency: 100 * time.Microsecond, Jitter: 200 * time.Mic
 // announce logs and counts a fault of a machine.
 func (w *World) announce(fault string, m *machine) {
 	w.log.Info("FAULT "+fault, "machine", m.number)
-	w.strikes(fault)
+	w.countFault(fault)
 }

@@ -40,7 +40,7 @@ func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
 
 // lacksBase reports whether the newest records reach back neither to the partition's beginning nor to a base.
 func (u *uploader) lacksBase() bool {
-	return !u.born && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
+	return !u.startsAtBeginning && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
 }
 
 // isChildWithoutBase reports whether the partition began with a split, and has no base yet. Until it has one, its
@@ -70,8 +70,8 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 	return 0
 }
 
-// tendBases takes the next step towards a new base. It does not wait for the upload of a snapshot.
-func (u *uploader) tendBases(leads bool) error {
+// advanceBaseUpload takes the next step towards a new base. It does not wait for the upload of a snapshot.
+func (u *uploader) advanceBaseUpload(leads bool) error {
 	b := &u.bases
 	select {
 	case r := <-b.result:
@@ -112,10 +112,10 @@ func (u *uploader) tendBases(leads bool) error {
 }
 
 func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
-	if err := s.take(s.baseTurn); err != nil {
+	if err := s.take(s.baseSemaphore); err != nil {
 		return Base{}, err
 	}
-	defer func() { <-s.baseTurn }()
+	defer func() { <-s.baseSemaphore }()
 	base, f, err := s.node.OpenBase(s.ctx, partition, atLeast)
 	if err != nil {
 		return Base{}, err

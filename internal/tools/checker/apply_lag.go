@@ -8,19 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Settling measures which writes a restore to a time must have. A transaction is acknowledged before its partitions
+// ApplyLag measures which writes a restore to a time must have. A transaction is acknowledged before its partitions
 // have applied it, and during an election that takes seconds. So no fixed margin is both safe and tight.
 // The zero value is ready, and safe for concurrent use.
-type Settling struct {
+type ApplyLag struct {
 	mu    sync.Mutex
-	marks []settled // guarded by mu
+	marks []appliedMark // guarded by mu
 }
 
-// settled says that the writes that were acknowledged before one time were applied everywhere by another.
-type settled struct{ before, by time.Duration }
+// appliedMark says that the writes that were acknowledged before one time were applied everywhere by another.
+type appliedMark struct{ before, by time.Duration }
 
 // Observe waits until all partitions have applied the acknowledged writes, or ctx ends. It writes nothing.
-func (s *Settling) Observe(ctx context.Context, db *client.Client, now func() time.Duration) {
+func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() time.Duration) {
 	before := now()
 	source := client.History{Client: db}
 	if _, err := source.Ends(ctx); err != nil {
@@ -28,11 +28,11 @@ func (s *Settling) Observe(ctx context.Context, db *client.Client, now func() ti
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.marks = append(s.marks, settled{before, now()})
+	s.marks = append(s.marks, appliedMark{before, now()})
 }
 
 // By returns a time: the writes that were acknowledged before it were applied by t.
-func (s *Settling) By(t time.Duration) (before time.Duration) {
+func (s *ApplyLag) By(t time.Duration) (before time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before = min(t, 0) // the workload begins at 0

@@ -11,8 +11,8 @@ import (
 // boundedSlack is the inaccuracy of a bounded read's age, because clocks run at different rates.
 const boundedSlack = 100 * time.Millisecond
 
-// conclude checks the history.
-func (w *World) conclude() {
+// checkHistory checks the history.
+func (w *World) checkHistory() {
 	r := w.result
 	h := w.rec.History()
 	for i := range h {

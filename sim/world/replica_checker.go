@@ -17,15 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// witness sees every entry that any replica applies. It reports at once when two replicas differ.
-type witness struct {
+// replicaChecker sees every entry that any replica applies. It reports at once when two replicas differ.
+type replicaChecker struct {
 	w        *World
 	entries  map[logPlace]*seenEntry
 	tables   []*store.Table                       // in the order in which they were first seen
 	byGroup  map[uint32][]*store.Table            // the same for each group
 	replicas map[*store.Table]*statemachine.Group // the replica that uses a table
 	owners   map[*store.Table]seeded.Machine      // its process
-	open     map[*statemachine.Group]*watched     // the entry that a replica is applying
+	open     map[*statemachine.Group]*hashingSink // the entry that a replica is applying
 	batches  batches
 	splitAt  time.Time // when a replica has last applied a split
 	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
@@ -38,23 +38,23 @@ type seenEntry struct {
 	early       bool   // a single node applies an entry before it is durable, so a crash can undo it
 }
 
-func newWitness(w *World) *witness {
-	return &witness{
+func newReplicaChecker(w *World) *replicaChecker {
+	return &replicaChecker{
 		w:        w,
 		entries:  map[logPlace]*seenEntry{},
 		byGroup:  map[uint32][]*store.Table{},
 		replicas: map[*store.Table]*statemachine.Group{},
 		owners:   map[*store.Table]seeded.Machine{},
-		open:     map[*statemachine.Group]*watched{},
+		open:     map[*statemachine.Group]*hashingSink{},
 		batches:  batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
 	}
 }
 
 // ignores reports whether the calling goroutine applies another log than the one that the witness knows.
-func (v *witness) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
+func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
 // Applies implements statemachine.Witness.
-func (v *witness) Applies(
+func (v *replicaChecker) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
 	if v.ignores() {
@@ -69,12 +69,12 @@ func (v *witness) Applies(
 	}
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
-	o := &watched{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
+	o := &hashingSink{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
 	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
 	if command.IsShared(entry) {
-		v.w.happened("shared entry")
+		v.w.countEvent("shared entry")
 	}
 	if g.ID() == 1 && sink != nil {
 		v.batches.coordinator = v.w.running()
@@ -103,7 +103,7 @@ func (v *witness) Applies(
 // checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one
 // operation can be a part of a batch whose first attempt had more. The session cannot tell which of
 // its results belongs to that part, so an unknown outcome is correct.
-func (v *witness) checkUnknownOutcome(g *statemachine.Group, index uint64) {
+func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
 	for _, t := range v.tables {
 		if len(v.replicas[t].Splits()) > 0 {
 			return
@@ -113,7 +113,7 @@ func (v *witness) checkUnknownOutcome(g *statemachine.Group, index uint64) {
 }
 
 // note compares an entry with what other replicas have applied at its index.
-func (v *witness) note(g *statemachine.Group, index, term, hash uint64) *seenEntry {
+func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *seenEntry {
 	place := logPlace{g.ID(), index}
 	e := v.entries[place]
 	if e == nil || e.early {
@@ -129,7 +129,7 @@ func (v *witness) note(g *statemachine.Group, index, term, hash uint64) *seenEnt
 }
 
 // Advances implements statemachine.Witness.
-func (v *witness) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
+func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
 		v.w.reconfigures(g.ID(), conf)
 	}
@@ -148,8 +148,8 @@ func (v *witness) Advances(g *statemachine.Group, index, _ uint64, conf *raftgro
 	}
 }
 
-// watched is a sink that hashes the results of an entry.
-type watched struct {
+// hashingSink is a sink that hashes the results of an entry.
+type hashingSink struct {
 	entry   *seenEntry
 	inner   command.Sink
 	hash    uint64
@@ -159,7 +159,7 @@ type watched struct {
 }
 
 // Result implements command.Sink.
-func (o *watched) Result(i int, r *command.Result) {
+func (o *hashingSink) Result(i int, r *command.Result) {
 	o.hash = hashNumbers(o.hash, uint64(r.Status)<<8|uint64(r.Kind), uint64(r.Int), r.Version, hashOf(r.Bytes))
 	if r.Status == wire.UnknownOutcome && o.dropped != nil {
 		o.dropped()
@@ -173,7 +173,7 @@ func (o *watched) Result(i int, r *command.Result) {
 }
 
 // newest returns the tables of a group's replicas that have applied the newest entry.
-func (v *witness) newest(group uint32) (tables []*store.Table) {
+func (v *replicaChecker) newest(group uint32) (tables []*store.Table) {
 	last := uint64(0)
 	for _, t := range v.byGroup[group] {
 		if at := v.replicas[t].State().Index; at >= last && v.alive(t) {
@@ -188,15 +188,15 @@ func (v *witness) newest(group uint32) (tables []*store.Table) {
 
 // alive reports whether the process of a table still runs. A crash of a single node can undo what
 // the table shows.
-func (v *witness) alive(t *store.Table) bool {
+func (v *replicaChecker) alive(t *store.Table) bool {
 	return slices.ContainsFunc(v.w.machines, func(m *machine) bool {
-		return m.life != nil && m.life.goroutines == v.owners[t]
+		return m.running != nil && m.running.goroutines == v.owners[t]
 	})
 }
 
 // compare waits until all replicas of each partition have applied everything, and checks that they
 // hold the same data.
-func (v *witness) compare() {
+func (v *replicaChecker) compare() {
 	ctx, cancel := v.w.liveness()
 	defer cancel()
 	for _, p := range v.w.placed.Partitions {
