@@ -175,7 +175,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster has not settled: %w: %w", err, ctx.Err())
+			return fmt.Errorf("the cluster has not converged: %w: %w", err, ctx.Err())
 		}
 	}
 }

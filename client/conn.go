@@ -53,7 +53,7 @@ type conn struct {
 
 	writerIdle       bool          // the writer waits on wake
 	wake             chan struct{} // capacity 1
-	replyBudgetFreed chan struct{} // unbuffered; wakes one write that waits for room, see awaitReplyBudget
+	replyBudgetFreed chan struct{} // unbuffered; see awaitReplyBudget
 
 	silent    atomic.Bool   // replies are missing, and nothing has arrived for silentAfter
 	reads     atomic.Uint32 // number of reads; grows as long as the peer sends something

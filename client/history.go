@@ -17,7 +17,7 @@ import (
 // gapWait is how long a History waits for a node that does not answer, and may have the missing records.
 const gapWait = 20 * time.Second
 
-// History reads the records of committed changes from a cluster. It is a changelog.Source for the programs of
+// History reads the change log of a cluster, with the operation HISTORY. It is a changelog.Source for the programs of
 // this module, because its types are internal. Other programs use Feed. Its methods are safe for concurrent
 // use. While no server answers, they keep trying until their context ends.
 type History struct {

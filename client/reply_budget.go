@@ -10,19 +10,19 @@ import (
 )
 
 // A partition stores the replies of writes until the client acknowledges them. It refuses a write
-// if there is no room for the reply: see docs/decisions/0048.
+// if the reply would exceed its reply budget: see docs/decisions/0048.
 
-// smallReplyBytes is the size up to which replies rarely use up their room.
+// smallReplyBytes is the size up to which replies rarely exhaust the budget.
 const smallReplyBytes = 4 << 10
 
-// exceedsReplyBudget reports whether the last attempt was refused for lack of room for its reply. A full
-// queue is BUSY too, but that reply has a time to wait.
+// exceedsReplyBudget reports whether the last attempt was refused because the partition could not store its
+// reply. A full queue is BUSY too, but that reply has a time to wait.
 func (cl *call) exceedsReplyBudget() bool {
 	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && cl.retryAfter() == 0
 }
 
 // signalReplyBudget wakes the write that has waited longest, after a large reply has arrived. Otherwise the
-// receiver of that reply would take the room again with its next write.
+// receiver of that reply would use up the budget again with its next write.
 func (cn *conn) signalReplyBudget() {
 	timeutil.Signal(cn.replyBudgetFreed)
 }

@@ -90,7 +90,9 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 		c.refreshSoon()
 	}
 	if cl.exceedsReplyBudget() && !cl.try.MayHaveExecuted && cl.session != nil {
-		cl.clearSession() // its sequence number would block the acknowledgement of later replies, which frees room
+		// An unused sequence number would block the acknowledgement of later replies, so the partition could
+		// not free them.
+		cl.clearSession()
 	}
 	if decision.Renew != retry.Keep {
 		c.renewSession(cl, decision.Renew == retry.Plain)
@@ -134,7 +136,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	if permission == retry.Renumber {
 		cl.clearSession()
 	}
-	if s := cl.session; s != nil { // the server may need the room of acknowledged replies
+	if s := cl.session; s != nil { // the server may need the memory of acknowledged replies
 		s.conn.mu.Lock()
 		cl.req.Acknowledged = s.Acked()
 		s.conn.mu.Unlock()

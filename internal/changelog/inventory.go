@@ -17,14 +17,15 @@ type BaseSnapshot struct {
 	Holder   uint32 // names the node that has the file
 }
 
-// NoBaseSnapshot is Span.Since of a span without a base.
+// NoBaseSnapshot is Span.Since of a span without a base snapshot.
 const NoBaseSnapshot = -1
 
-// Span is a part of a partition's history without a gap: the indexes above After, up to Last.
+// Span is a part of a partition's change log without a gap: the indexes above After, up to Last.
 type Span struct {
 	Partition   int
 	After, Last uint64
-	// Since is the time of its oldest base in unix ms, or Inventory.Oldest if that is later; 0: it begins with the partition.
+	// Since is the time of its oldest base snapshot in unix ms, or Inventory.Oldest if that is later; 0: it
+	// begins with the partition.
 	Since int64
 }
 
@@ -36,7 +37,7 @@ type Request struct {
 	Client  string // its address
 }
 
-// RetentionHold keeps the history for an undo: the state at its time can be restored until it ends.
+// RetentionHold keeps the change log for an undo: the state at its time can be restored until it ends.
 type RetentionHold struct {
 	Time     int64 // unix ms
 	ReadOnly bool  // it belongs to a run that does not change the cluster
@@ -58,7 +59,7 @@ type Inventory struct {
 }
 
 // Reach returns the time in unix ms since which each state of the partitions can be restored; 0: since the
-// beginning. spans may come from several nodes. lacking are the partitions without a base for their newest
+// beginning. spans may come from several nodes. lacking are the partitions without a base snapshot for their newest
 // records, which do not count for since.
 func Reach(partitions int, spans []Span) (since int64, lacking []int) {
 	spans = slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(b.Last, a.Last) })

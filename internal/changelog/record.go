@@ -71,7 +71,7 @@ const (
 const MaxPartitions = 1 << 14
 
 // ErrDamaged is the error for bytes that cannot be decoded.
-var ErrDamaged = errors.New("the history is damaged, or a newer version has written it")
+var ErrDamaged = errors.New("the change log is damaged, or a newer version has written it")
 
 // Empty reports whether the record says nothing. Such a record is not stored.
 func (r *Record) Empty() bool {

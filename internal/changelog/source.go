@@ -22,7 +22,7 @@ type GapError struct {
 }
 
 func (e *GapError) Error() string {
-	return fmt.Sprintf("the history of partition %d has a gap after index %d", e.Partition, e.After)
+	return fmt.Sprintf("the change log of partition %d has a gap after index %d", e.Partition, e.After)
 }
 
 // Drain passes transactions to each, until the source has no more pages that would allow another one. It

@@ -126,12 +126,12 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a has lost records of the history: undo and change feeds need another replica for them"
+              summary: "a has lost records of the change log: undo and change feeds need another replica for them"
               runbook: docs/operations.md#undo-a-mistake
       - {eval_time: 20m, alertname: VegaDBHistoryGap, exp_alerts: []}
 
   - interval: 15s
-    input_series: # a new replica lacks a base for a moment; the archive fails from minute 1 on
+    input_series: # a new replica lacks a base snapshot for a moment; the archive fails from minute 1 on
       - {series: 'vegadb_safety_net_unusable{instance="a", net="undo"}', values: '0x4 1 1 0x20'}
       - {series: 'vegadb_safety_net_unusable{instance="a", net="archive"}', values: '0x3 1x22'}
     alert_rule_test:

@@ -49,7 +49,7 @@ groups:
         expr: increase(vegadb_history_gaps_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has lost records of the history: undo and change feeds need another replica for them"
+          summary: "{{ $labels.instance }} has lost records of the change log: undo and change feeds need another replica for them"
           runbook: docs/operations.md#undo-a-mistake
       - alert: VegaDBDamagedReplica
         expr: vegadb_replicas_damaged > 0

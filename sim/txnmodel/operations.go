@@ -5,12 +5,12 @@ import "fmt"
 type kind uint8
 
 const (
-	job    kind = iota // goes to its home partition, or to a coordinator
+	job    kind = iota // goes to the partition of its keys, or to a coordinator
 	write              // a write in one partition
 	read               // a read in one partition
 	mget               // a read across partitions, without a coordinator
 	expiry             // a key expires
-	backup             // an image of all partitions
+	backup             // a snapshot of all partitions
 )
 
 // op is a request of a client.

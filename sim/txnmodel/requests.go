@@ -2,7 +2,7 @@ package main
 
 // Requests that need no coordinator.
 
-// local executes an operation in its home partition alone.
+// local executes an operation in its own partition alone.
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
 	p := s.owner(o.partitionOfOp)

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// batches is what the witness knows of the batches of transactions across partitions.
+// batches is what the replicaChecker knows of the batches of transactions across partitions.
 type batches struct {
 	w    *World
 	all  []*batch // in the order of their first PREPARE

@@ -43,7 +43,7 @@ func newDisk(w *World, number int) *disk {
 	return d
 }
 
-// The sizes of disks with featureRetention. The first has no room for all the history of a run. It
+// The sizes of disks with featureRetention. The first has no space for the whole change log of a run. It
 // can also become too small for the data, so it belongs to the fault kindFull.
 const (
 	tightDisk = 768 << 10

@@ -12,11 +12,11 @@
 //	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
 //	clock.go    clocks that drift and jump      damage.go    flipped bits
 //	faults.go   chooses the faults              operator.go  administers the cluster
-//	triggered_faults.go    faults at steps of a protocol   router.go    a vega-router
+//	router.go   a vega-router                   triggered_faults.go  faults at steps of a protocol
 //
 // # A run
 //
-//	birth      one, three or five machines form a cluster
+//	start      one, three or five machines form a cluster
 //	drills     in some runs, single faults under which the cluster must keep working (drills.go)
 //	safety     clients and an operator work while faults happen
 //	liveness   the faults have ended: every partition must take writes again within [Config.LivenessMs]
@@ -45,7 +45,7 @@
 //
 // These rules hold at all times:
 //
-//  1. All replicas apply the same entry at an index of a partition, with the same results (witness.go).
+//  1. All replicas apply the same entry at an index of a partition, with the same results (replica_checker.go).
 //  2. Writes, and linearizable and lease reads, are linearizable for each key. Other reads are as
 //     new as their level promises. No acknowledged write is lost, and a repeated one counts once
 //     (package history, neighbours.go).
@@ -95,7 +95,7 @@
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before
 //	watches       a watcher sees each change once and in order, also when it continues from a position
-//	feed          the history, replayed, tears no transaction and ends with the data of the cluster. A change feed has
+//	feed          the change log, replayed, tears no transaction and ends with the data of the cluster. A change feed has
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap
 //	undo          with serial, and transfers of a bank: restore points are prefixes of a serial order. They have no
 //	              later write, and lack no earlier one
@@ -104,7 +104,7 @@
 //	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
 //	              data of the first cluster
 //	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it
-//	retention     on small disks, the oldest moment that the status promises is restored, and with enough room it is as
+//	retention     on small disks, the oldest moment that the status promises is restored, and with enough space it is as
 //	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
 //	              that the policy protects. Copies count, so the keys that are left fit after a restart
@@ -126,6 +126,6 @@
 //
 // # How to add a fault
 //
-// Write a function that strikes and heals a machine or a link, and add it to the table in
-// faults.go. Draw numbers from World.fate only. A fault that lasts must end by itself or in World.heal.
+// Write a function that injects a fault into a machine or a link, and ends it, and add it to the table in
+// faults.go. Draw numbers from World.faultRand only. A fault that lasts must end by itself or in World.heal.
 package world

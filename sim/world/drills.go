@@ -29,7 +29,7 @@ var drills = []struct {
 	{featureBlackHole, (*World).drillBlackHole},
 }
 
-// drill runs the drills of this run. The cluster must be whole after each.
+// drill runs the drills of this run. The cluster must be healthy after each.
 func (w *World) drill() bool {
 	for _, d := range drills {
 		if !w.cfg.uses(d.feature) {
@@ -156,7 +156,7 @@ func (w *World) setLinksOf(m *machine, p simnet.Path) {
 	}
 }
 
-// checkNoElection returns an error if partition 0 has a new term since the cluster has settled.
+// checkNoElection returns an error if partition 0 has a new term since the cluster has converged.
 func (w *World) checkNoElection(cause string) error {
 	st, err := w.operator.status()
 	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {

@@ -41,7 +41,7 @@ type machine struct {
 	gone        bool   // it never starts again
 }
 
-// processRun is a process.
+// processRun is one run of a node's process, from its start to its end.
 type processRun struct {
 	goroutines seeded.Machine
 	network    *simnet.Process

@@ -82,7 +82,7 @@ func (n *neighbours) run(ctx context.Context, m *machine) {
 	}
 	defer db.Close()
 	for sleepAbout(ctx, n.rng, 30) {
-		for range 1 + n.rng.IntN(3) { // their frames arrive together, and so may share a permit
+		for range 1 + n.rng.IntN(3) { // their frames arrive together, and so may share a read barrier
 			go n.use(ctx, db, m)
 		}
 	}

@@ -29,7 +29,7 @@ type openRequest struct {
 	flags uint8
 }
 
-// flow is one direction of a talk.
+// flow is one direction of a clientConn.
 type flow struct {
 	rest             []byte // sent, and not yet a whole frame
 	foreign          bool   // it is not the native protocol

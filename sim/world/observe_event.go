@@ -127,6 +127,6 @@ type (
 	// Call is the beginning of an operation, and Return its end after all attempts.
 	Call   history.Op
 	Return history.Op
-	// Timeout is the node that has not answered a client of a scenario within [Patience].
+	// Timeout is the node that has not answered a client of a scenario within [ClientTimeout].
 	Timeout int
 )

@@ -17,7 +17,7 @@ import (
 // partitions add a second.
 const placementTimeout = 90 * time.Second
 
-// awaitConvergence waits until the status shows a whole cluster at its target, and stores that status in w.placed.
+// awaitConvergence waits until the status shows a healthy cluster at its target, and stores that status in w.placed.
 func (w *World) awaitConvergence() bool {
 	patience := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
@@ -33,9 +33,9 @@ func (w *World) awaitConvergence() bool {
 			w.placed = st
 			return true
 		}
-		w.log.Debug("not settled: " + wrong)
+		w.log.Debug("not converged: " + wrong)
 		if time.Since(began) > patience {
-			w.fail("the cluster has not settled within %v: %s\n%+v", patience, wrong, *st)
+			w.fail("the cluster has not converged within %v: %s\n%+v", patience, wrong, *st)
 		}
 	}
 	return false

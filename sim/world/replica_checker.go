@@ -50,7 +50,7 @@ func newReplicaChecker(w *World) *replicaChecker {
 	}
 }
 
-// ignores reports whether the calling goroutine applies another log than the one that the witness knows.
+// ignores reports whether the calling goroutine applies another log than the one that the replicaChecker knows.
 func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
 // Applies implements statemachine.Witness.
@@ -70,7 +70,7 @@ func (v *replicaChecker) Applies(
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
 	o := &hashingSink{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
-	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
+	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload exhausts the reply budget
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
 	if command.IsShared(entry) {
@@ -208,7 +208,7 @@ func (v *replicaChecker) compare() {
 					group, v.w.cfg.LivenessMs)
 				return
 			}
-			// The witness does not see what a replica gets by a snapshot.
+			// The replicaChecker does not see what a replica gets by a snapshot.
 			_, _ = v.w.clients[0].client.Put(ctx, keyIn(&p), nil)
 			time.Sleep(150 * time.Millisecond)
 		}

@@ -75,7 +75,7 @@ func (w *World) newestEpoch() (epoch uint64) {
 	return epoch
 }
 
-// startAll starts the machines that are off, and waits until the cluster has settled.
+// startAll starts the machines that are off, and waits until the cluster has converged.
 func (w *World) startAll() bool {
 	for _, m := range w.present() {
 		if m.running == nil {

@@ -132,7 +132,7 @@ func (p *person) lock(ctx context.Context) history.Reply {
 	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
 }
 
-// asks is called when the client sends an attempt. If no reply arrives within Patience, the
+// asks is called when the client sends an attempt. If no reply arrives within [ClientTimeout], the
 // connection is reset, as a proxy with a time-out does. The client decides what happens next.
 func (p *person) asks(r *Request) {
 	p.attempt = r

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A simulated partition is small, so its split would end within milliseconds. Traps wait for its steps,
+// A simulated partition is small, so its split would end within milliseconds. Triggered faults wait for its steps,
 // and the first snapshot of a new partition can take as long as that of a large one.
 
 const (

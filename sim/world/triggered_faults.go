@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
-// A batch takes about a millisecond, so faults at random times rarely hit one. A trap is a fault that
-// waits for a step of a batch, or of a split (splits.go).
+// A batch takes about a millisecond, so faults at random times rarely hit one. A triggered fault (feature
+// "traps") is a fault that waits for a step of a batch, or of a split (splits.go).
 
 // triggerStep is a moment in the life of a batch or a split. Most begin when a replica has applied an entry.
 type triggerStep string
@@ -32,7 +32,7 @@ type triggeredFault struct {
 	fault
 }
 
-// triggeredFaults are the faults of traps, besides those of faults.go. The first ones stretch the step, so
+// triggeredFaults are the faults that can be triggered, besides those of faults.go. The first ones stretch the step, so
 // that clients can see it.
 var triggeredFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
@@ -53,7 +53,7 @@ var triggeredFaults = []fault{
 	}},
 }
 
-// armTriggeredFaults sets one trap after another until ctx ends.
+// armTriggeredFaults arms one triggered fault after another until ctx ends.
 func (w *World) armTriggeredFaults(ctx context.Context) {
 	notNow := func(f fault) bool { return !w.has(f.kind) || f.kind == kindDamage }
 	usual := slices.DeleteFunc(slices.Clone(faults), notNow)
@@ -75,7 +75,7 @@ func (w *World) armTriggeredFaults(ctx context.Context) {
 	v.triggers = nil
 }
 
-// reached lets the trap of a step strike the coordinator, or the node that has applied the message.
+// reached injects the fault that waits for a step. It hits the coordinator, or the node that has applied the message.
 func (v *batches) reached(step triggerStep) {
 	w := v.w
 	i := slices.IndexFunc(v.triggers, func(t triggeredFault) bool { return t.step == step })

@@ -190,7 +190,7 @@ func (l *ledger) check(ctx context.Context) {
 }
 
 // checkHidden is called between two writes of a log entry. Goroutines of a simulation are never
-// interrupted there, but real ones are. So the witness tries what a reader could do now.
+// interrupted there, but real ones are. So the replicaChecker tries what a reader could do now.
 func (v *replicaChecker) checkHidden(t *store.Table, index uint64, entry []byte) {
 	_ = types.Table().EachKey(entry, func(key []byte) { // the replica reports an invalid entry
 		h := t.Hash(key)

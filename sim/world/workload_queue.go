@@ -15,7 +15,7 @@ import (
 )
 
 // The queue: users push elements and pop them, also with commands that wait. No element is lost,
-// and none is popped twice. Some elements are large. The witness checks that a retried pop still
+// and none is popped twice. Some elements are large. The replicaChecker checks that a retried pop still
 // gets them.
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }

@@ -71,7 +71,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	}
 	now, since := time.Now(), time.UnixMilli(st.ChangeLog.SinceMs)
 	if !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) && since.After(l.writes[0].sent) {
-		w.fail("undo reaches back only %v, although the disks have room", now.Sub(since))
+		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
 	}
 	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortHistory), l.writes[0].sent.Add(beat)},
 		time.Time.Compare)

@@ -41,14 +41,14 @@ type World struct {
 	outside         seeded.Machine            // runs what a node begins and must not end with it, such as its restart
 	faultEnders     []func()                  // each ends a fault
 	victim          *machine                  // see mayLose
-	placed          *wire.ClusterStatus       // when the cluster last settled
+	placed          *wire.ClusterStatus       // when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
 	observer *observer // nil: no events are recorded
 	stage    *stage    // nil: the run has no scenario
 
 	restoring bool // this is the second cluster of a run, which receives the data of the first
-	rewound   bool // the disks were set back, so the logs have other entries than the witness has seen
+	rewound   bool // the disks were set back, so the logs have other entries than the replicaChecker has seen
 }
 
 // Run executes a run.
@@ -156,13 +156,13 @@ func (w *World) live() {
 	w.workloads.standby.promote()
 }
 
-// end checks the workloads and the replicas of a settled cluster.
+// end checks the workloads and the replicas of a converged cluster.
 func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
 	w.readAll()
 	w.replicaChecker.batches.awaitFinished()
-	if w.serves() { // the witness learns of a restarted replica by its first write
+	if w.serves() { // the replicaChecker learns of a restarted replica by its first write
 		w.replicaChecker.compare()
 	}
 }

@@ -251,7 +251,7 @@ func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
 			_, err = plan.Write(t.Context(), backup.Local(vfs.OS(), t.TempDir()), undo.Selection{}, backup.Options{})
 		}
 		// On a very slow machine, the write is more than 15 s after the target.
-		if !strings.Contains(fmt.Sprint(err), "history of a standby") && time.Since(before) < 10*time.Second {
+		if !strings.Contains(fmt.Sprint(err), "change log of a standby") && time.Since(before) < 10*time.Second {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -89,7 +89,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Open starts a cluster and waits until it has settled. The caller closes it.
+// Open starts a cluster and waits until it has converged. The caller closes it.
 func Open(ctx context.Context, o Options) (*Cluster, error) {
 	c, err := newCluster(o)
 	if err != nil {
@@ -130,7 +130,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 	return c, err
 }
 
-// Grow adds nodes until there are so many, and waits until the cluster has settled.
+// Grow adds nodes until there are so many, and waits until the cluster has converged.
 func (c *Cluster) Grow(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
@@ -213,7 +213,7 @@ func (c *Cluster) join(n *Node) error {
 	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {
 		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
-	} else { // proxies read who calls; namespaces keep strangers out
+	} else { // proxies read who calls; namespaces keep other processes out
 		n.args = append(n.args, "--allow-no-auth")
 	}
 	advertised, err := c.Network.advertise(n)

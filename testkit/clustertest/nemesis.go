@@ -145,7 +145,7 @@ func StalledDisk(pick Pick, stalled time.Duration) Fault {
 		func(n *Node, _ context.Context) error { return n.ThawDisk() })
 }
 
-// picked returns a fault that strikes the node chosen by pick.
+// picked returns a fault that hits the node chosen by pick.
 func picked(
 	name string, pick Pick, during time.Duration, strike func(context.Context, *Node, *rand.Rand) (Heal, error),
 ) Fault {

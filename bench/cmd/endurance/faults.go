@@ -13,7 +13,7 @@ import (
 
 type heal = func(context.Context) error
 
-// faults returns the faults of a run. Each ends only when the cluster has settled again.
+// faults returns the faults of a run. Each ends only when the cluster has converged again.
 func faults() []clustertest.Fault {
 	all := []clustertest.Fault{
 		clustertest.Kill(clustertest.AnyNode, 3*time.Second),

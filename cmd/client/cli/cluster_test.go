@@ -17,11 +17,11 @@ import (
 func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	_, w := newFakeCluster(t)
 	r := w.run(t, "cluster", "status", "--check")
-	r.want(t, exitOK, "~cluster c0ffee00 at epoch 12 is whole", "")
+	r.want(t, exitOK, "~cluster c0ffee00 at epoch 12 is healthy", "")
 	r.want(t, exitOK, "~3 nodes, 8 partitions, 3 replicas wanted of each; 12,000 keys, 9.0 MiB of memory", "")
 	r.want(t, exitOK, "~meta group led by 3f2a11c0, voters 3f2a11c0 3f2a99d1 91bc77aa", "")
 	r.want(t, exitOK, "~3f2a11c0  10.0.0.1:8342  rack-1  active", "")
-	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is whole", "")
+	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
 }
 
 func TestStatus_SaysWhatIsWrong(t *testing.T) {
@@ -65,7 +65,7 @@ func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
 		edit(&st)
 		f.change(func(f *fakeCluster) { f.status = st })
 		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~! "+net+" cannot be used: why", "")
-		w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is whole", "")
+		w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
 	}
 }
 
@@ -81,7 +81,7 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 		f.status.Moves = []wire.MoveStatus{{Partition: 3, From: nodeA, To: nodeC, Step: wire.MoveCatchingUp, Percent: 45, BytesDone: 12 << 20,
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
-	for _, text := range []string{"is whole", "node 3f2a11c0 (10.0.0.1:8342) is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
+	for _, text := range []string{"is healthy", "node 3f2a11c0 (10.0.0.1:8342) is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
 		"the clock of node 3f2a11c0 (10.0.0.1:8342) has jumped 2 times since the node started", "accepts any other node without a proof: give the cluster a secret", "joined", " ago",
 		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "5 replicas wanted of each partition, but the cluster has only 2 nodes",
 		"3  3f2a11c0  91bc77aa  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",

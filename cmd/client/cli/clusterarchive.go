@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// What the commands for backups and for the history do with an archive.
+// What the commands for backups and for the change log do with an archive.
 
 const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks"
 
@@ -76,7 +76,7 @@ func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Ba
 	return nil, r, archiveErr
 }
 
-// openPast opens the history in an archive. If place is "", it opens that of the running cluster.
+// openPast opens the change log in an archive. If place is "", it opens that of the running cluster.
 func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.Reader, error) {
 	if place == "" {
 		db, err := a.db(ctx)

@@ -22,15 +22,15 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Short: "Print the state of the cluster, its nodes, and moves in progress",
 		Long: `Print the state of the cluster, its nodes, and the replicas that are being moved:
 
-  whole        every partition works and has all its replicas
+  healthy      every partition works and has all its replicas
   degraded     every partition works, but nodes or replicas are missing
   unavailable  some partition does not work
 
 If writes have crossed partitions in the last minute, it also lists the scripts and keys
 that did so most often, each with a hash tag that would keep its keys in one partition.
 
-With --wait, the command waits until the cluster is whole. With --check, the exit code is
-10 unless it is whole, and also if undo, the archive or the standby cannot be used.`,
+With --wait, the command waits until the cluster is healthy. With --check, the exit code is
+10 unless it is healthy, and also if undo, the archive or the standby cannot be used.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      before you restart the next node
@@ -59,8 +59,8 @@ With --wait, the command waits until the cluster is whole. With --check, the exi
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is whole and its safety nets work")
-	wait.bind(cmd, "wait until the cluster is whole")
+	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is healthy and its safety nets work")
+	wait.bind(cmd, "wait until the cluster is healthy")
 	return cmd
 }
 

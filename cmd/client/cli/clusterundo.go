@@ -35,7 +35,7 @@ func (a *app) clusterUndoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undo (--to TIME | --before EVENT)",
 		Short: "Bring back the keys of an earlier moment",
-		Long: `Make the state of an earlier moment from the history on the nodes' disks. No transaction
+		Long: `Make the state of an earlier moment from the change log on the nodes' disks. No transaction
 is torn, and the state before a flush or a swap is exact. cluster history lists the events.
 
 The keys go into the running cluster, not at one moment. Without --overwrite or --exact,
@@ -43,10 +43,10 @@ only missing keys are written. As with any write, a full cache evicts others for
 With --into, the cluster stays as it is, and the state becomes a backup for cluster restore
 or vega-server --import. With --archive and --into, no server is needed.
 
-Functions, users and settings have no history. The cluster keeps them, and a backup gets
+Functions, users and settings have no change log. The cluster keeps them, and a backup gets
 the newest functions.
 
-After an interrupted run, or one with --prefix or --database, the nodes keep the history
+After an interrupted run, or one with --prefix or --database, the nodes keep the change log
 for another run: for an hour, or until a run for all keys has succeeded.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
@@ -124,12 +124,12 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 		switch {
 		case j.before == "last" && e.GapFollows:
 			hint := "a later one may be in the gap: give an id from cluster history"
-			return undo.Target{}, refused("the history has a gap after the last known flush or swap", hint)
+			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
 		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
 			return e.Before(), nil
 		}
 	}
-	return undo.Target{}, refused("the history has no event "+j.before, "see cluster history")
+	return undo.Target{}, refused("the change log has no event "+j.before, "see cluster history")
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {
@@ -193,7 +193,7 @@ func (a *app) writePlan(
 		return nil, err
 	}
 	for _, err := range plan.Unreadable {
-		a.notef("%s another base was used: %v", a.errStyle().yellow("warning:"), err)
+		a.notef("%s another base snapshot was used: %v", a.errStyle().yellow("warning:"), err)
 	}
 	return backup.Open(dir)
 }
@@ -225,9 +225,9 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 // functionsNote says which function libraries a backup of an earlier state has.
 func functionsNote(b *backup.Backup) string {
 	if b.Functions == nil {
-		return "it has no function libraries: they have no history, and there are none now"
+		return "it has no function libraries: they have no change log, and there are none now"
 	}
-	return "it has the newest function libraries, because they have no history"
+	return "it has the newest function libraries, because they have no change log"
 }
 
 func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {

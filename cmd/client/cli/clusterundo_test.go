@@ -32,7 +32,7 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
-	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the history", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the change log", "")
 	undo("--exact").want(t, exitOK, "~made later: 1 key, deleted", "")
 	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nold\n\nold\n", "")

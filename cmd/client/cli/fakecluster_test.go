@@ -39,7 +39,7 @@ const (
 	nodeC = "91bc77aa00b2c3d4e5f60718293a4b5c"
 )
 
-// threeNodes is the status of a cluster that is whole.
+// threeNodes is the status of a cluster that is healthy.
 func threeNodes() wire.ClusterStatus {
 	st := wire.ClusterStatus{ClusterID: "c0ffee00c0ffee00c0ffee00c0ffee00", Node: nodeA, Epoch: 12, Replicas: 3,
 		Meta: wire.MetaStatus{Leader: nodeA, Term: 2, Voters: []string{nodeA, nodeB, nodeC}}, Moves: []wire.MoveStatus{}}

@@ -29,7 +29,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, w := serveCluster(t, 3)
 		dir := filepath.Join(t.TempDir(), "backup")
-		w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is whole", "")
+		w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is healthy", "")
 		servesAllData(t, w)
 		someData(t, w)
 		for deadline := time.Now().Add(time.Minute); w.run(t, "ttl", "dying").out != "-2\n"; {
@@ -52,7 +52,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		if _, err := c.Restart(2); err != nil {
 			t.Fatal(err)
 		}
-		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~is whole", "")
+		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~is healthy", "")
 
 		// Back into a node alone, and into the cluster itself.
 		to := serve(t, partitions(3))

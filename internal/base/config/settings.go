@@ -156,7 +156,7 @@ func dataSettings(c *Server) []*Setting {
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
 			Detail: "Counts keys, values and the overhead of the table, " +
 				"as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). " +
-				"Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. " +
+				"Less than 1 MiB refuses all writes that add data. `eviction` can free memory instead. " +
 				"If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. " +
 				"In a cluster, writes fail when any node with a copy of the key is above its limit.",
 			value: sizeValue{&c.MemoryLimit, 1, maxSize, true},
@@ -339,8 +339,8 @@ func logSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "history-disk-percent", Example: "10",
-			Help: "share of the free disk space that the history may use; the oldest changes go first",
-			Detail: "The space of the history itself counts as free, and that for the next snapshots does not. " +
+			Help: "share of the free disk space that the change log may use; the oldest changes go first",
+			Detail: "The space of the change log itself counts as free, and that for the next snapshots does not. " +
 				"What undo needs for the last minute may take up to seven eighths.",
 			value: intValue{&c.HistoryDiskPercent, 1, 40},
 		},

@@ -11,7 +11,7 @@ import (
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
-		return "undo lacks the history of " + partitionList(h.Lacking)
+		return "undo lacks the change log of " + partitionList(h.Lacking)
 	case h.SinceMs == 0:
 		return "undo reaches back to the beginning"
 	}
@@ -20,11 +20,11 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
 
-// noteRetentionHold says that the nodes keep more history than usual.
+// noteRetentionHold says that the nodes keep more change log than usual.
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-		h.note("an undo holds the history since %s, as far as the disks allow, until it is complete or until %s",
+		h.note("an undo holds the change log since %s, as far as the disks allow, until it is complete or until %s",
 			format(s.HeldMs), format(s.HeldUntilMs))
 	}
 }

@@ -1,4 +1,4 @@
-// Package status evaluates the status of a cluster for people: whether it is whole, what differs
+// Package status evaluates the status of a cluster for people: whether it is healthy, what differs
 // between its nodes, and what an administrator should know before a change. vega-client and the
 // console share it.
 //

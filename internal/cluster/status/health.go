@@ -17,7 +17,7 @@ const (
 	Unavailable                // some partition does not work
 )
 
-func (v Verdict) String() string { return [...]string{"whole", "degraded", "unavailable"}[v] }
+func (v Verdict) String() string { return [...]string{"healthy", "degraded", "unavailable"}[v] }
 
 // Health is a verdict with its reasons, the worst first, and further notes.
 type Health struct {
@@ -29,7 +29,7 @@ type Health struct {
 	Notes    []string
 }
 
-// Reason is why a cluster is not whole.
+// Reason is why a cluster is not healthy.
 type Reason struct {
 	Verdict Verdict // the verdict that follows from this reason alone
 	Text    string
@@ -76,7 +76,7 @@ func Judge(st *wire.ClusterStatus) Health {
 	return h
 }
 
-// Passes reports whether nothing needs a person: the cluster is whole, and its safety nets work.
+// Passes reports whether nothing needs a person: the cluster is healthy, and its safety nets work.
 func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
 
 func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {

@@ -111,7 +111,7 @@ type Snapshot struct {
 	Failed              uint64    `json:"failed_total" metric:"snapshots_total result=failed"`
 }
 
-// ChangeLog is the state of the history on this node, for undo and the change feed.
+// ChangeLog is the state of the change log on this node, for undo and the change feed.
 type ChangeLog struct {
 	DiskBytes           int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the history's records and old snapshots."`
 	LimitBytes          int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now. The last minute and a running undo may have more."`

@@ -346,7 +346,7 @@ type ClusterStatus struct {
 // ArchiveStatus describes the uploads to the archive: of one node, or the worst of a cluster.
 type ArchiveStatus struct {
 	Place string `json:"place"` // the setting archive
-	// Complete is true if each partition is known to have a base and the records after it. The archive then
+	// Complete is true if each partition is known to have a base snapshot and the records after it. The archive then
 	// has all writes that are older than LagMs.
 	Complete bool   `json:"whole"`
 	LagMs    int64  `json:"lag_ms"`
@@ -379,8 +379,8 @@ type AdminStandbyReply struct {
 // ChangeLogStatus says which earlier states can be restored from the nodes that answer.
 type ChangeLogStatus struct {
 	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
-	Lacking []int `json:"lacking,omitempty"` // partitions whose present history has no base
-	// While an undo holds the history, HeldMs is its target and HeldUntilMs the latest end, in unix ms.
+	Lacking []int `json:"lacking,omitempty"` // partitions whose present change log has no base snapshot
+	// While an undo holds the change log, HeldMs is its target and HeldUntilMs the latest end, in unix ms.
 	HeldMs      int64 `json:"held_ms,omitempty"`
 	HeldUntilMs int64 `json:"held_until_ms,omitempty"`
 	// Problem says why undo cannot be used, and what to do; "": it can.

@@ -183,11 +183,11 @@ const (
 
 	// These are for administrators, and come with HistoryHere.
 	HistoryInventory uint8 = 1 << 5 // the reply is a changelog.Inventory as JSON
-	HistoryBase      uint8 = 1 << 6 // the reply is a piece of the base at the index After. WaitMs has its holder
+	HistoryBase      uint8 = 1 << 6 // the reply is a piece of the base snapshot at the index After. WaitMs has its holder
 
 	// HistoryUndo is for administrators. A page may have records that are older than the setting history,
-	// because undo begins at a base before its target. With HistoryInventory, the request ends a hold
-	// (changelog.Hold) for the time After. WaitMs has the options of a hold.
+	// because undo begins at a base snapshot before its target. With HistoryInventory, the request ends a
+	// retention hold (changelog.RetentionHold) for the time After. WaitMs has the options of a hold.
 	HistoryUndo uint8 = 1 << 7
 )
 

@@ -68,7 +68,7 @@ var errSlowStore = errors.New("the store has not answered in time: " +
 // notBegun is the problem of a place from a change of the setting until the node's first uploads.
 const notBegun = "the place is new, and the first uploads are not complete"
 
-// Archiver uploads the history of the partitions that a node leads. Its methods are safe for concurrent use.
+// Archiver uploads the change log of the partitions that a node leads. Its methods are safe for concurrent use.
 type Archiver struct {
 	o        Options
 	started  int64           // unix ms; set by Start

@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// maxBaseAge is the age from which a partition with new records gets a base, so that old objects can go.
+	// maxBaseAge is the age from which a partition with new records gets a base snapshot, so that old objects can go.
 	maxBaseAge = 24 * time.Hour
-	// minBaseAge limits the bases of a partition with many writes.
+	// minBaseAge limits the base snapshots of a partition with many writes.
 	minBaseAge = 5 * time.Minute
-	// The records after a base weigh their bytes, but each object at least minWeight, because each request has
-	// a price and a delay. Below minBaseWeight they are not worth a base.
+	// The records after a base snapshot weigh their bytes, but each object at least minWeight, because each request has
+	// a price and a delay. Below minBaseWeight they are not worth a base snapshot.
 	minWeight     = 64 << 10
 	minBaseWeight = 64 << 20
 	// basePause follows each attempt, because a node whose disk is full may get one gap after another.
 	basePause = 3 * time.Second
 )
 
-// baseUploads is the state of a partition's bases. A snapshot is uploaded by a goroutine of its own, so that
+// baseUploads is the state of a partition's base snapshots. A snapshot is uploaded by a goroutine of its own, so that
 // the records do not wait for it.
 type baseUploads struct {
 	newest  baseName
@@ -38,13 +38,13 @@ type baseResult struct {
 
 func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
 
-// lacksBase reports whether the newest records reach back neither to the partition's beginning nor to a base.
+// lacksBase reports whether the newest records reach back neither to the partition's beginning nor to a base snapshot.
 func (u *uploader) lacksBase() bool {
 	return !u.startsAtBeginning && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
 }
 
-// isChildWithoutBase reports whether the partition began with a split, and has no base yet. Until it has one, its
-// parent's bases from after the split are useless, and the parent may have no others.
+// isChildWithoutBase reports whether the partition began with a split, and has no base snapshot yet. Until it
+// has one, its parent's base snapshots from after the split are useless, and the parent may have no others.
 func (u *uploader) isChildWithoutBase() bool {
 	return u.bases.newest.at == 0 && u.partition >= u.marker.Partitions
 }
@@ -70,7 +70,7 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 	return 0
 }
 
-// advanceBaseUpload takes the next step towards a new base. It does not wait for the upload of a snapshot.
+// advanceBaseUpload takes the next step towards a new base snapshot. It does not wait for the upload of a snapshot.
 func (u *uploader) advanceBaseUpload(leads bool) error {
 	b := &u.bases
 	select {
@@ -103,7 +103,7 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 		u.all.Go(func() {
 			base, err := u.uploadSnapshot(u.partition, atLeast)
 			if err != nil {
-				err = fmt.Errorf("upload a base of partition %d: %w", u.partition, err)
+				err = fmt.Errorf("upload a base snapshot of partition %d: %w", u.partition, err)
 			}
 			result <- baseResult{base, err}
 		})

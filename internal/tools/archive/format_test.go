@@ -112,17 +112,17 @@ func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 		other aged
 		want  uint64
 	}{
-		"it can":                      {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
-		"its child has no old base":   {base(9, []int{1}), aged{}, 5},
-		"its child has no folder":     {base(9, []int{2}), aged{}, 5},
-		"a transaction may lack part": {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
-		"the other part is in a base": {
+		"it can":                             {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
+		"its child has no old base snapshot": {base(9, []int{1}), aged{}, 5},
+		"its child has no folder":            {base(9, []int{2}), aged{}, 5},
+		"a transaction may lack part":        {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
+		"the other part is in a base snapshot": {
 			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{newest: changelog.Cursor{Index: 4}}, 9},
 	} {
 		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
 		dropUnusable(all)
 		if got := all[0].old[len(all[0].old)-1].Index; got != c.want {
-			t.Errorf("%s: the base at %d is kept", name, got)
+			t.Errorf("%s: the base snapshot at %d is kept", name, got)
 		}
 	}
 }

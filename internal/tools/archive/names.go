@@ -83,7 +83,7 @@ func parseObject(in chapter, name string) (o object, ok bool) {
 	return o, o.String() == name && o.after <= o.last
 }
 
-// snapshotName names the file of a base.
+// snapshotName names the file of a base snapshot.
 type snapshotName struct {
 	index uint64
 	origin
@@ -100,7 +100,7 @@ func parseSnapshotName(name string) (s snapshotName, ok bool) {
 	return s, s.String() == name
 }
 
-// baseName names the description of a base. It is zero if there is none.
+// baseName names the description of a base snapshot. It is zero if there is none.
 type baseName struct {
 	file  snapshotName
 	at    int64 // Base.At
@@ -120,7 +120,7 @@ func parseBaseName(name string) (b baseName, ok bool) {
 type Base struct {
 	changelog.BaseSnapshot
 	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
-	// with this base is whole if it has reached both Index and Passed of each cursor.
+	// with this base snapshot is whole if it has reached both Index and Passed of each cursor.
 	Needs changelog.Position
 	// Raft is set if a replica of a cluster has written it. Needs then lacks the transactions from the time in which
 	// the cluster was a single node.

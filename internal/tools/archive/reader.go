@@ -37,7 +37,7 @@ type track struct {
 	end     uint64
 	// complete is as head.Complete, for the records up to end.
 	complete int64
-	// lost is set if the partition has existed for a while, and has neither records nor a base.
+	// lost is set if the partition has existed for a while, and has neither records nor a base snapshot.
 	lost bool
 
 	mu    sync.Mutex
@@ -122,7 +122,7 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		}
 		return unlessDamaged(problems[i])
 	})
-	for i := range bases { // without one of them, an older base serves
+	for i := range bases { // without one of them, an older base snapshot serves
 		t.end = max(t.end, stored.bases[i].file.index)
 		switch {
 		case problems[i] != nil:
@@ -293,7 +293,7 @@ func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error)
 	return page, err
 }
 
-// Base returns the whole description of one of Inventory.Bases. It is zero for any other base.
+// Base returns the whole description of one of Inventory.Bases. It is zero for any other base snapshot.
 func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	if b.Partition < len(r.tracks) {
 		for _, whole := range r.tracks[b.Partition].bases {
@@ -305,7 +305,7 @@ func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	return Base{}
 }
 
-// OpenBase opens the snapshot of a base.
+// OpenBase opens the snapshot of a base snapshot.
 func (r *Reader) OpenBase(_ context.Context, b changelog.BaseSnapshot) (snapshot.File, error) {
 	return r.open(basePath(b.Partition, snapshotOf(b)))
 }

@@ -94,7 +94,7 @@ func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-// The archive has 1,000 chapters, as after ten days with a write each second, and a base for each.
+// The archive has 1,000 chapters, as after ten days with a write each second, and a base snapshot for each.
 func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	const chapters = 1000
 	for _, c := range []struct{ afterBase, requests, newBases int64 }{
@@ -132,7 +132,7 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			const checks = 4
 			time.Sleep(checks * checkEvery)
 			if got, s := requests.Load(), a.Status(); got > checks*c.requests || node.bases.Load() != c.newBases || !s.Complete {
-				t.Errorf("%+v: %d requests in %d checks, %d bases, %+v", c, got, checks, node.bases.Load(), s)
+				t.Errorf("%+v: %d requests in %d checks, %d base snapshots, %+v", c, got, checks, node.bases.Load(), s)
 			}
 		})
 	}

@@ -200,7 +200,7 @@ type contents struct {
 	snapshots []snapshotName
 }
 
-// list leaves out the bases that are not in the log of a head.
+// list leaves out the base snapshots that are not in the log of a head.
 func (s store) list(partition int, in head) (c contents, err error) {
 	names, err := s.folder(partitionDir(partition)).List()
 	for _, name := range names {

@@ -78,8 +78,9 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 	return nil
 }
 
-// dropUnusable removes old bases from the end of each list, until a restore can surely begin with the last one.
-// It cannot if a child has no base, or if the archive may lack the other parts of a transaction.
+// dropUnusable removes old base snapshots from the end of each list, until a restore can surely begin with the
+// last one. It cannot if a child has no base snapshot, or if the archive may lack the other parts of a
+// transaction.
 func dropUnusable(all []aged) {
 	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
 	unmet := func(need changelog.Cursor) bool {
@@ -97,8 +98,8 @@ func dropUnusable(all []aged) {
 	}
 }
 
-// trimBefore deletes the bases and records of a partition before a base. The bases go first, so that none
-// stays without its records.
+// trimBefore deletes the base snapshots and records of a partition before a base snapshot. The base snapshots go first,
+// so that none stays without its records.
 func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) error {
 	partition := keep.Partition
 	var paths []string

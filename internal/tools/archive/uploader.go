@@ -17,7 +17,7 @@ const (
 	objectBytes = 4 << 20 // of records, from which an object ends
 	// chapterObjects lets one listing have a whole chapter, also with uploads that overlap. S3 returns 1,000 names.
 	chapterObjects = 900
-	// maxChapters is the number of chapters after a base at which the partition gets the next base.
+	// maxChapters is the number of chapters after a base snapshot at which the partition gets the next base snapshot.
 	maxChapters = 8
 	// clockMargin allows for a split after the archive's beginning whose node has another time.
 	clockMargin = time.Minute
@@ -157,7 +157,7 @@ func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning boo
 }
 
 // check looks for each object of the newest restore point. If one is lost, it returns an error, and the next
-// round begins a new base.
+// round begins a new base snapshot.
 func (u *uploader) check() error {
 	if err := u.take(u.turns); err != nil {
 		return err
@@ -188,10 +188,10 @@ func (u *uploader) check() error {
 	u.count(Counts{Gaps: 1})
 	u.bases.newest = baseName{}
 	u.restart(chapter{start: u.cursor})
-	return fmt.Errorf("partition %d has lost an object, and gets a new base", u.partition)
+	return fmt.Errorf("partition %d has lost an object, and gets a new base snapshot", u.partition)
 }
 
-// checkBase reports whether both objects of a base exist. It deletes a description whose snapshot is lost
+// checkBase reports whether both objects of a base snapshot exist. It deletes a description whose snapshot is lost
 // or truncated.
 func (u *uploader) checkBase(base baseName) (bool, error) {
 	described := basePath(u.partition, base)
@@ -205,7 +205,7 @@ func (u *uploader) checkBase(base baseName) (bool, error) {
 	return u.has(described, checksumBytes)
 }
 
-// spans returns the node's history of the partition, oldest first.
+// spans returns the node's change log of the partition, oldest first.
 func (u *uploader) spans() ([]changelog.Span, error) {
 	local, err := u.node.HistoryInventory()
 	spans := slices.DeleteFunc(slices.Clone(local.Spans), func(s changelog.Span) bool { return s.Partition != u.partition })
@@ -214,7 +214,7 @@ func (u *uploader) spans() ([]changelog.Span, error) {
 }
 
 // beginArchive chooses the first index of a partition. Records from before the archive are left out. But those of
-// a later split are needed: they continue the records of the parent until the new partition has a base.
+// a later split are needed: they continue the records of the parent until the new partition has a base snapshot.
 func (u *uploader) beginArchive() error {
 	spans, err := u.spans()
 	if err != nil {
@@ -274,7 +274,8 @@ func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
 		j.whole, j.pending = false, 0
 		if u.lacksBase() {
-			j.problem = fmt.Sprintf("partition %d has no base for its newest records: one is being uploaded", u.partition)
+			j.problem = fmt.Sprintf(
+				"partition %d has no base snapshot for its newest records: one is being uploaded", u.partition)
 		}
 	})
 }

@@ -51,7 +51,7 @@ func (t *track) spans(partition int) (joined []span) {
 // FormatTime formats unix ms as cluster undo --to takes them.
 func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// Gaps returns an error for each time after a partition's first base that cannot be restored.
+// Gaps returns an error for each time after a partition's first base snapshot that cannot be restored.
 func (r *Reader) Gaps() (gaps []error) {
 	for partition, t := range r.tracks {
 		var before *span // the last one with a base
@@ -69,7 +69,7 @@ func (r *Reader) Gaps() (gaps []error) {
 		}
 		switch {
 		case before == nil && (open || t.lost):
-			gaps = append(gaps, fmt.Errorf("partition %d has no base", partition))
+			gaps = append(gaps, fmt.Errorf("partition %d has no base snapshot", partition))
 		case before != nil && (open || before.Last < t.end):
 			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s on can be restored",
 				partition, before.Last, FormatTime(before.until)))

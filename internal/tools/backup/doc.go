@@ -24,7 +24,7 @@
 //	partitions   number of partitions; each has a file
 //	begun, completed   times, RFC 3339
 //	moment       the time that all files show; missing if they show different times
-//	token        only in an incomplete backup: the name of its images on the nodes
+//	token        only in an incomplete backup: the name of its snapshots on the nodes
 //	program      name and version of the program
 //	entries, bytes     sums over the files
 //	files        a list: partition, name, index (of the partition's log), entries,

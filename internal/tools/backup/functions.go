@@ -33,7 +33,7 @@ func (t *taker) addFunctions(ctx context.Context) error {
 	return nil
 }
 
-// dumpFunctions tries for Options.Patience, because the meta group may be electing a leader.
+// dumpFunctions tries for Options.RetryTimeout, because the meta group may be electing a leader.
 func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause

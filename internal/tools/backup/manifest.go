@@ -58,7 +58,7 @@ type Manifest struct {
 	Moment time.Time `json:"moment,omitzero"`
 	// Position is where the change feed continues after that moment. A composed backup has none.
 	Position string `json:"position,omitempty"`
-	// Token names the images of that moment on the nodes. Only an incomplete backup has it.
+	// Token names the snapshots of that moment on the nodes. Only an incomplete backup has it.
 	Token   uint64 `json:"token,omitempty,string"`
 	Program string `json:"program,omitempty"`
 	Entries uint64 `json:"entries"`

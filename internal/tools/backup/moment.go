@@ -12,14 +12,14 @@ import (
 )
 
 // All files of a backup show one moment, which the cluster fixes at the start (wire.BackupAll). The leaders keep
-// their images under one token. If one of them loses its image, or the store loses an upload, all files are
+// their snapshots under one token. If one of them loses its snapshot, or the store loses an upload, all files are
 // received again, of a new moment.
 
 const (
-	// keepEvery is how often the nodes are asked to keep the images that are not received yet. A node closes a
+	// keepEvery is how often the nodes are asked to keep the snapshots that are not received yet. A node closes a
 	// backup after a minute without a request.
 	keepEvery = 15 * time.Second
-	// releaseWithin limits the time for closing the images of a moment that is given up.
+	// releaseWithin limits the time for closing the snapshots of a moment that is given up.
 	releaseWithin = 2 * time.Second
 )
 
@@ -63,7 +63,7 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	return t.m.write(t.dir, partialName) // before a file of the old moment is replaced
 }
 
-// keepingSnapshots calls receive, and keeps the images of the missing partitions open meanwhile.
+// keepingSnapshots calls receive, and keeps the snapshots of the missing partitions open meanwhile.
 func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Context) error) error {
 	keep, cancel := context.WithCancel(ctx)
 	var keepAlive sync.WaitGroup
@@ -77,7 +77,7 @@ func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Conte
 	return receive(ctx)
 }
 
-// release closes the images of the missing partitions.
+// release closes the snapshots of the missing partitions.
 func (t *taker) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWithin)
 	defer cancel()

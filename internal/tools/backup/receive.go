@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// beginWithin is the time limit for creating an image: the node writes the partition to its disk.
+	// beginWithin is the time limit for creating a snapshot: the node writes the partition to its disk.
 	beginWithin = 30 * time.Minute
 	// pieceWithin is the time limit for each further piece, which may have to wait for the node's rate
 	// limit.

@@ -33,7 +33,7 @@ type Options struct {
 	// Parallel is the number of partitions that are received at the same time. Default 2.
 	Parallel int
 	// Resume continues an interrupted backup: files that are already complete are verified and kept. If the
-	// nodes no longer have the images of its moment, all files are received again.
+	// nodes no longer have the snapshots of its moment, all files are received again.
 	Resume bool
 	// RetryTimeout is how long Take retries a partition that is not available, for example during an election.
 	// Default one minute.

@@ -30,7 +30,7 @@
 //     find it exactly once (token.go).
 //   - Transfers between the accounts of a bank, each with an append that shows whether it has happened (bank.go).
 //
-// A copy of all keys is a [State]. A backup must show one moment ([Transactions.AddImage]). A restore to an
+// A copy of all keys is a [State]. A backup must show one moment ([Transactions.AddSnapshot]). A restore to an
 // earlier time and a standby must show a prefix of the writes ([Transactions.CheckPrefix]).
 //
 // # Limits

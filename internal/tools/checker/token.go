@@ -18,7 +18,7 @@ type token struct {
 	keys      []string
 	list      bool // the value is a list with one element, not a string
 	rec       *history.Recorder
-	snapshots history.History // see AddImage
+	snapshots history.History // see AddSnapshot
 	requests  int             // that were sent
 	at        int             // the key to which it has probably moved last
 	taken     bool            // the callers go on with the next token
@@ -45,7 +45,7 @@ func tokenModel(state, request string) (reply, next string) {
 	return found, state
 }
 
-// history returns the requests, the images and more in the order of their calls.
+// history returns the requests, the snapshots and more in the order of their calls.
 func (t *token) history(more ...history.Op) history.History {
 	return slices.Concat(t.rec.History(), t.snapshots, more).ByCall()
 }

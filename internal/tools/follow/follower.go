@@ -40,7 +40,7 @@ var errFullResync = errors.New("VegaDB needs a new copy of everything")
 type Follower struct {
 	o        Options
 	ctx      context.Context
-	id       string     // of the old server's history; "": everything must be copied
+	id       string     // the old server's replication id; "": everything must be copied
 	owned    bool       // VegaDB's content comes from this server
 	resumed  bool       // the state comes from an earlier Follower: see gap
 	database int        // of the old server's stream at offset

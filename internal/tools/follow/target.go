@@ -37,7 +37,7 @@ type target struct {
 	maxValue int   // the longest value that VegaDB surely accepts, in bytes
 
 	inFlight chan sent
-	pushed   int64 // into flight
+	pushed   int64 // into inFlight
 	repaired int64 // pushed, when the last repair was sent
 	answered atomic.Int64
 	applied  *atomic.Int64 // offset up to which every command has a reply

@@ -92,7 +92,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		_, _ = db.DoKey(cleanup, r.Key, InstallCommand(r.Key, 0, 0, true), false, 2)
 		if errors.Is(err, client.ErrMemoryLimit) && !ifAbsent && deleteIfLarger(ctx, db, r.Key, unsent) {
 			if err := storeStaged(ctx, db, r, false); err != nil {
-				return fmt.Errorf("%w; its old value was deleted to make room", err)
+				return fmt.Errorf("%w; its old value was deleted to free memory", err)
 			}
 			return nil
 		}

@@ -18,8 +18,8 @@ type Link struct {
 	*Conn
 	// Full says that a snapshot comes first: the server could not continue.
 	Full   bool
-	ID     string // of the server's history of writes
-	Offset int64  // bytes of the history before the first command that follows
+	ID     string // the server's replication id
+	Offset int64  // bytes of the replication stream before the first command that follows
 	// Size is the length of the snapshot, or 0 if Mark follows it.
 	Size int64
 	Mark string
@@ -27,7 +27,7 @@ type Link struct {
 	in *bufio.Reader
 }
 
-// Sync asks the server for its writes after an offset of a history, or for everything if id is empty.
+// Sync asks the server for its writes after an offset of the replication stream id, or for everything if id is empty.
 func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, error) {
 	c, err := s.Dial(ctx)
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, erro
 // CheckFollowable returns an error if the server refuses replicas, or if a replica would create other
 // Bloom filters. It tells the server what a Link understands, and changes nothing else.
 func (c *Conn) CheckFollowable() error {
-	// eof: snapshots with a mark at their end; psync2: histories that continue on another server
+	// eof: snapshots with a mark at their end; psync2: streams that continue on another server
 	// after a failover
 	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return fmt.Errorf("REPLCONF: %w", err)

@@ -121,7 +121,7 @@ func (f *Follower) reportProblem(ctx context.Context, problem error) {
 	_, _ = admin(ctx, f.Target, wire.AdminRequest{Problem: fmt.Sprintf("%.500v", problem)})
 }
 
-// followUntilError applies the history and the functions, and reports the progress.
+// followUntilError applies the change log and the functions, and reports the progress.
 func (f *Follower) followUntilError(ctx context.Context, t *target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var others sync.WaitGroup
@@ -160,7 +160,7 @@ func (f *Follower) checkPromoted(ctx context.Context, t *target) error {
 	return errPromoted
 }
 
-// stream applies the history after one state.
+// stream applies the change log after one state.
 type stream struct {
 	*Follower
 	target *target

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// functionsEvery is how often the function libraries are compared. They have no history.
+// functionsEvery is how often the function libraries are compared. They have no change log.
 const functionsEvery = 500 * time.Millisecond
 
 // libraries are the function libraries of a cluster.
@@ -42,7 +42,7 @@ func missingLibraries(ctx context.Context, source, target *client.Client) (dump 
 	return want.dump, nil
 }
 
-// copyFunctions also copies the version offset, which has no history either.
+// copyFunctions also copies the version offset, which has no change log either.
 func (f *Follower) copyFunctions(ctx context.Context) error {
 	if err := copyVersionOffset(ctx, f.Source, f.Target); err != nil {
 		return fmt.Errorf("copy the version offset: %w", err)

@@ -14,12 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// FromArchive returns the history in an archive. It needs no running cluster.
+// FromArchive returns the change log in an archive. It needs no running cluster.
 func FromArchive(r *archive.Reader) *Past {
 	return &Past{Source: r, Inventory: r.Inventory, Ends: r.Ends, events: archivedEvents{r}, archive: r}
 }
 
-// Latest returns the target with all writes that the history has.
+// Latest returns the target with all writes that the change log has.
 func Latest() Target { return Target{time: math.MaxInt64} }
 
 // archivedEvents has the flushes and swaps of an archive, as commands.
@@ -33,8 +33,9 @@ func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (ch
 	return page, err
 }
 
-// lateInArchive returns the partitions whose base may have a part of a transaction after the cut. The records cannot
-// tell, because the other parts may never have been uploaded. So each base says what it needs.
+// lateInArchive returns the partitions whose base snapshot may have a part of a transaction after the cut. The
+// records cannot tell, because the other parts may never have been uploaded. So each base snapshot says what it
+// needs.
 func (p *Plan) lateInArchive() (late []int) {
 	cut := byPartition(p.Cut)
 	unmet := func(need changelog.Cursor) bool { return !archive.Reaches(cut[need.Partition], need) }

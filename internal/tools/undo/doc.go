@@ -1,4 +1,4 @@
-// Package undo makes an earlier state of a cluster from its history. It implements vega-client cluster
+// Package undo makes an earlier state of a cluster from its change log. It implements vega-client cluster
 // history and cluster undo.
 //
 //	past, err := undo.Open(ctx, client)
@@ -8,16 +8,16 @@
 //
 // # The cut
 //
-// Each partition begins with its newest base (a snapshot) before the target. A history.Merger then passes
+// Each partition begins with its newest base snapshot before the target. A changelog.Merger then passes
 // over the records, and stops each partition before its first record after the target. It also stops a
 // partition before a transaction that another one cannot reach. The place where it ends is the cut.
 //
-// The bases are from different moments. So one of them may have a part of a transaction whose other parts are
-// after the cut. Plan looks beyond the cut for that, and then begins again with an older base. An archive may
-// lack these parts, so its bases say how far the other partitions must reach (FromArchive).
+// The base snapshots are from different moments. So one of them may have a part of a transaction whose other parts are
+// after the cut. Plan looks beyond the cut for that, and then begins again with an older base snapshot. An archive may
+// lack these parts, so its base snapshots say how far the other partitions must reach (FromArchive).
 //
 // Write replays one partition at a time, so it needs the memory of the largest. A partition that was split
-// off after its parent's base begins with a copy of the parent's keys, and needs the memory of both.
+// off after its parent's base snapshot begins with a copy of the parent's keys, and needs the memory of both.
 //
 // # Invariants
 //
@@ -27,16 +27,16 @@
 //     or as long as a transaction has waited for a partition.
 //     After a clock was set back, a time may have occurred twice. The state is then that of either moment.
 //   - The state before a flush or a swap has exactly the writes before it.
-//   - A gap between a base and the target is an error. Write then leaves no backup.
-//   - Instead of a base that cannot be read, Write takes that of another replica, or an older one.
+//   - A gap between a base snapshot and the target is an error. Write then leaves no backup.
+//   - Instead of a base snapshot that cannot be read, Write takes that of another replica, or an older one.
 //
 // # The age of a target
 //
 // The nodes refuse records that are older than the setting history, except to this package, because
-// its base is older than its target. So a caller first checks Past.Allows. It then calls Past.Hold,
-// because its own writes could push the base out of the history.
+// its base snapshot is older than its target. So a caller first checks Past.Allows. It then calls Past.Hold,
+// because its own writes could push the base snapshot out of the change log.
 //
 // # Left out
 //
-// The history has no function libraries, users or settings. A backup gets the newest libraries.
+// The change log has no function libraries, users or settings. A backup gets the newest libraries.
 package undo

@@ -20,7 +20,7 @@ type Event struct {
 	ID      uint64    `json:"id"` // the index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
-	// GapFollows says that the history lacks records after it, so that it may not be the last event.
+	// GapFollows says that the change log lacks records after it, so that it may not be the last event.
 	GapFollows bool `json:"gap_follows,omitempty"`
 	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
 	User   string `json:"user,omitempty"`
@@ -36,7 +36,7 @@ func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event:
 // seconds for a leader.
 const requestWithin = 15 * time.Second
 
-// Events returns the flushes and swaps in the history, oldest first.
+// Events returns the flushes and swaps in the change log, oldest first.
 func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 	// Each flush and swap has a record in partition 0.
 	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {

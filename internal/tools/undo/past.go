@@ -21,7 +21,7 @@ import (
 // askWithin limits a request to all nodes. One that hangs delays it so long.
 const askWithin = 10 * time.Second
 
-// Source has the records and the bases of a cluster.
+// Source has the records and the base snapshots of a cluster.
 type Source interface {
 	changelog.Source
 	OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error)
@@ -29,11 +29,11 @@ type Source interface {
 	Functions(ctx context.Context) ([]byte, error)
 }
 
-// Past is the history of a cluster, as far as it went when it was opened.
+// Past is the change log of a cluster, as far as it went when it was opened.
 type Past struct {
 	Source              Source
 	changelog.Inventory // of all nodes
-	// In a running cluster, Ends are after all transactions of which a base has a part.
+	// In a running cluster, Ends are after all transactions of which a base snapshot has a part.
 	Ends changelog.Position
 
 	events  changelog.Source // has only the flushes and swaps, as commands
@@ -55,7 +55,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
-				return nil, fmt.Errorf("the list of a node's history: %w", err)
+				return nil, fmt.Errorf("the list of a node's change log: %w", err)
 			}
 			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, changelog.MaxPartitions)
 			p.Oldest = min(p.Oldest, one.Oldest)
@@ -83,7 +83,7 @@ func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 	return gap
 }
 
-// Allows reports whether the setting history allows a target. The records may reach further back, to a base.
+// Allows reports whether the setting history allows a target. The records may reach further back, to a base snapshot.
 func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 
 // Retain asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
@@ -132,7 +132,8 @@ func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody)
 }
 
 func (r *running) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
-	name := fmt.Sprintf("the base of partition %d at index %d on node %08x", base.Partition, base.Index, base.Holder)
+	name := fmt.Sprintf("the base snapshot of partition %d at index %d on node %08x",
+		base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
 		pieces, err := r.askAll(ctx, wire.HistoryBase, wire.HistoryBody{
 			Partition: uint32(base.Partition), WaitMs: base.Holder, After: base.Index, Offset: uint64(offset),

@@ -30,9 +30,9 @@ func (t Target) excludes(partition int, r *changelog.Record) bool {
 	return r.Time > t.time
 }
 
-// allows reports whether a base seems to be before the target.
+// allows reports whether a base snapshot seems to be before the target.
 func (t Target) allows(b *changelog.BaseSnapshot) bool {
-	// The time cannot tell this for a base that was written right after the event.
+	// The time cannot tell this for a base snapshot that was written right after the event.
 	hasEvent := func(m changelog.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
 		return false
@@ -47,7 +47,7 @@ type Plan struct {
 	// Time is that of the last write in the state; zero: it has none.
 	Time time.Time
 
-	// Unreadable has the errors of the bases that Write has replaced by others.
+	// Unreadable has the errors of the base snapshots that Write has replaced by others.
 	Unreadable []error
 
 	past    *Past
@@ -56,7 +56,7 @@ type Plan struct {
 	splitAt map[int]int64                  // the time of each split in the records, by the new partition; unix ms
 }
 
-// Plan finds the cut for a target. If the history does not reach it, the error is a *changelog.GapError.
+// Plan finds the cut for a target. If the change log does not reach it, the error is a *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	left := p.candidates(target)
 	for {
@@ -76,7 +76,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	}
 }
 
-// candidates are the bases of each partition that may serve, newest first.
+// candidates are the base snapshots of each partition that may serve, newest first.
 type candidates map[int][]changelog.BaseSnapshot
 
 func (p *Past) candidates(target Target) candidates {
@@ -95,7 +95,8 @@ func (p *Past) candidates(target Target) candidates {
 	return c
 }
 
-// drop gives up the newest base of a partition. Only damaged records can speak against the empty base.
+// drop gives up the newest base snapshot of a partition. Only damaged records can speak against the empty base
+// snapshot.
 func (c candidates) drop(partition int) error {
 	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
 		return changelog.ErrDamaged
@@ -104,8 +105,8 @@ func (c candidates) drop(partition int) error {
 	return nil
 }
 
-// newest returns the newest base of each partition. It first drops the bases that lack the keys of a child,
-// if that has no base of its own.
+// newest returns the newest base snapshot of each partition. It first drops the base snapshots that lack the
+// keys of a child, if that has no base snapshot of its own.
 func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	lacksBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
@@ -125,7 +126,7 @@ func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	}
 }
 
-// cut sets Cut and Time. late are the partitions whose base has something that is after the cut.
+// cut sets Cut and Time. late are the partitions whose base snapshot has something that is after the cut.
 func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 	var from changelog.Position
 	var latest int64
@@ -189,12 +190,13 @@ const baseMargin = 1000
 // errFound ends the search of lookBeyond.
 var errFound = errors.New("the search has ended")
 
-// lookBeyond continues a merge after the cut, while a base could have a part of a later transaction. It returns
-// the partitions with such a base. In a cluster, the ids of batches limit the search. A single node has no ids, and
-// its clock may have gone back. So a partition is read to its end, unless it shows a batch of a cluster.
+// lookBeyond continues a merge after the cut, while a base snapshot could have a part of a later transaction.
+// It returns the partitions with such a base snapshot. In a cluster, the ids of batches limit the search. A single node
+// has no ids, and its clock may have gone back. So a partition is read to its end, unless it shows a batch of a
+// cluster.
 func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (late []int, err error) {
 	var newest changelog.BatchID
-	var horizon int64 // by a right clock, no base has a part of a later transaction
+	var horizon int64 // by a right clock, no base snapshot has a part of a later transaction
 	for _, b := range p.bases {
 		if b.Index > 0 {
 			horizon = max(horizon, b.Created+baseMargin)
@@ -227,7 +229,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 		batch := &t.Parts[0].Batch
 		for _, member := range batch.Members {
 			isMember := func(part changelog.Part) bool { return part.Partition == member.Partition }
-			// A part is also missing if it had no ops and is no longer kept. An empty base cannot have it.
+			// A part is also missing if it had no ops and is no longer kept. An empty base snapshot cannot have it.
 			if !slices.ContainsFunc(t.Parts, isMember) && p.bases[member.Partition].Index > 0 {
 				late = append(late, member.Partition)
 				continue
@@ -239,7 +241,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 				delete(withoutID, member.Partition)
 			}
 		}
-		// No base has a later transaction than one that all partitions still have to apply, such as a flush.
+		// No base snapshot has a later transaction than one that all partitions still have to apply, such as a flush.
 		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
 		if late != nil || isInAll || len(open) == 0 && len(withoutID) == 0 {
 			return errFound

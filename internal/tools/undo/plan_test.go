@@ -55,7 +55,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		passed  changelog.BatchID
 		want    string // the cut at second 20; "": a gap
 	}{
-		"a base has a part of a batch that ends much later": {2,
+		"a base snapshot has a part of a batch that ends much later": {2,
 			[][]*changelog.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
 			[]changelog.BaseSnapshot{base(0, 2, 2, id)}, id, "0:1,1:1"},
 		"the same on a single node": {2,
@@ -64,7 +64,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"the same after the clock was set back": {2,
 			[][]*changelog.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
 			[]changelog.BaseSnapshot{base(0, 3, 19, none)}, none, "0:0,1:0"},
-		"a partition without a base has only read in a later batch": {2,
+		"a partition without a base snapshot has only read in a later batch": {2,
 			[][]*changelog.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, changelog.Batch{ID: id})}},
 			[]changelog.BaseSnapshot{base(0, 1, 1, none)}, id, "0:1,1:1"},
 		"a gap long after the target": {2,
@@ -76,14 +76,14 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"a child's clock is behind its split": {1,
 			[][]*changelog.Record{{write(1), split}, {nil, nil, write(19)}},
 			[]changelog.BaseSnapshot{base(1, 3, 19, none)}, none, "0:1"},
-		"a child has no base": {1,
+		"a child has no base snapshot": {1,
 			[][]*changelog.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
 			[]changelog.BaseSnapshot{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
-		"a base is after the target": {1,
+		"a base snapshot is after the target": {1,
 			[][]*changelog.Record{{write(1), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 30, none)}, none, "0:1"},
-		"a gap before the base": {1,
+		"a gap before the base snapshot": {1,
 			[][]*changelog.Record{{nil, write(2), write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 2, none)}, none, "0:3"},
-		"a gap after the base": {1,
+		"a gap after the base snapshot": {1,
 			[][]*changelog.Record{{write(1), nil, write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 1, 1, none)}, none, ""},
 	} {
 		past := &Past{Source: records{all: c.records}, Inventory: changelog.Inventory{Roots: c.roots, Bases: c.bases}}
@@ -98,7 +98,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	}
 }
 
-// The base of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
+// The base snapshot of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
 func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
 	for _, batch := range []changelog.Batch{

@@ -37,7 +37,7 @@ func (s *Selection) Has(stored []byte) bool {
 const maxLostUploads = 3
 
 // Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
-// an error. If a base is damaged or its node is gone, Write makes a new plan without it, and begins again.
+// an error. If a base snapshot is damaged or its node is gone, Write makes a new plan without it, and begins again.
 func (p *Plan) Write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (*backup.Manifest, error) {
@@ -57,14 +57,14 @@ func (p *Plan) Write(
 		})
 		next, noOther := past.Plan(ctx, p.target)
 		if noOther != nil {
-			return nil, fmt.Errorf("%w; and without that base: %w", err, noOther)
+			return nil, fmt.Errorf("%w; and without that base snapshot: %w", err, noOther)
 		}
 		next.Unreadable = append(p.Unreadable, bad)
 		*p = *next
 	}
 }
 
-// baseError says that a base cannot be read.
+// baseError says that a base snapshot cannot be read.
 type baseError struct {
 	base changelog.BaseSnapshot
 	error
@@ -141,7 +141,7 @@ func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) erro
 }
 
 // replay applies the records from a cursor to the cut, and writes the partition's file. It also writes those
-// of the children without a base.
+// of the children without a base snapshot.
 func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cursor) error {
 	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
 	for last := w.cut[at.Partition].Index; at.Index < last; {
@@ -193,11 +193,11 @@ func (w *writer) checkStandby(table *store.Table) error {
 		return nil
 	}
 	ahead := time.Duration(state.CompleteMs-w.target.time) * time.Millisecond
-	return fmt.Errorf("the times in the history of a standby are early, so this state has writes of %v after the "+
-		"target: use --before, an earlier time, or the history of the source", ahead.Round(time.Millisecond))
+	return fmt.Errorf("the times in the change log of a standby are early, so this state has writes of %v after the "+
+		"target: use --before, an earlier time, or the change log of the source", ahead.Round(time.Millisecond))
 }
 
-// split replays a new partition, unless it has a base. It gets the parent's slots below end.
+// split replays a new partition, unless it has a base snapshot. It gets the parent's slots below end.
 func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Record, end uint16) (err error) {
 	if _, ok := w.bases[r.Split.Into]; ok {
 		return nil
@@ -218,7 +218,7 @@ func (w *writer) split(ctx context.Context, parent *store.Table, r *changelog.Re
 	return w.replay(ctx, child, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
 }
 
-// filtered is an image with only some keys.
+// filtered is a table view with only some keys.
 type filtered struct {
 	*store.TableView
 	keeps func(key []byte) bool

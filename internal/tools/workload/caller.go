@@ -308,7 +308,7 @@ func (c *caller) retryUntilDone(ctx context.Context) bool {
 	}
 }
 
-// finishBulk is settle for records that are not part of the mix: loaded records are visible from the start.
+// finishBulk is finish for records that are not part of the mix: loaded records are visible from the start.
 func (c *caller) finishBulk(op *Op) bool {
 	kind := op.Kind
 	if kind == Insert {

@@ -62,7 +62,7 @@ func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r.finish(c)
 	r.finish(b)
 	if r.visible() != 10 {
-		t.Fatalf("visible %d while %d is not settled", r.visible(), a)
+		t.Fatalf("visible %d while %d is not finished", r.visible(), a)
 	}
 	r.finish(a)
 	if r.visible() != 13 || len(r.finished) != 0 {

@@ -9,10 +9,10 @@ import (
 // callers share it.
 type records struct {
 	next  atomic.Int64 // the next record to insert
-	known atomic.Int64 // all lower records are settled
+	known atomic.Int64 // all lower records are finished
 
 	mu       sync.Mutex
-	finished map[int64]struct{} // guarded by mu: settled records ≥ known
+	finished map[int64]struct{} // guarded by mu: finished records ≥ known
 }
 
 func newRecords(loaded int64) *records {
@@ -25,7 +25,7 @@ func newRecords(loaded int64) *records {
 // visible returns how many records may be read.
 func (r *records) visible() int64 { return r.known.Load() }
 
-// claim returns the number of a record to insert. The caller must settle it, even if the insert fails.
+// claim returns the number of a record to insert. The caller must finish it, even if the insert fails.
 func (r *records) claim() int64 { return r.next.Add(1) - 1 }
 
 func (r *records) finish(record int64) {

@@ -61,9 +61,9 @@ func newPermutation(n int64) permutation {
 	return permutation{n: uint64(n), mask: 1<<bits - 1, half: bits / 2}
 }
 
-// of returns the image of x. It applies invertible steps to `bits` bits until the result is below n ("cycle
-// walking": Black and Rogaway, "Ciphers with arbitrary finite domains", CT-RSA 2002). Fewer than two rounds
-// are needed on average.
+// of returns the value to which x is mapped. It applies invertible steps to `bits` bits until the result is
+// below n ("cycle walking": Black and Rogaway, "Ciphers with arbitrary finite domains", CT-RSA 2002). Fewer
+// than two rounds are needed on average.
 func (p permutation) of(x int64) int64 {
 	v := uint64(x)
 	for {

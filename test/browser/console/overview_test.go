@@ -90,7 +90,7 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 		t.Helper()
 		p.Wait(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
 	}
-	says("#state.good", "whole · 3 of 3 nodes up")
+	says("#state.good", "healthy · 3 of 3 nodes up")
 	send(t, address, "FLUSHALL")
 	send(t, address, "SET", "k", "text")
 	for range 3 {

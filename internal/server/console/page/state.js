@@ -131,7 +131,7 @@ export function health() {
   if (!cluster) return { text: 'asking the nodes…', tone: 'none', reasons: own };
   const full = live.facts.log.no_space ? ['the disk of this node is full: it refuses writes'] : [];
   const reasons = [...own, ...full, ...cluster.reasons ?? [], ...cluster.problems ?? []];
-  if (cluster.alone || cluster.nodes.length === 1 && cluster.verdict === 'whole') {
+  if (cluster.alone || cluster.nodes.length === 1 && cluster.verdict === 'healthy') {
     return { text: full.length ? 'disk full' : live.state, tone: reasons.length ? 'bad' : 'good', reasons };
   }
   const up = cluster.nodes.filter(n => n.state !== 'down').length;

@@ -79,7 +79,7 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (C
 		return Counts{}, err
 	}
 	var newer map[string]struct{}
-	if o.Mode == Exact && !o.DryRun { // delete first, so that the old keys have room
+	if o.Mode == Exact && !o.DryRun { // delete first, so that the old keys fit into memory
 		counting := o
 		counting.DryRun = true
 		newer = maps.Clone(present)
