@@ -143,10 +143,10 @@ type transferRequest struct {
 }
 
 func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) ([]byte, error) {
-	if partition >= len(a.present()) {
-		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(a.present())-1)
+	if partition >= len(a.set.Present()) {
+		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(a.set.Present())-1)
 	}
-	if leader, _ := a.leaders.Get(groupID(partition)); leader == node {
+	if leader, _ := a.leaders.Get(GroupID(partition)); leader == node {
 		return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch})
 	}
 	body, err := json.Marshal(transferRequest{partition, node})
@@ -163,7 +163,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 		return nil, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
 	}
 	var to *NotLeaderError
-	switch err := a.leaderOf(a.partitions[partition]); {
+	switch err := a.set.Reader.Leader(a.partitions[partition]); {
 	case err == nil:
 		err = a.handleTransfer(body)
 		if err != nil {
@@ -180,7 +180,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if leader, _ := a.leaders.Get(groupID(partition)); leader == node {
+		if leader, _ := a.leaders.Get(GroupID(partition)); leader == node {
 			return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch, Changed: true})
 		}
 		select {
@@ -196,7 +196,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 
 // decodeTransfer decodes a transferRequest.
 func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
-	if err := json.Unmarshal(body, &r); err != nil || r.Partition < 0 || r.Partition >= len(a.present()) {
+	if err := json.Unmarshal(body, &r); err != nil || r.Partition < 0 || r.Partition >= len(a.set.Present()) {
 		return r, fmt.Errorf("not a valid transfer request: %.100s", body)
 	}
 	return r, nil
@@ -206,7 +206,7 @@ func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
 // prefers another replica.
 func (a *admin) handlePinLeader(body []byte) error {
 	r, err := a.decodeTransfer(body)
-	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(groupID(r.Partition)) }) {
+	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(GroupID(r.Partition)) }) {
 		return nodeapi.ErrClosed
 	}
 	return err
@@ -224,7 +224,7 @@ func (a *admin) handleTransfer(body []byte) error {
 	if err != nil {
 		return err
 	}
-	group := groupID(r.Partition)
+	group := GroupID(r.Partition)
 	ran := a.loop.DoAndWait(func() {
 		st, ok := a.loop.Host().Status(group)
 		if !ok || !st.Leads {

@@ -86,8 +86,8 @@ func (n *Node) ArchiveSettings() (place string, keep time.Duration) {
 
 // Led returns the partitions that this node leads.
 func (n *Node) Led() (numbers []int) {
-	for _, p := range n.present() {
-		if p.leads() {
+	for _, p := range n.Present() {
+		if p.Leads() {
 			numbers = append(numbers, p.Number)
 		}
 	}
@@ -95,7 +95,7 @@ func (n *Node) Led() (numbers []int) {
 }
 
 // PartitionCount returns the number of the cluster's partitions.
-func (n *Node) PartitionCount() int { return n.slots.Load().Len() }
+func (n *Node) PartitionCount() int { return n.Slots().Load().Len() }
 
 // Process returns the fields of archive.Process.
 func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
@@ -108,7 +108,7 @@ func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint
 func (n *Node) HistoryEnd(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error) {
 	p := n.partitions[partition]
 	// A batch is acknowledged before it is applied.
-	confirmed = n.awaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
+	confirmed = n.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
 	_, end, err = p.History()
 	return end, confirmed, err
 }
@@ -147,7 +147,7 @@ func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b O
 	if index < atLeast {
 		return b, errors.New("its replica is being split or replaced")
 	}
-	path := filepath.Join(n.dir.SnapshotDir(), snapshot.FileName(groupID(partition), index))
+	path := filepath.Join(n.dir.SnapshotDir(), snapshot.FileName(GroupID(partition), index))
 	b.Info, err = snapshot.Verify(n.fs, path) // older bases will be deleted for this one
 	if err != nil {
 		return b, err
@@ -172,8 +172,8 @@ func (n *Node) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.
 	if m.Raft {
 		return needs
 	}
-	for _, p := range n.present() {
-		if groupID(p.Number) != m.Group {
+	for _, p := range n.Present() {
+		if GroupID(p.Number) != m.Group {
 			needs = append(needs, changelog.Cursor{Partition: p.Number, Index: p.State().Index})
 		}
 	}

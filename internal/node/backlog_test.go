@@ -68,7 +68,7 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 			t.Errorf("the snapshot: %v", err)
 		}
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}
 		}

@@ -49,7 +49,7 @@ func (n *Node) BeginBackup(ctx context.Context, replaced uint64) (token uint64, 
 		return 0, 0, nodeapi.ErrClosed
 	}
 	n.backups.open.End(replaced)
-	if n.clustered.Load() {
+	if n.Clustered() {
 		return n.beginBarrier(ctx)
 	}
 	return n.backups.begin(n.BackupViews)
@@ -108,40 +108,6 @@ func (b *backups) atBarrier(id txn.ID, view *BackupView) {
 	b.writeSoon(part)
 }
 
-// awaitAcknowledged waits until p has all writes that were acknowledged before the call.
-func (n *Node) awaitAcknowledged(ctx context.Context, p *Partition) error {
-	if err := n.awaitRead(ctx, p); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
-	defer cancel()
-	if p.Pending().Wait(ctx) != nil {
-		return context.Cause(ctx)
-	}
-	return nil
-}
-
-// awaitRead waits until a linearizable read of p may be executed.
-func (n *Node) awaitRead(ctx context.Context, p *Partition) error {
-	signal := make(readSignal, 1)
-	grant, err := n.BeginRead(p, wire.Linearizable, 0, signal)
-	if err != nil || !grant.Wait {
-		return err
-	}
-	select {
-	case err := <-signal:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// readSignal is a ReadWaiter as a channel. Its capacity is 1.
-type readSignal chan error
-
-func (s readSignal) Done()            { s <- nil }
-func (s readSignal) Failed(err error) { s <- err }
-
 func (b *backups) newToken() (uint64, error) {
 	var random [8]byte
 	if _, err := io.ReadFull(b.files.opts.Rand, random[:]); err != nil {
@@ -199,7 +165,7 @@ func (n *Node) useBackup(ctx context.Context, token uint64, partition int, use f
 	}
 	// A barrier is acknowledged before its Finish is applied.
 	p := n.partitions[partition]
-	if err := n.awaitAcknowledged(ctx, p); err != nil {
+	if err := n.AwaitAcknowledged(ctx, p); err != nil {
 		return err
 	}
 	if found, err := try(); found {

@@ -78,13 +78,13 @@ func beginBackupOf(t testing.TB, n *Node, p *Partition) (info nodeapi.BackupInfo
 func backUp(t testing.TB, n *Node) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		info, err := beginBackupOf(t, n, p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		meta, entries := entriesOf(t, readAll(t, n, info))
-		if meta.Group != groupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.present()) {
+		if meta.Group != GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.Present()) {
 			t.Errorf("%+v of %+v", meta, info)
 		}
 		for k, v := range entries {
@@ -197,7 +197,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 		}
 		snapshotNow(t, n)
 	}
-	if _, err := disk.Stat(n.dir.SnapshotDir() + "/" + snapshot.FileName(groupID(p.Number), info.Index)); err == nil {
+	if _, err := disk.Stat(n.dir.SnapshotDir() + "/" + snapshot.FileName(GroupID(p.Number), info.Index)); err == nil {
 		t.Fatal("the file was not pruned: the test proves nothing")
 	}
 	if _, entries := entriesOf(t, readAll(t, n, info)); entries["k"] != "old" {

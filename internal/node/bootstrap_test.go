@@ -70,8 +70,8 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 			if n.clusterID != nodes[0].clusterID {
 				t.Errorf("node %d is in cluster %s, the first one in %s", i, n.clusterID, nodes[0].clusterID)
 			}
-			if len(n.present()) != 1 {
-				t.Errorf("node %d has %d partitions", i, len(n.present()))
+			if len(n.Present()) != 1 {
+				t.Errorf("node %d has %d partitions", i, len(n.Present()))
 			}
 		}
 	})

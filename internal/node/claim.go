@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -24,11 +23,6 @@ const (
 	claimDuration = 10 * time.Second
 )
 
-// ErrAddressClaimed refuses writes while members of another cluster expect one of their nodes at this
-// address.
-var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
-	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
-
 // claim is the last time that another cluster expected its node here.
 type claim struct {
 	cluster, node ring.NodeID // the other cluster, and its expected node
@@ -37,7 +31,7 @@ type claim struct {
 
 // peerOfAnotherCluster is called when a peer expects a node of another cluster here.
 func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
-	if c.clustered.Load() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
+	if c.set.Clustered() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	c.claim.Store(&claim{cluster: other, node: expected, at: c.peers.NowMs()})
@@ -63,7 +57,7 @@ func (c *cluster) claimReason() string {
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (c *cluster) expireClaim() {
 	if c.own.AddressClaimed() &&
-		(c.clustered.Load() || c.peers.NowMs()-c.claim.Load().at > claimDuration.Milliseconds()) {
+		(c.set.Clustered() || c.peers.NowMs()-c.claim.Load().at > claimDuration.Milliseconds()) {
 		c.own.SetAddressClaimed(false)
 		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}

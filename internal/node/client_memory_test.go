@@ -93,10 +93,10 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.Partition([]byte("k"))
-	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.clients.MustReclaim() {
+	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.Clients().MustReclaim() {
 		t.Fatalf("%v, or the reply has no room", err)
 	}
-	if !n.limit.Clients.FreeReplies() || !p.clients.MustReclaim() {
+	if !n.limit.Clients.FreeReplies() || !p.Clients().MustReclaim() {
 		t.Error("the reply must give way to a request")
 	}
 }

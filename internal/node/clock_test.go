@@ -68,9 +68,9 @@ func expiry(n *Node, key string) (at int64, there bool) {
 }
 
 func sweepAll(n *Node) {
-	at := make([]time.Time, len(n.present()))
+	at := make([]sweepState, len(n.Present()))
 	for range 20 {
-		for i, p := range n.present() {
+		for i, p := range n.Present() {
 			n.sweeper.sweep(p, &at[i], n.opts.Clock())
 		}
 	}
@@ -91,11 +91,11 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 			}
 		}
 		expiring("before", time.Minute)
-		stamp := n.Partition([]byte("before")).group.State().Stamp
+		stamp := n.Partition([]byte("before")).Group().State().Stamp
 		clock.set(-5 * time.Second)
 		expiring("after", time.Minute)
-		for _, p := range n.present() {
-			if s := p.group.State().Stamp; s != 0 && s < stamp {
+		for _, p := range n.Present() {
+			if s := p.Group().State().Stamp; s != 0 && s < stamp {
 				t.Errorf("%v: a stamp went back by %d ms", policy, stamp-s)
 			}
 		}
@@ -196,8 +196,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			is("after a restart", "after", true)
 			clock.pass(2 * time.Minute)
 			is("eleven minutes later", "after", false)
-			for _, p := range n.present() {
-				if p.group.LogTime().Ahead(n.Now()) {
+			for _, p := range n.Present() {
+				if p.Group().LogTime().Ahead(n.Now()) {
 					t.Errorf("%v: log time of partition %d is still ahead", policy, p.Number)
 				}
 			}
@@ -225,11 +225,11 @@ func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 	if err := write(t, n, put(n, "key", "1", command.PutOp{ExpireAt: n.Now() + 100})); err != nil {
 		t.Fatal(err)
 	}
-	var at time.Time
+	var at sweepState
 	sweep := func() (entries uint64) {
-		last := p.group.Last()
+		last := p.Group().Last()
 		n.sweeper.sweep(p, &at, n.opts.Clock())
-		return p.group.Last() - last
+		return p.Group().Last() - last
 	}
 	if sweep() != 0 || p.Table.Len() != 1 {
 		t.Error("an entry whose time has not come was swept, or log time moved on")
@@ -259,7 +259,7 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	if _, err := n.Submit(p, n.Now(), command.AppendCall(command.Begin(nil), args), nil); err != nil {
 		t.Fatal(err)
 	}
-	var at time.Time
+	var at sweepState
 	n.sweeper.sweep(p, &at, n.opts.Clock())
 	if p.Table.Len() != 1 {
 		t.Fatal("a field has gone before its time")
@@ -269,12 +269,12 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	if p.Table.Len() != 0 {
 		t.Fatal("the hash is still there")
 	}
-	last := p.group.Last()
+	last := p.Group().Last()
 	for range 3 {
 		clock.pass(time.Minute)
 		n.sweeper.sweep(p, &at, n.opts.Clock())
 	}
-	if got := p.group.Last(); got != last {
+	if got := p.Group().Last(); got != last {
 		t.Errorf("%d writes although no field is left", got-last)
 	}
 }
@@ -302,7 +302,7 @@ func TestSweeper_RemovesAnExpiredFieldThatWasRead(t *testing.T) {
 	for i := range hashes {
 		submit("hget %d field", i)
 	}
-	var at time.Time
+	var at sweepState
 	n.sweeper.sweep(p, &at, n.opts.Clock())
 	if left := p.Table.Len(); left != 0 {
 		t.Errorf("%d of %d hashes are left after one round", left, hashes)

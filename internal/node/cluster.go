@@ -68,13 +68,12 @@ type cluster struct {
 	*disk
 	logger     *slog.Logger
 	partitions []*Partition
-	slots      *atomic.Pointer[ring.Table]
+	set        *Set
 	meta       *metagroup.Replica
 	worker     *worker
 	loop       *raftgroup.Loop
 	topology   *topology
 	limit      *memory.Limiter
-	clustered  *atomic.Bool    // of the node
 	wg         *sync.WaitGroup // goroutines for which Close waits
 	fatal      func(doing string, err error)
 
@@ -94,11 +93,8 @@ type cluster struct {
 	startedMs      int64        // when the node was opened, on the clock of peers.States
 	loadedMs       int64        // when the groups began to run; set before the node is ready
 
-	noSpace atomic.Uint64 // number of writes refused because disks are full
-
 	contact contact
 	claim   atomic.Pointer[claim]
-	busy    atomic.Uint64 // number of writes refused because the queue is full
 
 	wakeController chan struct{}   // wakes the controller
 	ctx            context.Context // ends with Close
@@ -116,7 +112,6 @@ type clusterParts struct {
 	groups   *groups           // creates replicas
 	splitter *splitter         // executes splits of partitions
 	remover  *remover          // deletes replicas
-	requests *raftRequests     // writes and reads
 	members  *membership       // this node as a member
 	admin    *admin            // requests of administrators
 	sender   *snapshotSender   // snapshots to other nodes
@@ -171,11 +166,10 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		disk:           &n.disk,
 		logger:         n.logger,
 		partitions:     n.partitions,
-		slots:          &n.slots,
+		set:            n.Set,
 		meta:           n.meta,
 		topology:       &n.topology,
 		limit:          n.limit,
-		clustered:      &n.clustered,
 		wg:             &n.wg,
 		fatal:          n.fatal,
 		o:              *n.opts.Cluster,
@@ -196,6 +190,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.worker = newWorker(n, boot>>8)
 	c.loop = c.worker.loop
 	c.meta.SetLoop(c.loop)
+	n.SetLoop(c.loop)
 	c.network = peers.NewNetwork(meta.Describe{
 		ID: c.self, Boot: boot, PeerAddr: c.o.AdvertisePeer, Zone: c.o.Zone, Capacity: max(c.o.Capacity, 1),
 		Version: c.o.Version,
@@ -207,7 +202,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	n.limit.SetPeers(c.peers, c.meta.View, c.loop.Wake)
 	parts := clusterParts{
 		cluster: c, worker: c.worker, loop: c.loop,
-		members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
+		members:  &membership{cluster: c},
 		splitter: &splitter{cluster: c, files: n.files, now: &n.now, copies: map[int]*earlyCopy{}},
 		remover:  &remover{cluster: c, files: n.files},
 		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
@@ -221,16 +216,13 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
-	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
+	parts.splitter.groups = parts.groups
 	crossings := &parts.transactions.Crossings
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, crossings}}
 	c.sharding = newSharding(c, parts.admin.status)
 	parts.sharding = c.sharding
 	return parts
 }
-
-// present returns the partitions that exist now, as far as this node knows.
-func (c *cluster) present() []*Partition { return c.partitions[:c.slots.Load().Len()] }
 
 // Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
 // before Load.
@@ -260,8 +252,8 @@ func (c *cluster) standaloneGroups(view *meta.State) (groups []uint32) {
 	}
 	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
 		target := view.Placements[i].Target
-		if len(target) == 1 && target[0].Node == c.self && p.mode.Load() == modeSolo {
-			groups = append(groups, groupID(i))
+		if len(target) == 1 && target[0].Node == c.self && p.Mode() == ModeStandalone {
+			groups = append(groups, GroupID(i))
 		}
 	}
 	return groups
@@ -272,7 +264,7 @@ func (c *cluster) metaChanged() {
 	if view := c.meta.View(); view != nil {
 		c.addSplitsFrom(view)
 		if len(view.Members) > 1 {
-			c.clustered.Store(true)
+			c.set.SetClustered()
 			c.sharding.beginCounting()
 		}
 	}
@@ -294,7 +286,7 @@ func (c *cluster) groupChanged(group uint32) {
 		return
 	}
 	if group > 0 {
-		c.partitions[group-1].reading.SetStatus(&st)
+		c.partitions[group-1].Raft().SetStatus(&st)
 	}
 	c.worker.maintainSoon.Store(true)
 	c.loop.Wake()
@@ -338,7 +330,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.seeVersionOffset(n.meta.View().VersionOffset())
 	n.standby.Update(n.meta.View())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
-	if n.clustered.Load() {
+	if n.Clustered() {
 		n.sharding.beginCounting()
 	}
 	n.cluster.loadedMs = n.cluster.peers.NowMs()

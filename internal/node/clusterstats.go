@@ -1,24 +1,14 @@
 package node
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-// readCounters are the stats.Reads of one partition.
-type readCounters struct {
-	// separate cache lines for data that is written often and data that is read often
-	_ [64]byte
-
-	byLevel                    [wire.Local + 1]atomic.Uint64
-	leaseHits, waited, revoked atomic.Uint64
-	atFollower                 atomic.Uint64
-}
 
 // ClusterStats returns the statistics, or nil if the node has no peer address.
 func (n *Node) ClusterStats() *stats.Cluster {
@@ -26,7 +16,7 @@ func (n *Node) ClusterStats() *stats.Cluster {
 		return nil
 	}
 	topology, _ := n.Topology()
-	s := n.admin.status.stats(topology, n.ready.Load())
+	s := n.admin.status.stats(topology, n.Ready())
 	s.Detached = n.Detached()
 	return s
 }
@@ -35,41 +25,29 @@ func (n *Node) ClusterStats() *stats.Cluster {
 func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Cluster {
 	leader, term := c.leaders.Get(0)
 	s := &stats.Cluster{
-		Clustered:  c.clustered.Load(),
+		Clustered:  c.set.Clustered(),
 		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.updateContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
 		Raft: c.loop.Stats(), Peers: c.network.Stats(), Transactions: c.transactionStats(),
 	}
-	s.Partitions.Total = c.slots.Load().Len()
-	s.Raft.LogMemoryBytes, s.Raft.Busy = c.loop.LogBytes(), c.busy.Load()
+	s.Partitions.Total = c.set.Slots().Load().Len()
+	s.Raft.LogMemoryBytes = c.loop.LogBytes()
+	s.Raft.Busy, _ = c.set.Writer.Refused()
 	s.Snapshots.Damaged = len(c.lost.damagedGroups())
 	c.sender.addStats(&s.Snapshots)
 	c.receiver.addStats(&s.Snapshots)
 	s.Snapshots.Dropped, s.Snapshots.Replaced = c.lost.dropped.Load(), c.lost.replaced.Load()
 	s.Reads.ByLevel = map[string]uint64{}
-	for _, p := range c.present() {
-		for level := wire.Linearizable; level <= wire.Local; level++ {
-			s.Reads.ByLevel[level.Name()] += p.reads.byLevel[level].Load()
-		}
-		s.Reads.LeaseHits += p.reads.leaseHits.Load()
-		s.Reads.AtFollower += p.reads.atFollower.Load()
-		s.Reads.Waited += p.reads.waited.Load()
-		s.Reads.Withdrawn += p.reads.revoked.Load()
+	for _, p := range c.set.Present() {
+		p.AddReadStats(&s.Reads)
 		if ready {
-			s.Sessions += int64(p.sessions())
+			p.Locked(func(g *statemachine.Group) { s.Sessions += int64(g.Sessions()) })
 		}
 	}
 	if view := c.meta.View(); view != nil {
 		c.addView(s, view, topology)
 	}
 	return s
-}
-
-// sessions returns the number of client sessions that the partition's group remembers.
-func (p *Partition) sessions() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.group.Sessions()
 }
 
 // addView adds the data of the meta state.
@@ -128,7 +106,7 @@ func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.To
 	for _, m := range meta.Moves(view) {
 		move := stats.Move{Partition: m.Partition, From: nodeName(m.From), To: nodeName(m.To), Step: string(m.Step)}
 		if m.Step == meta.Copying {
-			move.SentBytes, move.TotalBytes = c.sender.progressOf(groupID(m.Partition), m.To)
+			move.SentBytes, move.TotalBytes = c.sender.progressOf(GroupID(m.Partition), m.To)
 		}
 		s.Moves = append(s.Moves, move)
 	}

@@ -21,7 +21,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		partitions := len(c.nodes[0].present())
+		partitions := len(c.nodes[0].Present())
 		for i := range 30 {
 			c.put(fmt.Sprint("k", i), "v")
 			c.get(fmt.Sprint("k", i))
@@ -84,7 +84,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		}
 		suite.Eventually(t, "two of three nodes are missed", func() bool {
 			s := left.ClusterStats()
-			return s.Partitions.WithoutMajority == len(left.present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
+			return s.Partitions.WithoutMajority == len(left.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)
@@ -115,8 +115,8 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 			return err == nil
 		})
 		suite.Eventually(t, "the node is empty", func() bool {
-			for _, p := range n.present() {
-				if n.Holds(p) || p.mode.Load() != modeAbsent {
+			for _, p := range n.Present() {
+				if n.Holds(p) || p.Mode() != ModeAbsent {
 					return false
 				}
 			}
@@ -132,7 +132,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		if !n.Clustered() {
 			t.Error("it takes itself for a lone node")
 		}
-		for _, p := range n.present() {
+		for _, p := range n.Present() {
 			if _, err := n.BeginRead(p, wire.Local, 0, nil); err == nil || n.Leads(p) || n.Holds(p) {
 				t.Fatalf("partition %d can be read: %v", p.Number, err)
 			}

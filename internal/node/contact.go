@@ -65,7 +65,7 @@ const contactTimeout = 5 * time.Second
 // or has no contact with the leader of the meta group. It returns "" if the node is fine. The node still
 // executes the requests that it can.
 func (n *Node) Detached() string {
-	if n.cluster == nil || !n.ready.Load() {
+	if n.cluster == nil || !n.Ready() {
 		return ""
 	}
 	return n.cluster.detached()
@@ -75,7 +75,7 @@ func (c *cluster) detached() string {
 	if why := c.claimReason(); why != "" {
 		return why
 	}
-	if !c.clustered.Load() {
+	if !c.set.Clustered() {
 		return ""
 	}
 	if view := c.meta.View(); c.contact.removed.Load() || view != nil && view.Tombstoned(c.self) {

@@ -98,8 +98,8 @@ func (c *controller) fillView(v *meta.View) bool {
 	}
 	v.MetaCaughtUp[st.Replica] = true
 	c.loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
-	for i, p := range c.present() {
-		if leader, _ := c.leaders.Get(groupID(i)); leader.IsZero() && !p.isSolo() {
+	for i, p := range c.set.Present() {
+		if leader, _ := c.leaders.Get(GroupID(i)); leader.IsZero() && !p.IsStandalone() {
 			v.Leaderless[i] = true
 		}
 	}

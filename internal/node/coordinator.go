@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -55,7 +53,7 @@ func newTransactions(n *Node, boot uint64) *Transactions {
 	})
 	t.Coordinator = coordinator.New((*coordinatorNode)(t), t.Exchange)
 	n.OnTopology(t.topologyChanged)
-	n.partitions[0].batch.firstEpoch = t.Coordinator.Changed
+	n.partitions[0].OnFirstEpoch(t.Coordinator.Changed)
 	return t
 }
 
@@ -77,7 +75,7 @@ func (t *Transactions) Commit(ctx context.Context, b *coordinator.Batch) error {
 	case errors.Is(err, coordinator.ErrUnknownOutcome):
 		return ErrUnknownOutcome
 	case errors.Is(err, coordinator.ErrNotCoordinator):
-		return t.n.requests.refusal(groupID(0))
+		return t.n.Refusal(GroupID(0))
 	}
 	return err
 }
@@ -86,12 +84,12 @@ func (t *Transactions) leader(partition int) ring.NodeID {
 	if partition >= len(t.n.partitions) {
 		return ring.NodeID{}
 	}
-	leader, _ := t.n.cluster.leaders.Get(groupID(partition))
+	leader, _ := t.n.cluster.leaders.Get(GroupID(partition))
 	return leader
 }
 
 func (t *Transactions) send(to ring.NodeID, head, body []byte) {
-	if len(body) >= largeEntry {
+	if len(body) >= LargeEntryBytes {
 		t.n.cluster.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
@@ -101,7 +99,7 @@ func (t *Transactions) send(to ring.NodeID, head, body []byte) {
 // handle implements exchange.Handler.
 func (t *Transactions) handle(r exchange.Request, answer exchange.Answer) {
 	n, service := t.n, t.service.Load()
-	if !n.ready.Load() || r.Partition >= len(n.partitions) {
+	if !n.Ready() || r.Partition >= len(n.partitions) {
 		answer(nil, WireError(ErrNotHere))
 		return
 	}
@@ -192,7 +190,7 @@ func WireError(err error) *wire.Error {
 		return wire.NewError(status, text)
 	case errors.Is(err, ErrCheckFailed):
 		status = wire.VersionMismatch
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, errLease):
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrLeaseEnded):
 		status = wire.Unavailable
 	default:
 		status = wire.Internal
@@ -205,7 +203,7 @@ type coordinatorNode Transactions
 
 // Epoch returns the term in which this node leads partition 0.
 func (c *coordinatorNode) Epoch() uint64 {
-	leader, term := c.n.cluster.leaders.Get(groupID(0)) // both at once, so no other node has led in this term
+	leader, term := c.n.cluster.leaders.Get(GroupID(0)) // both at once, so no other node has led in this term
 	if leader != c.n.cluster.self {
 		return 0
 	}
@@ -216,31 +214,9 @@ func (c *coordinatorNode) Epoch() uint64 {
 func (c *coordinatorNode) SeenEpoch() bool { return !c.n.partitions[0].High().IsZero() }
 
 // Partitions returns the number of partitions.
-func (c *coordinatorNode) Partitions() int { return c.n.slots.Load().Len() }
+func (c *coordinatorNode) Partitions() int { return c.n.Slots().Load().Len() }
 
 // HasLeader reports whether a leader of the partition is known.
 func (c *coordinatorNode) HasLeader(partition int) bool {
 	return !(*Transactions)(c).leader(partition).IsZero()
-}
-
-// Complete returns an index up to which all entries are in p's table. Unlike Applied, it is never too
-// high. The node is Clustered.
-func (p *Partition) Complete() uint64 { return p.reading.Applied() }
-
-// BoundRemovals gives the table of a leader what it needs for store.Stripe.HighestRemoved.
-func (p *Partition) BoundRemovals() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.mode.Load() == modeRaft && !p.replacing {
-		p.Table.BoundRemovals(p.group.State().Index)
-	}
-}
-
-// OutcomeAt is Node.Outcome for an entry with the time now (unix ms), which may be long after the last one.
-func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r, isNew = p.group.OutcomeAt(id, now)
-	r.Bytes = bytes.Clone(r.Bytes)
-	return r, isNew
 }

@@ -39,9 +39,6 @@ func (c *Crossings) CountCommit(requests int, describe func(sample int) wire.Cro
 	c.meter.Note(sample)
 }
 
-// CountJobs tells the statistics that a proposed entry has several requests. The first is counted already.
-func (p *Partition) CountJobs(requests int) { p.writes.Add(uint64(requests - 1)) }
-
 // totals returns the counters since the start of the node.
 func (c *Crossings) totals() wire.TransactionCounts {
 	batches := c.t.Coordinator.Stats()
@@ -49,10 +46,11 @@ func (c *Crossings) totals() wire.TransactionCounts {
 		Across: c.across.Load(), Attempts: c.attempts.Load(),
 		Committed: batches.Committed, Aborted: batches.Aborted, Unknown: batches.Unknown, Recovered: batches.Recovered,
 	}
-	for _, p := range c.t.n.cluster.present() {
-		counts.Within += p.writes.Load()
-		counts.Locks += p.batch.locks.Load()
-		counts.LockedMicros += p.batch.lockedMicros.Load()
+	for _, p := range c.t.n.cluster.set.Present() {
+		own := p.Counters()
+		counts.Within += own.Writes
+		counts.Locks += own.Batches
+		counts.LockedMicros += own.LockedMicros
 	}
 	return counts
 }
@@ -64,8 +62,8 @@ func (c *Crossings) local() *wire.TransactionStatus {
 	if view := c.t.n.meta.View(); view != nil {
 		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
-	for _, p := range c.t.n.cluster.present() {
-		if b := p.Pending(); b.Locks != nil && p.reading.Leads() {
+	for _, p := range c.t.n.cluster.set.Present() {
+		if b := p.Pending(); b.Locks != nil && p.Raft().Leads() {
 			addPending(s, wire.PendingStatus{
 				ID: b.ID.String(), AgeMs: time.Since(b.Since).Milliseconds(),
 				Participants: b.Participants, Locked: []int{p.Number},

@@ -81,7 +81,7 @@ func (r *remover) quarantine(
 		return false, err.Error()
 	}
 	p := r.partitions[g.Group()-1]
-	p.open()
+	p.Open()
 	g.Reset()
 	r.lost.setDamaged(g.Group(), lost)
 	r.logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",
@@ -182,7 +182,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 			}
 		}
 	}
-	r.lost.setDamaged(groupID(p.Number), nil)
+	r.lost.setDamaged(GroupID(p.Number), nil)
 	r.lost.replaced.Add(1)
 	r.logger.Warn("removed a damaged replica; its damaged files are in "+
 		r.dir.DamagedDir()+"; other nodes send the data for a new replica",
@@ -204,7 +204,7 @@ func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedRepli
 
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
 func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damagedReplica) (err error) {
-	group, id := groupID(p.Number), damaged.hard.Replica
+	group, id := GroupID(p.Number), damaged.hard.Replica
 	ran := r.loop.DoAndWait(func() {
 		if err = r.loop.Record(raftgroup.GoneRecord(group, id)); err != nil {
 			return
@@ -244,6 +244,6 @@ func (r *remover) remove(p *Partition) {
 			return // the next start completes this
 		}
 	}
-	p.setMode(modeAbsent)
+	p.SetMode(ModeAbsent)
 	r.loop.Wake()
 }

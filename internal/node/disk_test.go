@@ -416,11 +416,11 @@ func TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
 		n := open(t, smallOptions(disk, policy))
 		mustPut(t, n, "key", "value")
 		p := n.Partition([]byte("key"))
-		last := p.group.Last()
+		last := p.Group().Last()
 		if _, err := submit(n, "key", strings.Repeat("x", 9<<10)); !errors.Is(err, wal.ErrTooLarge) {
 			t.Errorf("%v: a record above the limit: %v", policy, err)
 		}
-		if p.group.Last() != last {
+		if p.Group().Last() != last {
 			t.Errorf("%v: a refused write took an index", policy)
 		}
 		mustPut(t, n, "key", strings.Repeat("y", 8000)) // and the largest allowed one is taken

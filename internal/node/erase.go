@@ -108,7 +108,7 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 
 // withCopies returns the partitions that have replies or watched changes up to a log time.
 func (n *Node) withCopies(upTo int64) (found []*Partition) {
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		if p.OldestCopy() <= upTo {
 			found = append(found, p)
 		}

@@ -266,7 +266,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 					return err == nil && <-o.done == nil
 				})
 			}
-			suite.Eventually(t, "the reservations end", func() bool { return !n.Partition([]byte("a")).admission.HasReservations() })
+			suite.Eventually(t, "the reservations end", func() bool { return !n.Partition([]byte("a")).HasReservations() })
 		}
 	})
 }

@@ -19,10 +19,9 @@ const (
 
 // Follows reports whether BeginRead with wire.AtFollower is worth a try. With an LRU or LFU policy it is not:
 // the leader chooses the keys to evict, so it must see which ones are read.
-func (n *Node) Follows(p *Partition) bool {
-	r := &p.reading
-	return n.Holds(p) && !p.leads() && !n.memory.CountsUses() &&
-		r.overdue.Load() == 0 && r.nowMs() >= r.pausedUntil.Load()
+func (r *Reader) Follows(p *Partition) bool {
+	return r.Holds(p) && !p.Leads() && !r.set.c.Memory.CountsUses() &&
+		p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
 }
 
 // LeaderTime returns the time by which a read with ReadGrant.AtFollower must judge expiry, in unix ms. Call
@@ -30,7 +29,7 @@ func (n *Node) Follows(p *Partition) bool {
 // So the clock of this node can neither bring back a key that the leader has reported as expired, nor hide
 // one that the leader will show next.
 func (p *Partition) LeaderTime() int64 {
-	now, logTime := p.reading.shared.LeaderTime.Load(), p.reading.LogTime()
+	now, logTime := p.raft.shared.LeaderTime.Load(), p.raft.LogTime()
 	if logTime.Ahead(now) { // it comes from a wrong clock
 		return now
 	}
@@ -46,14 +45,14 @@ type followerWaiter struct {
 }
 
 // readAtFollower passes a read with ReadGrant.AtFollower to the worker. w is always called.
-func (r *raftRequests) readAtFollower(p *Partition, w ReadWaiter) {
-	group := groupID(p.Number)
+func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
+	group := GroupID(p.Number)
 	timed := &followerWaiter{waiter: w, p: p}
 	timed.timer = time.AfterFunc(followerReadTimeout, func() {
-		p.reading.overdue.Add(1)
-		w.Failed(r.refusal(group))
+		p.raft.overdue.Add(1)
+		w.Failed(r.Refusal(group))
 	})
-	r.loop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed}) // if it has ended, the timer fires
+	r.set.raftLoop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed}) // if it has ended, the timer fires
 }
 
 // Done implements ReadWaiter.
@@ -68,7 +67,7 @@ func (f *followerWaiter) Done() {
 
 // Failed implements ReadWaiter. After the timeout, the waiter has had its answer.
 func (f *followerWaiter) Failed(err error) {
-	r := &f.p.reading
+	r := &f.p.raft
 	r.pausedUntil.Store(r.nowMs() + followerPauseMs)
 	if f.timer.Stop() {
 		f.waiter.Failed(err)

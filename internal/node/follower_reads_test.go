@@ -7,41 +7,31 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // The worker of this test never runs, like one that waits for its disk.
 func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began, p := time.Now(), new(Partition)
-		loop := raftgroup.NewLoop(raftgroup.Options{})
-		c := &cluster{loop: loop}
-		c.partitions = []*Partition{p}
-		c.leaders = peers.NewLeaders(ring.NodeID{}, 2)
-		c.meta = new(metagroup.Replica)
-		n := &Node{clusterParts: clusterParts{loop: loop, requests: &raftRequests{cluster: c}}}
-		n.memory = new(store.Memory)
-		p.mode.Store(modeRaft)
-		p.reading.Init(loop.NowMs, led)
-		p.reading.SetStatus(followerStatus)
+		began, s := time.Now(), newSet(t)
+		r, p := s.Reader, s.all[0]
+		s.c.Leaders.Set(GroupID(0), 1, other)
+		p.SetMode(ModeRaft)
+		p.raft.SetStatus(followerStatus)
 
 		answer := make(entryWaiter, 2)
-		grant, err := n.BeginRead(p, wire.Linearizable, wire.AtFollower, answer)
-		if err != nil || !grant.Wait || !grant.AtFollower || !n.Follows(p) {
+		grant, err := r.BeginRead(p, wire.Linearizable, wire.AtFollower, answer)
+		if err != nil || !grant.Wait || !grant.AtFollower || !r.Follows(p) {
 			t.Fatalf("%+v, %v", grant, err)
 		}
 		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(time.Hour)
-		if n.Follows(p) {
+		if r.Follows(p) {
 			t.Error("further reads would pile up at the worker")
 		}
 		stopped := make(chan struct{})
@@ -51,12 +41,12 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		loop.Run(stopped, raftgroup.Environment{Log: log}) // answers the read at last
-		if len(answer) > 0 || n.Follows(p) {
-			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), n.Follows(p))
+		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log}) // answers the read at last
+		if len(answer) > 0 || r.Follows(p) {
+			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), r.Follows(p))
 		}
 		time.Sleep(followerPauseMs * time.Millisecond)
-		if !n.Follows(p) {
+		if !r.Follows(p) {
 			t.Error("the follower never tries again")
 		}
 	})
@@ -70,8 +60,8 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 		leader + monoclock.Tolerance + 1: leader,
 	} {
 		var p Partition
-		p.reading.shared.LeaderTime.Store(leader)
-		p.reading.EndApply(logTime)
+		p.raft.shared.LeaderTime.Store(leader)
+		p.raft.EndApply(logTime)
 		if got := p.LeaderTime(); got != want {
 			t.Errorf("with the log time %d: %d, want %d", logTime, got, want)
 		}
@@ -80,7 +70,7 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 
 // A follower may apply an entry, and show it, before its leader has applied it.
 func TestLease_ReadWaitsForEntriesThatAreCommitted(t *testing.T) {
-	var r readState
+	var r RaftState
 	r.Init(atReadTime, unled)
 	r.SetStatus(leaderStatus)
 	r.SetLease(2 * readTime)

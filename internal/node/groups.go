@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
@@ -35,7 +33,7 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 		View:          g.meta.View(),
 		Founding:      g.dir.Partitions,
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
-		Configuration: func(group uint32) *raftgroup.Configuration { return g.partitions[group-1].group.Configuration() },
+		Configuration: func(group uint32) *raftgroup.Configuration { return g.partitions[group-1].Group().Configuration() },
 	}
 	if err := state.CheckGroups(recovered); err != nil {
 		return err
@@ -71,8 +69,8 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 	g.lost.setGone(r.Group(), r.Gone())
 	switch f {
 	case statusDamaged:
-		p.setMode(modeAbsent)
-		g.clustered.Store(true)
+		p.SetMode(ModeAbsent)
+		g.set.SetClustered()
 	case statusRaft:
 		return g.addRaft(p, raftgroup.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
 	case statusAbsent:
@@ -82,54 +80,16 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		if err := g.files.drop(p); err != nil {
 			return err
 		}
-		p.setMode(modeAbsent)
-		g.clustered.Store(true) // other nodes have the data, so the empty table here means nothing
+		p.SetMode(ModeAbsent)
+		g.set.SetClustered() // other nodes have the data, so the empty table here means nothing
 	}
 	return nil
 }
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
-// Of start, it uses Hard, Entries, Diverged, Parent and Campaign.
 func (g *groups) addRaft(p *Partition, start raftgroup.RaftConfig) error {
-	p.mu.Lock()
-	st := p.group.State()
-	conf := p.group.Configuration()
-	stamp := p.group.Stamp()
-	p.batch.update(p.group)
-	p.mu.Unlock()
-	p.reading.Start(st.Index, conf, statemachine.LogTime(stamp))
-	p.reading.shared.Now = g.now.Now
-	p.setMode(modeRaft)
-	g.clustered.Store(true)
-	machine := &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p}
-	packer := statemachine.NewPacker(statemachine.PackerConfig{
-		LogTime:     machine.logTime,
-		TimestampAt: entryStampAt,
-		Timeline:    g.worker.n.timeline,
-		SharedBytes: g.worker.n.opts.sharedBytes(),
-		Commands:    p.commands,
-		Refusal:     machine.Refusal,
-	})
-	return g.loop.Host().Add(raftgroup.RaftConfig{
-		Group:       p.group.ID(),
-		Hard:        start.Hard,
-		Conf:        conf,
-		Machine:     machine,
-		Applied:     st.Index,
-		AppliedTerm: st.Term,
-		Entries:     start.Entries,
-		Diverged:    start.Diverged,
-		Parent:      start.Parent,
-		Gate:        statemachine.NewGate(p.commands, &p.batch.PublishedLocks),
-		Packer:      packer,
-		Reads:       &p.reading.shared,
-		Batches:     true,
-		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,
-	})
+	return p.StartRaft(start, g.splitter.begin)
 }
-
-// entryStampAt is the position of the log time in an entry of package command.
-const entryStampAt = 8
 
 // setUpMeta restores the meta group, or creates it.
 func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool) error {
@@ -180,11 +140,11 @@ func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
 	p := g.partitions[m.Group-1]
 	pl := view.Group(uint64(m.Group))
 	gone := g.lost.goneUpTo(m.Group)
-	if pl == nil || p.mode.Load() != modeAbsent || g.lost.damagedIn(m.Group) != nil ||
+	if pl == nil || p.Mode() != ModeAbsent || g.lost.damagedIn(m.Group) != nil ||
 		!reconfig.ShouldCreate(pl, g.self, to, gone) {
 		return
 	}
-	p.open()
+	p.Open()
 	if err := g.addRaft(p, raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: to}}); err != nil {
 		g.fatal("create a replica", err)
 	}

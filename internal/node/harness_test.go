@@ -132,7 +132,7 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 		return err
 	}
 	if pos != 0 || !n.Clustered() {
-		return n.awaitSafe(t.Context(), pos)
+		return n.AwaitSafe(t.Context(), pos)
 	}
 	for range parts {
 		select {
@@ -153,7 +153,7 @@ func contents(n *Node) string {
 
 // visit calls f with every entry, expired ones included, at least once.
 func visit(n *Node, f func(*store.Entry)) {
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		for cursor := p.Table.Scan(0, 100, f); cursor != 0; {
 			cursor = p.Table.Scan(cursor, 100, f)
 		}

@@ -468,7 +468,7 @@ func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason
 		c.settled(2)
 		n := c.nodes[0]
 		r := remover{cluster: n.cluster}
-		if refusal := r.checkReplaceable(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
+		if refusal := r.checkReplaceable(GroupID(len(n.Present()))); !strings.Contains(refusal, "does not know") {
 			t.Errorf("the refusal is %q", refusal)
 		}
 	})

@@ -5,18 +5,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // The history of committed changes. Package recorder keeps it, and this file connects that with the node.
-
-// ErrNoHistory is the error of a node that records no history. Never change it.
-var ErrNoHistory = wire.NewError(wire.Unsupported,
-	"this node keeps no history: it needs a data directory, and a setting history other than 0")
 
 // openHistory starts to record, before the log is replayed.
 func (n *Node) openHistory() (err error) {
@@ -33,7 +27,7 @@ func (n *Node) openHistory() (err error) {
 		SnapshotDir: n.dir.SnapshotDir(),
 		Describe:    n.describeBase,
 		Removed: func(partition int) bool {
-			return partition >= len(n.partitions) || n.partitions[partition].mode.Load() == modeAbsent
+			return partition >= len(n.partitions) || n.partitions[partition].Mode() == ModeAbsent
 		},
 		Created: n.dir.Manifest.Created.UnixMilli(),
 		Now:     n.Now,
@@ -44,9 +38,7 @@ func (n *Node) openHistory() (err error) {
 		return err
 	}
 	n.recorder.Store(r)
-	for _, p := range n.partitions {
-		p.recorder = r
-	}
+	n.SetRecorder(r)
 	return nil
 }
 
@@ -57,13 +49,13 @@ func (n *Node) endHistoryRecovery() (err error) {
 	if r == nil {
 		return nil
 	}
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		// Also an empty partition has a history. But a node that has joined begins without replicas.
 		if n.dir.Joined.IsZero() {
-			p.track()
+			p.Track()
 		}
-		if _, raft := n.recovered[groupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
-			err = errors.Join(err, p.track().Rewind(p.group.State().Index))
+		if _, raft := n.recovered[GroupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
+			err = errors.Join(err, p.Track().Rewind(p.Group().State().Index))
 		}
 	}
 	r.EndRecovery()
@@ -90,112 +82,16 @@ func (n *Node) TooOld(logTime int64) bool {
 	return logTime < n.Now()-max(n.opts.History, time.Minute).Milliseconds()
 }
 
-// track returns the partition's history; nil: the node records none.
-func (p *Partition) track() *recorder.Track {
-	t := p.history.Load()
-	if t == nil && p.recorder != nil {
-		t = p.recorder.Track(p.Number)
-		p.history.Store(t)
-	}
-	return t
-}
+// Changes are changes of a watched key or prefix.
+type Changes = statemachine.Changes
 
-// applyAndRecord is statemachine.Group.Apply. p.mu is held, or no other goroutine uses p.
-func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
-	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
-	p.joined = nil
-	return p.track().Apply(p.group, p.Table, e, sink)
-}
-
-// advance is statemachine.Group.Advance. p.mu is held, or no other goroutine uses p.
-func (p *Partition) advance(index, term uint64, conf *raftgroup.Configuration) {
-	p.group.Advance(index, term, conf)
-	p.track().Advance(p.group)
-}
-
-// join links the records of a single node's write to several partitions. These are locked and prepared.
-func join(parts []Part) {
-	if len(parts) < 2 {
-		return
+// Changes returns the changes of a watched key or prefix after a place in p, up to about most
+// bytes. It returns false if this replica does not have all changes since then. They may not be
+// safe in the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
+func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.WatchPosition, most int) (c Changes, ok bool) {
+	p.Locked(func(g *statemachine.Group) { c, ok = g.Changes(key, prefix, from, most) })
+	if len(c.Bodies) > 0 && n.TooOld(c.Time) {
+		return Changes{}, false
 	}
-	first := parts[0].Partition
-	first.members = first.members[:0]
-	for i := range parts {
-		p := parts[i].Partition
-		first.members = append(first.members, changelog.Member{Partition: p.Number, Index: p.rec.Index})
-	}
-	for i := range parts {
-		parts[i].Partition.joined = first.members
-	}
-}
-
-// History returns the history of this node's replica, also of one that was removed, and the place that the
-// replica has reached. Records may not be safe in the log yet: see Latest. It waits for an entry that is being
-// applied. The error is ErrNoHistory.
-func (p *Partition) History() (t *recorder.Track, end changelog.End, err error) {
-	if t = p.track(); t == nil {
-		return nil, end, ErrNoHistory
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	end.Cursor = changelog.Cursor{
-		Partition: p.Number, Index: p.group.State().Index, Passed: changelog.BatchID(p.group.Passed()),
-	}
-	end.Lineage = p.lineage()
-	end.Timeline = end.Lineage.At(end.Index)
-	for _, r := range p.group.SplitRecords() {
-		end.Children = append(end.Children, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
-	}
-	t.Reach(end.Index)
-	return t, end, nil
-}
-
-// Lineage returns the timelines of the log: see changelog.End.
-func (p *Partition) Lineage() changelog.Lineage {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.lineage()
-}
-
-// lineage returns the timelines of the log. On a restarted single node it includes the one that the next write
-// will begin, because a position beyond the end of the log is from another one. p.mu is held.
-func (p *Partition) lineage() changelog.Lineage {
-	if p.mode.Load() != modeSolo || !p.solo.needsTimeline(p) {
-		return p.group.Lineage()
-	}
-	return p.group.Lineage().With(changelog.Branch{Timeline: p.solo.timeline, From: p.group.Last() + 1})
-}
-
-// ReadHistory is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
-// is missing. The page has a lineage, unless it ends after the replica's last entry.
-func (p *Partition) ReadHistory(after uint64) (page changelog.Page, atEnd bool, err error) {
-	track, _, err := p.History()
-	if err != nil {
-		return page, false, err
-	}
-	page, atEnd, err = track.Read(after)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	g := p.group
-	applied := g.State().Index
-	if err != nil {
-		if g.Changed() > after || applied <= after {
-			return page, false, err
-		}
-		page.Last, atEnd = applied, true
-	}
-	if page.Last >= applied && len(page.Records) == 0 {
-		page.Passed = changelog.BatchID(g.Passed())
-	}
-	for _, split := range g.SplitRecords() {
-		if after < split.Index && split.Index <= page.Last &&
-			(len(page.Records) == 0 || split.Index < page.Records[0].Index) { // its file is gone
-			page.Last, atEnd = split.Index, false
-			page.Records = []changelog.Record{split}
-		}
-	}
-	if page.Last <= applied || page.Last == after {
-		page.Lineage = p.lineage().Between(after, page.Last)
-	}
-	return page, atEnd, nil
+	return c, ok
 }

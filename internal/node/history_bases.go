@@ -92,7 +92,7 @@ func (n *Node) historyStats() *stats.ChangeLog {
 	st := r.Stats()
 	var since int64
 	newest := newestSpans(r.Spans())
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		if !n.Holds(p) {
 			continue
 		}
@@ -166,7 +166,7 @@ func (s *snapshotter) wantsBase() bool {
 		if number >= len(f.partitions) {
 			continue // a stray file
 		}
-		if p := f.partitions[number]; p.mode.Load() != modeAbsent {
+		if p := f.partitions[number]; p.Mode() != ModeAbsent {
 			changed = changed || span.Last > f.newest(p.Number)
 			lacks = lacks || span.Since == changelog.NoBaseSnapshot && span.Last > 0
 		}

@@ -47,12 +47,12 @@ func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 		n := c.add(wal.Never)
 		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
 			spans := newestSpans(n.recorder.Load().Inventory().Spans)
-			for _, p := range n.present() {
-				if _, listed := spans[p.Number]; listed != (p.mode.Load() == modeRaft) {
+			for _, p := range n.Present() {
+				if _, listed := spans[p.Number]; listed != (p.Mode() == ModeRaft) {
 					return false
 				}
 			}
-			return len(spans) > 0 && len(spans) < len(n.present())
+			return len(spans) > 0 && len(spans) < len(n.Present())
 		})
 	})
 }

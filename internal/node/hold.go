@@ -17,7 +17,7 @@ import (
 //
 // The owner writes with Part.Hold. The methods are safe for concurrent use.
 type Hold struct {
-	n          *Node
+	set        *Set
 	partitions []*Partition
 	slots      *ring.Table
 	clustered  bool
@@ -27,19 +27,19 @@ type Hold struct {
 
 // HoldWrites returns when the tables of the partitions have all earlier writes. partitions are in
 // ascending order; in a cluster, there is only one. A new Hold of a partition makes an earlier one invalid.
-func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, error) {
+func (w *Writer) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, error) {
 	h := &Hold{
-		n:          n,
+		set:        w.set,
 		partitions: partitions,
-		slots:      n.slots.Load(),
-		clustered:  n.Clustered(),
-		term:       partitions[0].reading.Term(),
+		slots:      w.set.slots.Load(),
+		clustered:  w.set.Clustered(),
+		term:       partitions[0].raft.Term(),
 	}
 	h.eachLocked(func(p *Partition) { p.hold = h })
 	if !h.clustered {
 		return h, nil
 	}
-	if err := n.AwaitUnlocked(ctx, partitions[0]); err != nil {
+	if err := w.AwaitUnlocked(ctx, partitions[0]); err != nil {
 		h.Release()
 		return nil, err
 	}
@@ -48,36 +48,36 @@ func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, 
 
 // AwaitProposed waits until this leader has applied all writes that were proposed before. It writes
 // nothing to the log, because the owner of a Hold may only read.
-func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
-	if p.isSolo() {
+func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
+	if p.IsStandalone() {
 		return nil // its writes are applied at once
 	}
-	last, err := n.lastProposed(ctx, p)
-	if err != nil || last <= p.reading.Applied() {
+	last, err := w.lastProposed(ctx, p)
+	if err != nil || last <= p.raft.Applied() {
 		return err
 	}
 	done := make(entryWaiter, 1)
-	if !n.loop.Read(raftgroup.Read{Group: groupID(p.Number), At: last, Waiter: done}) {
+	if !w.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: last, Waiter: done}) {
 		return wal.ErrClosed
 	}
 	return <-done // the worker always answers, also when it ends
 }
 
 // lastProposed returns the end of p's log, as soon as all earlier proposals have an index.
-func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
-	group := groupID(p.Number)
+func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
+	group := GroupID(p.Number)
 	for pause := time.Duration(0); ; pause = time.Millisecond {
 		var st raftgroup.Status
 		queued := false
-		ran := n.loop.DoAndWait(func() {
-			st, _ = n.loop.Host().Status(group)
-			queued = st.Queued || n.loop.HasProposal(group)
+		ran := w.set.raftLoop.DoAndWait(func() {
+			st, _ = w.set.raftLoop.Host().Status(group)
+			queued = st.Queued || w.set.raftLoop.HasProposal(group)
 		})
 		switch {
 		case !ran:
 			return 0, wal.ErrClosed
 		case !st.Leads:
-			return 0, n.requests.refusal(group)
+			return 0, w.set.Reader.Refusal(group)
 		case !queued:
 			return st.Last, nil
 		}
@@ -100,8 +100,8 @@ func (h *Hold) Valid() bool {
 
 // protects is Valid for one partition, which is locked.
 func (h *Hold) protects(p *Partition) bool {
-	return p.hold == h && h.n.slots.Load() == h.slots &&
-		h.n.Clustered() == h.clustered && (!h.clustered || p.reading.Term() == h.term)
+	return p.hold == h && h.set.slots.Load() == h.slots &&
+		h.set.Clustered() == h.clustered && (!h.clustered || p.raft.Term() == h.term)
 }
 
 // Release ends the Hold, and reports whether it has delayed another write.
@@ -128,20 +128,6 @@ func (h *Hold) refuseWrite() error {
 	return wal.ErrBusy
 }
 
-// checkHolds returns an error if a part has to wait for another writer's Hold, or if its own Hold
-// has ended. The partitions are locked.
-func checkHolds(parts []Part) error {
-	for i := range parts {
-		switch part := &parts[i]; {
-		case part.Hold != nil && !part.Hold.protects(part.Partition):
-			return ErrCheckFailed
-		case part.Hold != part.Partition.hold && !part.own:
-			return part.Partition.hold.refuseWrite()
-		}
-	}
-	return nil
-}
-
 // Held reports whether a Hold refuses other writes to p.
 func (p *Partition) Held() bool {
 	defer p.lockWrites().Unlock()
@@ -152,4 +138,34 @@ func (p *Partition) Held() bool {
 func (p *Partition) DelaysWrite() bool {
 	defer p.lockWrites().Unlock()
 	return p.hold != nil && p.hold.refuseWrite() != nil
+}
+
+// AwaitUnlocked is AwaitProposed that also waits for the end of a pending batch, and for the writes that the
+// batch has delayed. The error is ErrLocked if that takes too long. The caller has a Hold, so that no
+// further batch is prepared.
+func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
+	defer cancel()
+	for {
+		// A Finish during AwaitProposed may release writes that it does not wait for.
+		before := p.Locks()
+		if err := w.AwaitProposed(ctx, p); err != nil || before == nil && p.Locks() == nil {
+			return err
+		}
+		if p.Pending().Wait(ctx) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// FinishWrites waits for the writes that p has admitted so far.
+func (w *Writer) FinishWrites(ctx context.Context, p *Partition) error {
+	p.lockWrites().Unlock() // a write may have seen the old setting
+	if !p.Leads() {
+		return nil // the next leader decides about these writes before it permits a read
+	}
+	if err := w.AwaitUnlocked(ctx, p); p.Leads() {
+		return err
+	}
+	return nil
 }

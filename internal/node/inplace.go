@@ -7,26 +7,26 @@ import (
 // A single node can also change its tables first, and log the change afterwards. The caller keeps the
 // partitions and stripes locked in between, and undoes the change if the log refuses it:
 //
-//	index, ok := n.LockSolo(p, now, true)
+//	index, ok := w.LockSolo(p, now, true)
 //	…                                  // lock stripes, change keys with the version index
-//	pos, err := n.SubmitApplied(now, parts)
+//	pos, err := w.SubmitApplied(now, parts)
 //	…                                  // unlock the stripes
 //	p.UnlockSolo()
 
 // LockSolo locks a partition of a single node against all other writes, and returns the index of its
 // next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, or if
 // Submit would do more with an entry than append and apply it: the caller must use Submit then.
-func (n *Node) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bool) {
+func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
-	case p.mode.Load() != modeSolo:
+	case p.Mode() != ModeStandalone:
 		return 0, false
 	case wait:
 		p.mu.Lock()
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	if p.mode.Load() != modeSolo || n.admit() != nil || p.hold != nil || n.standby.On() ||
-		p.group.LogTime().Ahead(now) || n.limit.Strained() || n.solo.needsTimeline(p) {
+	if p.Mode() != ModeStandalone || !w.set.Ready() || w.set.c.Own.AddressClaimed() || p.hold != nil || w.set.c.Standby.On() ||
+		p.group.LogTime().Ahead(now) || w.set.Limiter.Strained() || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
 	}
@@ -51,19 +51,19 @@ func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool
 
 // SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called
 // LockSolo for each part. After an error the log has none of them, and the caller must undo the ops.
-func (n *Node) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
-	if n.clustered.Load() {
+func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
+	if w.set.Clustered() {
 		return 0, ErrClustered
 	}
 	for i := range parts {
 		parts[i].Partition.prepare(now, parts[i].Entry)
 	}
-	pos, err = n.solo.appendAll(parts)
+	pos, err = w.standalone.appendAll(parts)
 	for i := 0; i < len(parts) && err == nil; i++ {
 		p := parts[i].Partition
 		p.group.SetApplied(true)
 		p.group.Accept(parts[i].Entry)
-		err = n.solo.apply(p, p.rec.Index, parts[i].Entry, nil)
+		err = w.standalone.apply(p, p.rec.Index, parts[i].Entry, nil)
 		p.group.SetApplied(false)
 	}
 	return pos, err

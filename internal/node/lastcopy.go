@@ -58,9 +58,9 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 	n.dir, n.fs = dir, files
 	n.clusterID, n.nodeID = dir.Cluster.String(), dir.Node.String()
 	for _, p := range n.partitions {
-		p.open()
+		p.Open()
 	}
-	defer n.closeTables()
+	defer n.CloseTables()
 	sideloaded := sideload.New() // the node's own instance would write missing files
 	defer sideloaded.Close()
 	sideloaded.FS, sideloaded.Dir = files, dir.SideloadDir()
@@ -111,7 +111,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	}
 	for i, g := range groups[1:] {
 		for _, e := range g.Tail() {
-			if err := r.partitions[i].replay(e); err != nil {
+			if err := r.partitions[i].Replay(e); err != nil {
 				return nil, err
 			}
 			if e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
@@ -129,15 +129,15 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 		Joined:        !r.dir.Joined.IsZero(),
 		Clustered:     r.dir.Clustered(),
 		Founding:      r.dir.Partitions,
-		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].group.Configuration() },
+		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].Group().Configuration() },
 	}
 	for i, p := range r.partitions[:report.Partitions] {
-		voters := len(p.group.Configuration().Voters)
+		voters := len(p.Group().Configuration().Voters)
 		switch {
 		case state.StatusOf(groups[i+1]) == statusAbsent && !slices.Contains(made, i) ||
-			voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
+			voters == 0 && p.Group().State().Index == 0 && r.dir.Clustered():
 			report.Missing = append(report.Missing, i)
-			p.reset()
+			p.Reset()
 		case voters > 2:
 			report.Behind = append(report.Behind, i)
 		}
@@ -154,13 +154,13 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 func (r *restorer) endBatches(report *LastCopy) (err error) {
 	commits := map[txn.ID]bool{}
 	for _, p := range r.partitions {
-		l := p.group.Locks()
+		l := p.Group().Locks()
 		if l == nil {
 			continue
 		}
 		committed, prepared := false, true
 		for _, number := range l.Participants {
-			other := r.partitions[number].group
+			other := r.partitions[number].Group()
 			committed = committed || other.Committed(l.ID)
 			prepared = prepared && other.Locks() != nil && other.Locks().ID == l.ID
 		}
@@ -174,8 +174,8 @@ func (r *restorer) endBatches(report *LastCopy) (err error) {
 		}
 	}
 	for _, p := range r.partitions {
-		l := p.group.Locks()
-		err = errors.Join(err, p.group.LeaveTransactions(p.Table, l != nil && commits[l.ID]))
+		l := p.Group().Locks()
+		err = errors.Join(err, p.Group().LeaveTransactions(p.Table, l != nil && commits[l.ID]))
 	}
 	return err
 }
@@ -199,23 +199,23 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 	}
 	ready := func() error { return nil }
 	for _, p := range r.partitions {
-		for _, split := range p.group.Splits() {
+		for _, split := range p.Group().Splits() {
 			learn(split.Into, meta.SplitFrom{Partition: p.Number, At: split.At})
 		}
-		for _, f := range p.forks {
+		for _, f := range p.Recovered.Forks {
 			if f.Restored {
 				continue
 			}
 			made = append(made, f.Into)
-			if q := r.partitions[f.Into]; q.group.State().Index == 0 {
-				q.group = f.Group
+			if q := r.partitions[f.Into]; q.Group().State().Index == 0 {
+				q.SetGroup(f.Group)
 				err = errors.Join(err, f.Fill(q.Table, ready))
 			}
 			f.View.Close()
 		}
-		p.forks = nil
+		p.Recovered.Forks = nil
 		p.Splits.Reset()
-		err = errors.Join(err, p.Splits.DropMoved(p.Table, p.group.Moved(), ready))
+		err = errors.Join(err, p.Splits.DropMoved(p.Table, p.Group().Moved(), ready))
 	}
 	if i := slices.Index(splitOff, nil); i >= 0 {
 		err = errors.Join(err,
@@ -251,10 +251,10 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	}
 	self := raftgroup.Alone(dir.Node)
 	for _, p := range f.partitions[:report.Partitions] {
-		if p.Number >= old.Partitions && p.group.State().Index == 0 { // without a snapshot it would not begin
-			p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{Term: 1, Index: 1})
+		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // without a snapshot it would not begin
+			p.SetGroup(statemachine.NewGroup(f.opts.Commands, GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
 		}
-		p.group.SetConfiguration(self)
+		p.Group().SetConfiguration(self)
 		f.setNewest(p.Number, 0)
 		if _, err := f.writePartition(ctx, p); err != nil {
 			return err

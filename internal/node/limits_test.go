@@ -23,7 +23,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		n := c.nodes[0]
 		var p *Partition
 		suite.Eventually(t, "the restarted node leads something for good", func() bool {
-			for _, p = range n.present() {
+			for _, p = range n.Present() {
 				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
 					return true
 				}

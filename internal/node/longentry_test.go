@@ -61,7 +61,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		case <-time.After(30 * time.Second):
 			t.Fatal("the worker waits for the entry")
 		}
-		for partition := 1; partition < len(n.present()); partition++ {
+		for partition := 1; partition < len(n.Present()); partition++ {
 			other := c.keyOf(partition)
 			c.put(other, "short")
 			suite.Eventually(t, "the busy node applies another partition", func() bool {

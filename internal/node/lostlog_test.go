@@ -103,11 +103,11 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	if err := n.Load(t.Context()); err != nil {
 		return nil, err
 	}
-	for group := range len(n.present()) + 1 {
+	for group := range len(n.Present()) + 1 {
 		var st raftgroup.Status
 		here := false
 		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })
-		if group > 0 && n.partitions[group-1].mode.Load() <= modeConverting || here && len(st.Conf.Voters) == 1 {
+		if group > 0 && n.partitions[group-1].Mode() <= ModeConverting || here && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -25,7 +24,7 @@ const minMaintainInterval = 5 * time.Millisecond
 // pauseFor lengthens a pause between two passes over all partitions: with 1,000, to eleven times. Each
 // pass takes longer then, and more changes share an entry of the meta group, which every node applies.
 func (c *cluster) pauseFor(pause time.Duration) time.Duration {
-	return pause * time.Duration(1+len(c.present())/100)
+	return pause * time.Duration(1+len(c.set.Present())/100)
 }
 
 // maintain runs the periodic work of all groups: moves, leader transfers, and the removal of
@@ -39,7 +38,7 @@ func (w *worker) maintain() {
 	w.maintainSoon.Store(false)
 	w.lastMaintained = now
 	view := w.n.meta.View()
-	if view == nil || !w.n.ready.Load() {
+	if view == nil || !w.n.Ready() {
 		return
 	}
 	w.checkImpeded()
@@ -51,7 +50,7 @@ func (w *worker) maintain() {
 		if pl.From != nil {
 			w.n.splitter.maintain(int(group)-1, pl, now)
 		}
-		if group > 0 && !w.onlyRaft && w.n.partitions[group-1].isSolo() {
+		if group > 0 && !w.onlyRaft && w.n.partitions[group-1].IsStandalone() {
 			w.convertToRaft(w.n.partitions[group-1], pl)
 			continue
 		}
@@ -90,7 +89,7 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 		w.view = view
 		w.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
 	}
-	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(n.partitions, (*Partition).isSolo)
+	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(n.partitions, (*Partition).IsStandalone)
 	last := uint32(min(len(view.Placements), len(n.partitions)))
 	add := func(group uint32) {
 		if group <= last { // the meta state here may not have a new partition yet
@@ -161,7 +160,7 @@ func (w *worker) advanceMove(
 // transfer transfers a group's leadership to another replica.
 func (w *worker) transfer(group uint32, to uint64) {
 	if group > 0 {
-		w.n.partitions[group-1].reading.BeginTransfer(w.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
+		w.n.partitions[group-1].Raft().BeginTransfer(w.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	}
 	w.loop.Host().Transfer(group, to)
 }
@@ -188,7 +187,7 @@ const handOverTimeout = 5 * time.Second
 // clients need not wait for elections. It returns when that is done, when all other nodes decline
 // leadership (because all stop at the same time), or after handOverTimeout.
 func (n *Node) HandOver(ctx context.Context) {
-	if n.cluster == nil || !n.ready.Load() || !n.clustered.Load() {
+	if n.cluster == nil || !n.Ready() || !n.Clustered() {
 		return
 	}
 	n.cluster.handOver(ctx)
@@ -253,17 +252,14 @@ func (c *cluster) report(groups []meta.GroupReport) {
 func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 	n := w.n
 	alone := len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == raftgroup.FirstReplica
-	if alone && !n.clustered.Load() { // in a cluster, only Raft groups can take part in transactions
+	if alone && !n.Clustered() { // in a cluster, only Raft groups can take part in transactions
 		return
 	}
-	n.clustered.Store(true)
+	n.SetClustered()
 	if n.files.sideloaded.Unwritten() {
 		return // recovery still needs this partition's log for another one; try again later
 	}
-	p.mu.Lock()
-	p.setMode(modeConverting)
-	pos := p.Latest()
-	p.mu.Unlock()
+	pos := p.BeginConversion()
 	if n.FlushLog(pos) != nil {
 		return // the process ends
 	}
@@ -272,41 +268,16 @@ func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 		time.AfterFunc(time.Millisecond, w.loop.Wake)
 		return
 	}
-	err := w.startRaft(p)
+	hard, err := p.EndConversion()
+	if err == nil {
+		err = n.groups.addRaft(p, raftgroup.RaftConfig{Hard: hard})
+	}
 	if errors.Is(err, wal.ErrNoSpace) {
 		return // try again later
 	}
 	if err != nil && !errors.Is(err, wal.ErrClosed) {
 		n.fatal("give a partition peers", err)
 	}
-}
-
-// startRaft starts the Raft group with an entry without effect. The same batch of the log contains the
-// first hard state. So a later start that finds entries after it also finds the hard state, and does not
-// treat them as committed.
-//
-// The entry also keeps the batch from being truncated until a snapshot includes it; such a snapshot
-// has the same information. And a new replica with an empty log is behind the leader, so it gets a
-// snapshot.
-func (w *worker) startRaft(p *Partition) error {
-	var rec wal.Record
-	p.mu.Lock()
-	p.group.Prepare(&rec, w.n.Now(), command.AppendClock(command.Begin(nil)))
-	p.mu.Unlock()
-	hard := raftgroup.HardState{Replica: raftgroup.FirstReplica, Term: rec.Term, Commit: rec.Index}
-	if err := w.loop.Record(rec, raftgroup.StateRecord(rec.Group, hard)); err != nil {
-		return err
-	}
-	p.mu.Lock()
-	p.group.Accept(rec.Payload)
-	err := p.applyAndRecord(rec.Index, rec.Term, rec.Payload, nil)
-	p.reading.Start(rec.Index, p.group.Configuration(), p.group.LogTime())
-	p.setMode(modeRaft) // at the same time as the entry, for snapshots
-	p.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	return w.n.groups.addRaft(p, raftgroup.RaftConfig{Hard: hard})
 }
 
 // removeReplica removes a replica that its group has removed.
@@ -322,7 +293,7 @@ func (w *worker) removeReplica(st *raftgroup.Status, pl *meta.Placement) {
 	}
 	n.logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
 	n.cluster.lost.dropped.Add(1)
-	p.reading.Drop() // reads in progress must not return data that is about to be deleted
+	p.Raft().Drop() // reads in progress must not return data that is about to be deleted
 	w.loop.Host().Remove(st.Group)
 	n.cluster.gossip.ReloadLeaders()
 	n.cluster.lost.setGone(st.Group, st.Replica)

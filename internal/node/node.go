@@ -117,25 +117,24 @@ type Node struct {
 	startedAt time.Time
 	now       monoclock.Clock
 
+	*Set
+	*Writer
+	*Reader
+	*Log
 	partitions []*Partition
-	slots      atomic.Pointer[ring.Table] // maps keys to partitions
 	memory     *store.Memory
 	limit      *memory.Limiter
-	solo       soloWriter
 	sweeper    sweeper
 	standby    standby.State
 	// versionOffset is that of the meta group. An in-memory node has only this copy.
 	versionOffset atomic.Uint64
-	// observation reports changes of keys to the server.
-	observation store.Observation
 
 	meta      *metagroup.Replica
 	peers     *peers.States
 	leaders   *peers.Leaders
 	own       peers.Own
 	libraries localLibraries
-	imported  [][]byte    // see ImportedLibraries
-	clustered atomic.Bool // the node has, or once had, peers
+	imported  [][]byte // see ImportedLibraries
 	soloJobs  soloJobs
 	topology  topology
 
@@ -147,11 +146,9 @@ type Node struct {
 	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
-	ready     atomic.Bool
 	lifecycle lifecycle
 
 	clock     alignedClock
-	sweepList sweepList
 	stop      chan struct{}
 	wg        sync.WaitGroup
 	closeOnce sync.Once
@@ -196,23 +193,28 @@ func (n *Node) makeParts() {
 	n.now.Wall = n.opts.Clock
 	n.now.Elapsed = n.opts.Elapsed
 	n.now.Start = n.startedAt
-	n.slots.Store(ring.Even(n.opts.Partitions))
 	room := n.opts.Partitions
 	if n.opts.Dir != "" {
 		room = ring.MaxPartitionsFor(room)
 	}
-	n.limit = memory.New(n.memory, n, n)
-	n.limit.Clients.Tick(n.opts.Partitions, n.opts.Partitions)
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
 	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
-	n.makePartitions(room)
-	n.meta = metagroup.New(n.opts.Rand, n.Now)
+	n.meta = metagroup.New(n.opts.Rand, n.now.Now)
 	n.topology.number.Store(1)
-	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
-	if n.dir != nil && !n.dir.Created { // nobody else can have written to a new directory
-		n.solo.timeline = n.timeline
-	}
-	n.sweeper.n = n
+	sideloaded := sideload.New()
+	n.Set = NewSet(Config{
+		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
+		Founding: n.opts.Partitions, MaxPartitions: room,
+		Timeline: n.timeline, Restarted: n.dir != nil && !n.dir.Created,
+		Policy: n.opts.Durability, MaxRecordBytes: n.opts.MaxRecordBytes,
+		QueueBytes: n.opts.LogQueueBytes, KeepBytes: n.opts.keepTotal(), SharedBytes: n.opts.sharedBytes(),
+		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
+		Sideloads: sideloaded, CheckSpace: n.snapshots.checkSpace,
+		AtBarrier: n.backups.atBarrier, Fatal: n.fatal,
+	})
+	n.Writer, n.Reader, n.Log = n.Set.Writer, n.Set.Reader, n.Set.Log
+	n.partitions, n.limit = n.Partitions(), n.Set.Limiter
+	n.sweeper.init(n)
 	n.restorer = restorer{
 		disk:       &n.disk,
 		logger:     n.logger,
@@ -227,7 +229,7 @@ func (n *Node) makeParts() {
 		meta:       n.meta,
 		states:     make([]snapshotState, len(n.partitions)),
 		pacer:      snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
-		sideloaded: sideload.New(),
+		sideloaded: sideloaded,
 	}
 	n.restorer.files = n.files
 	n.snapshots.init(n)
@@ -311,14 +313,6 @@ func (n *Node) openDataDir() error {
 	return nil
 }
 
-// groupID returns the group of partition p in the log and in snapshots. Group 0 is the meta group.
-func groupID(p int) uint32 { return uint32(p) + 1 }
-
-// Observation reports the changes of keys on this node: on the leader of a partition and on every
-// other replica. Set its observer before Load. On a single node, changes are reported before they
-// are safe in the log: see Partition.Found.
-func (n *Node) Observation() *store.Observation { return &n.observation }
-
 // fatal reports an error after which the node must not continue. Only the first one is reported, because
 // later ones are usually its consequences.
 func (n *Node) fatal(doing string, err error) {
@@ -341,7 +335,7 @@ func (n *Node) Close() error {
 
 func (n *Node) close() error {
 	n.lifecycle.close()
-	n.ready.Store(false)
+	n.SetReady(false)
 	close(n.stop)
 	n.snapshots.cancel()
 	n.backups.open.Close()
@@ -359,7 +353,7 @@ func (n *Node) close() error {
 	if r := n.recorder.Load(); r != nil {
 		r.Close()
 	}
-	n.closeTables()
+	n.CloseTables()
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())
 	}
@@ -377,27 +371,8 @@ func (n *Node) Sync(ctx context.Context) error {
 	return n.log.Sync(ctx)
 }
 
-// Now returns the node's time in unix ms, usually that of the wall clock. Writes get it as their time
-// stamp, and expiry times are compared with it. It never goes back, and is never before a time stamp in the
-// log.
-func (n *Node) Now() int64 { return n.now.Now() }
-
 // Joining reports whether Load is waiting to join a cluster.
 func (n *Node) Joining() bool { return n.joining.Load() }
-
-// Ready reports whether Load has ended and Close was not called.
-func (n *Node) Ready() bool { return n.ready.Load() }
-
-// present returns the partitions that exist now, as far as this node knows.
-func (n *Node) present() []*Partition { return n.partitions[:n.slots.Load().Len()] }
-
-// Partitions returns the partitions in ascending order. It includes the ones that only later splits
-// will create; the length of Slots is the number that exist now. The slice never changes.
-func (n *Node) Partitions() []*Partition { return n.partitions }
-
-// Slots returns the pointer to the table from slots to partitions, for reading only. A split can
-// replace the table at any time, so load it once for each request.
-func (n *Node) Slots() *atomic.Pointer[ring.Table] { return &n.slots }
 
 // Limiter returns the part that keeps the memory within its limits.
 func (n *Node) Limiter() *memory.Limiter { return n.limit }
@@ -406,3 +381,6 @@ func (n *Node) Limiter() *memory.Limiter { return n.limit }
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }
 
 var le = binary.LittleEndian
+
+// Persistent reports whether the node stores its data on disk.
+func (n *Node) Persistent() bool { return n.dir != nil }

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -12,34 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // The node's partitions as participants of transactions across partitions. Package txn describes the
-// messages, and package replica applies them and delays the writes that meet a lock.
+// messages, and package statemachine applies them and delays the writes that meet a lock.
 
 // Locks are the keys and sessions that a pending batch protects in a partition.
 type Locks = statemachine.Locks
-
-// ErrLocked refuses a request that has waited too long for a pending batch. It was not executed.
-var ErrLocked = errors.New(
-	"a transaction across partitions has locked the key, and waits for a partition without a leader; try again")
-
-// LockedError returns ErrLocked for the batch that has these locks. They may be nil.
-func LockedError(l *Locks) error {
-	if l == nil {
-		return ErrLocked
-	}
-	const format = "a transaction across the partitions %v has locked the key, so nothing was executed: " +
-		"one of them, or partition 0, may have no majority"
-	return &detailedError{ErrLocked, fmt.Sprintf(format, l.Participants)}
-}
-
-// ErrClockBehind refuses a txn.Prepare whose time is far ahead of this node's clock. Otherwise a wrong clock
-// would spread to other partitions.
-var ErrClockBehind = errors.New("the clock of a partition's leader is more than 10 s behind that of the transaction")
 
 // Participate proposes a message to p, which this node must lead. It copies the message.
 //
@@ -48,45 +27,44 @@ var ErrClockBehind = errors.New("the clock of a partition's leader is more than 
 //
 // Only a txn.Prepare is refused for lack of memory, disk space or room in the queue, or because of a Hold.
 // hold is as Part.Hold.
-func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(txn.Answer, error)) error {
-	now := n.Now()
-	var body []byte
-	replayed := false
+func (w *Writer) Participate(p *Partition, m txn.Message, hold *Hold, done func(txn.Answer, error)) error {
+	now := w.set.Now()
 	prepare, prepares := m.(*txn.Prepare)
+	message := &messageWaiter{done: done, unlimited: !prepares}
+	parts := []Part{{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}}
+	part := &parts[0]
+	if prepares {
+		part.Hold = hold
+	} else {
+		part.Internal = true
+	}
 	if prepares && len(prepare.Body) > 0 {
-		body = prepare.Body
-		parts, err := p.commands.SplitCommit(body)
+		body, err := w.set.c.Commands.SplitCommit(prepare.Body)
 		if err != nil {
 			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
 		}
-		replayed = parts.Time == standby.ReplayTime
-		if parts.Time-now > monoclock.Tolerance {
-			return ErrClockBehind
-		}
-		now = max(now, parts.Time) // the checks must not find a key alive that has expired for the jobs
+		message.writes, message.aheadMs = prepare.Body, body.Time-now
+		part.Replayed = body.Time == standby.ReplayTime
+		now = max(now, body.Time) // the checks must not find a key alive that has expired for the jobs
 	}
-	entry := command.AppendTransaction(command.Begin(nil), m.Append(nil))
 
 	defer p.lockWrites().Unlock()
-	switch err := n.admit(); {
-	case err != nil:
-		return err
-	case p.isSolo():
-		return wal.ErrBusy // it is about to become a Raft group
-	case !prepares:
-		return n.requests.proposeUnlimited(p, now, entry, &messageWaiter{done: done})
-	}
-	if err := n.standby.Admit(replayed); err != nil && body != nil { // a barrier has none
+	if err := w.admit(parts); err != nil {
 		return err
 	}
-	if err := checkHolds([]Part{{Partition: p, Hold: hold}}); err != nil {
-		return err
-	}
-	return n.requests.proposeWith(p, now, entry, body, true, &messageWaiter{done: done})
+	message.writes = nil // they belong to the caller, and may be large
+	return w.propose(part, now, true)
 }
 
 // messageWaiter is the Waiter of Participate.
 type messageWaiter struct {
+	// For admit: the writes in a txn.Prepare, or nil; and how far their time is ahead of this node's clock.
+	writes  []byte
+	aheadMs int64
+	// unlimited is set for a message that ends a transaction. The transaction's locks stop other requests, so no
+	// limit may delay the message.
+	unlimited bool
+
 	done   func(txn.Answer, error)
 	answer txn.Answer
 	err    error
@@ -180,30 +158,15 @@ func (p *Partition) Pending() PendingBatch {
 	return PendingBatch{Locks: b.Pending(), Since: b.since, Ended: cmp.Or(b.ended, noBatch)}
 }
 
-// MaxLockWait is how long a request waits for a pending batch, as in package replica.
+// MaxLockWait is how long a request waits for a pending batch, as in package statemachine.
 const MaxLockWait = statemachine.MaxLockWaitMs * time.Millisecond
 
-// AwaitUnlocked is AwaitProposed that also waits for the end of a pending batch, and for the writes that the
-// batch has delayed. The error is ErrLocked if that takes too long. The caller has a Hold, so that no
-// further batch is prepared.
-func (n *Node) AwaitUnlocked(ctx context.Context, p *Partition) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
-	defer cancel()
-	for {
-		// A Finish during AwaitProposed may release writes that it does not wait for.
-		before := p.Locks()
-		if err := n.AwaitProposed(ctx, p); err != nil || before == nil && p.Locks() == nil {
-			return err
-		}
-		if p.Pending().Wait(ctx) != nil {
-			return context.Cause(ctx)
-		}
-	}
+// BatchOverdue reports whether a batch has been pending for so long that a partition probably has no leader.
+func (p *Partition) BatchOverdue() bool {
+	b := p.Pending()
+	return b.Locks != nil && time.Since(b.Since) > time.Second
 }
 
-// overdue reports whether a batch has been pending for so long that a partition probably has no leader.
-func (b *pendingBatch) overdue() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.ended != nil && time.Since(b.since) > time.Second
-}
+// OnFirstEpoch sets a function that is called, with p locked, when the replica has seen its first coordinator.
+// Call it before other goroutines use p.
+func (p *Partition) OnFirstEpoch(f func()) { p.batch.firstEpoch = f }

@@ -176,8 +176,8 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
 			t.Errorf("it has\n%s", got)
 		}
-		for _, p := range recovered.present() {
-			if p.group.Locks() != nil {
+		for _, p := range recovered.Present() {
+			if p.Group().Locks() != nil {
 				t.Errorf("partition %d has a pending batch", p.Number)
 			}
 		}

@@ -7,103 +7,93 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/cluster/txn"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Partition is this node's replica of a partition. It consists of the Raft group that orders the writes and
-// the table with the entries. Reads use Table directly and lock only one stripe.
+// Partition is this node's replica of a partition: the table with the keys, and the state machine that changes it.
+// A read uses Table directly, and locks only one stripe. The methods are safe for concurrent use, unless their
+// comments say otherwise.
 type Partition struct {
 	Number int
 	Table  *store.Table
-	Splits fork.Parent
+	Splits fork.Parent // the splits that divide this partition
 
-	tables *tableMaker
-	opened sync.Once // see open
+	set    *Set
+	opened sync.Once    // see Open
+	mode   atomic.Int32 // a Mode
 
+	// mu is held while an entry is applied. On a standalone node, it also orders the writes.
 	mu        sync.Mutex
-	group     *statemachine.Group // guarded by mu
-	rec       wal.Record          // guarded by mu; reused, so that an append allocates no memory
-	sweepable sweepable           // guarded by mu
-	// replacing is set while a received snapshot is loaded into Table. The table is incomplete then.
-	// Guarded by mu.
-	replacing bool
+	group     *statemachine.Group   // guarded by mu
+	rec       wal.Record            // guarded by mu; reused, so that an append allocates no memory
+	replacing bool                  // guarded by mu; see Replacing
+	joined    []changelog.Member    // guarded by mu; the parts of the next entry's write: see join
+	members   []changelog.Member    // guarded by mu; the memory for joined
+	forkedAt  uint64                // guarded by mu; the index of the split that has made the replica in this process
+	clients   *memory.ClientAccount // updated under mu
 
-	// proposing orders the writes of a Raft group. They do not take mu, which is held while an entry is
-	// applied: that can take seconds. See lockWrites.
+	// proposing orders the writes of a Raft group. They do not take mu, because applying an entry can take
+	// seconds. lockWrites takes the one of the two locks that the mode needs.
 	proposing sync.Mutex
-	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
-	commands  *command.Table
-	admission *memory.Admission // guarded by lockWrites
-	writes    atomic.Uint64     // requests that were proposed to this partition alone
+	hold      *Hold              // guarded by lockWrites; nil: any writer may write
+	admission *memory.Admission  // guarded by lockWrites
+	admitted  memory.Reservation // guarded by lockWrites; passes from admit to propose
 
-	// mode determines how writes are ordered. It changes only with mu held, and only by setMode.
-	mode atomic.Int32
-	// reading is the leadership state that reads check. Only the worker writes it, and its times
-	// are those of the worker's clock.
-	reading readState
-	batch   pendingBatch
+	raft      RaftState
+	batch     pendingBatch
+	positions positions
+	track     atomic.Pointer[recorder.Track] // see Track
 
-	clients   *memory.ClientAccount     // updated under mu
-	atBarrier func(txn.ID, *BackupView) // called by the leader with mu held
-	standby   *standby.State
-	solo      *soloWriter
-	sweepList *sweepList
+	receivedUpTo uint64 // used by the Raft loop; see ReceivedUpTo
+	// Recovered has the splits that recovery has replayed. Only the goroutine that recovers uses it.
+	Recovered RecoveredSplits
 
-	// Used by the sweeper: the round from which it no longer lists the partition, and the time of its last
-	// entry without effect.
-	sweptUntil   int
-	clockEntryAt time.Time
+	// Used by the Raft loop for splits.
+	LastLeaderAt, SplitProposedAt time.Time
+	Offers                        atomic.Int32
 
-	positions positions // log positions that replies wait for
-
-	recorder *recorder.Recorder             // set by Load; nil: the node keeps no history
-	history  atomic.Pointer[recorder.Track] // see track
-	joined   []changelog.Member             // guarded by mu; the parts of the next entry's write: see join
-	members  []changelog.Member             // guarded by mu; the memory for joined
-
-	forkedAt     uint64 // guarded by mu; the index of the split that has made the replica in this process
-	receivedUpTo uint64 // the highest index of a snapshot from a leader; used by the worker
-	// lastLeaderAt is when the replica last had a leader or offered a snapshot; used by the worker.
-	// offers counts the offered snapshots in flight. See split_offer.go.
-	lastLeaderAt    time.Time
-	offers          atomic.Int32
-	restoredFrom    *Partition   // the parent, if recovery has made the replica from its log; used by Load
-	forks           []*fork.Fork // splits that recovery has replayed; used by Load
-	splitProposedAt time.Time    // used by the worker
-	reads           readCounters
+	writes atomic.Uint64 // requests that were proposed to this partition alone
+	reads  readCounters
 }
 
-// Values of mode.
+// GroupID returns the id of a partition's group in the log and in snapshots. Group 0 is the meta group.
+func GroupID(number int) uint32 { return uint32(number) + 1 }
+
+// Mode determines how the writes of a partition are ordered.
+type Mode int32
+
+// A node begins with standalone partitions. When the first other node joins, they become Raft groups one by
+// one, and never change back.
 const (
-	modeSolo       = iota // single node without Raft: see statemachine.Group
-	modeConverting        // changing to Raft; writes wait
-	modeRaft              // Raft group with other replicas
-	modeAbsent            // this node has no replica
-	modeForming           // a replica is being made from another partition: see splitter
+	ModeStandalone Mode = iota // on a single node, without Raft
+	ModeConverting             // changing to Raft; new writes wait until all earlier ones are safe in the log
+	ModeRaft                   // a replica of a Raft group
+	ModeAbsent                 // this node has no replica, or only a damaged one
+	ModeForming                // this node is making its replica from another partition, which was split
 )
 
-// setMode changes the mode. A replica may have arrived or left, so the sweeper must know.
-func (p *Partition) setMode(mode int32) {
-	p.mode.Store(mode)
-	p.sweepList.outdated.Store(true)
+// Mode returns the present mode.
+func (p *Partition) Mode() Mode { return Mode(p.mode.Load()) }
+
+// SetMode changes the mode. Use BeginConversion and StartRaft for the way from standalone to Raft.
+func (p *Partition) SetMode(mode Mode) {
+	p.mode.Store(int32(mode))
+	p.set.modeChanged.Store(true)
 }
 
-// isSolo reports whether p has not become a Raft group yet.
-func (p *Partition) isSolo() bool { return p.mode.Load() <= modeConverting }
+// IsStandalone reports whether p has not become a Raft group yet.
+func (p *Partition) IsStandalone() bool { return p.Mode() <= ModeConverting }
 
 // lockWrites takes the lock that orders the partition's writes, and returns it: mu without Raft, and
 // proposing otherwise. A partition never returns to a mode without Raft.
 func (p *Partition) lockWrites() *sync.Mutex {
-	if p.isSolo() {
+	if p.IsStandalone() {
 		p.mu.Lock()
-		if p.isSolo() {
+		if p.IsStandalone() {
 			return &p.mu
 		}
 		p.mu.Unlock()
@@ -114,7 +104,7 @@ func (p *Partition) lockWrites() *sync.Mutex {
 
 // Stalled reports whether the partition is applying a long entry. A read of Table may then block until
 // the entry is applied.
-func (p *Partition) Stalled() bool { return p.reading.Stalled() }
+func (p *Partition) Stalled() bool { return p.raft.Stalled() }
 
 // State returns the position of the last entry that was applied to p.
 func (p *Partition) State() statemachine.State {
@@ -123,19 +113,40 @@ func (p *Partition) State() statemachine.State {
 	return p.group.State()
 }
 
-// Waiter gets the result of a write that is not complete when Submit returns.
-type Waiter interface {
-	command.Sink
-	// Later reports whether the waiter can get its result after Submit has returned. If it cannot, but the
-	// write must wait, Submit refuses it with wal.ErrBusy. This happens if the node has become Deferred
-	// since the caller checked.
-	Later() bool
-	// Done is called once after the entry was applied, on a goroutine of the node. It can also be called
-	// during Submit, if this partition has no other replicas but others do. Locks of the node may be held.
-	// So Result, Done and Failed must not block and must not call the node.
-	Done()
-	// Failed is called instead of Result and Done if an accepted write has failed. ErrUnknownOutcome means
-	// that the write may still take effect. All other errors, such as *NotLeaderError, ErrNoLeader and
-	// those of Submit, mean that it was not executed and will not be.
-	Failed(err error)
+// Locked calls f with the state machine, between two entries. f must not keep g, and must not call a method of p
+// that takes the lock. Locked waits for an entry that is being applied, which can take seconds: see Stalled.
+func (p *Partition) Locked(f func(g *statemachine.Group)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f(p.group)
 }
+
+// Raft returns what the Raft loop has published about the replica. Reading it takes no lock.
+func (p *Partition) Raft() *RaftState { return &p.raft }
+
+// Leads reports whether this node leads p, so that it executes p's writes and linearizable reads.
+func (p *Partition) Leads() bool {
+	mode := p.Mode()
+	return mode <= ModeConverting || mode == ModeRaft && p.raft.Leads()
+}
+
+// transferringLeadership reports whether this node has just transferred the leadership of p, and
+// the next leader is not known yet. New requests wait here for that leader.
+func (p *Partition) transferringLeadership() bool {
+	return p.Mode() == ModeRaft && p.raft.Transferring()
+}
+
+// Counters are the statistics of a partition since the start of the node.
+type Counters struct {
+	Writes       uint64 // requests that were proposed to this partition alone
+	Batches      uint64 // batches of cross-partition transactions that have ended
+	LockedMicros uint64 // the time for which these batches were pending
+}
+
+// Counters returns the present statistics.
+func (p *Partition) Counters() Counters {
+	return Counters{p.writes.Load(), p.batch.locks.Load(), p.batch.lockedMicros.Load()}
+}
+
+// CountJobs tells the statistics that a proposed entry has several requests. The first is counted already.
+func (p *Partition) CountJobs(requests int) { p.writes.Add(uint64(requests - 1)) }

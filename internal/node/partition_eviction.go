@@ -7,41 +7,45 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// IsStandby reports whether the cluster refuses the writes of clients.
+func (s *Set) IsStandby() bool { return s.c.Standby.On() }
+
 // EvictionSources implements memory.Partitions.
-func (n *Node) EvictionSources() (sources []memory.Source, stalled bool) {
-	for _, p := range n.present() {
+func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
+	for _, p := range s.Present() {
 		if p.Stalled() {
 			stalled = true
 			continue
 		}
 		locks := p.Locks()
-		s := memory.Source{Number: p.Number, Table: p.Table, Leads: p.leads(), Splitting: p.Splits.Splitting()}
-		s.Protects = func(key []byte) bool {
-			moved := s.Leads && p.Splits.Splitting() && n.Partition(key) != p // the new partition has it, too
+		source := memory.Source{Number: p.Number, Table: p.Table, Leads: p.Leads(), Splitting: p.Splits.Splitting()}
+		source.Protects = func(key []byte) bool {
+			moved := source.Leads && p.Splits.Splitting() && s.Partition(key) != p // the new partition has it, too
 			return moved || locks != nil && locks.HasKey(key)
 		}
 		p.mu.Lock()
-		s.Index, s.Configuration = p.group.State().Index, p.group.Configuration()
+		source.Index, source.Configuration = p.group.State().Index, p.group.Configuration()
 		p.mu.Unlock()
-		sources = append(sources, s)
+		sources = append(sources, source)
 	}
 	return sources, stalled
 }
 
 // Evict implements memory.Partitions. In a cluster, it waits until the deletions are committed.
-func (n *Node) Evict(victims []memory.Victim) (deleted int64, applied bool) {
+func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	flags := command.IfVersion | command.Evicted
 	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
-	if n.opts.MaxRecordBytes > 0 {
-		maxEntryBytes = min(maxEntryBytes, int(n.opts.MaxRecordBytes/4))
+	if s.c.MaxRecordBytes > 0 {
+		maxEntryBytes = min(maxEntryBytes, int(s.c.MaxRecordBytes/4))
 	}
 	slices.SortStableFunc(victims, func(a, b memory.Victim) int { return a.Partition - b.Partition })
 	var outcomes []*evictOutcome
 	var until uint64
 	for len(victims) > 0 {
-		p := n.partitions[victims[0].Partition]
+		p := s.all[victims[0].Partition]
 		entry := command.Begin(nil)
 		count := 0
 		for ; count < len(victims) && victims[count].Partition == p.Number && len(entry) < maxEntryBytes; count++ {
@@ -51,11 +55,11 @@ func (n *Node) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 		victims = victims[count:]
 		command.SetCount(entry, count)
 		o := &evictOutcome{p: p, done: make(chan struct{})}
-		if pos, err := n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: o, own: true}}); err == nil {
+		if pos, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: p, Entry: entry, Sink: o, Internal: true}}); err == nil {
 			outcomes, until = append(outcomes, o), max(until, pos)
 		}
 	}
-	if n.FlushLog(until) != nil {
+	if s.Log.FlushLog(until) != nil {
 		return 0, false
 	}
 	for _, o := range outcomes {
@@ -85,7 +89,7 @@ func (o *evictOutcome) await() {
 		case <-o.done:
 			return
 		case <-time.After(memory.EvictionPause):
-			if o.p.Stalled() || o.p.batch.overdue() {
+			if o.p.Stalled() || o.p.BatchOverdue() {
 				return
 			}
 		}
@@ -104,3 +108,13 @@ func (o *evictOutcome) Later() bool {
 
 func (o *evictOutcome) Done()        { close(o.done) }
 func (o *evictOutcome) Failed(error) { close(o.done) }
+
+// Tables implements memory.Tables.
+func (s *Set) Tables() (tables []*store.Table) {
+	for _, p := range s.Present() {
+		if !p.Stalled() {
+			tables = append(tables, p.Table)
+		}
+	}
+	return tables
+}

@@ -3,26 +3,15 @@ package node
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 )
-
-// Tables implements memory.Tables.
-func (n *Node) Tables() (tables []*store.Table) {
-	for _, p := range n.present() {
-		if !p.Stalled() {
-			tables = append(tables, p.Table)
-		}
-	}
-	return tables
-}
 
 // Replicas implements memory.Group.
 func (p *Partition) Replicas() []raftgroup.Replica {
-	if p.mode.Load() != modeRaft {
+	if p.Mode() != ModeRaft {
 		return nil
 	}
-	return p.reading.Configuration().Replicas()
+	return p.raft.Configuration().Replicas()
 }
 
 // OverMemoryLimitIn is memory.Limiter.Refuses for all replicas of p. If p is nil, or another node leads it,
@@ -30,27 +19,13 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 //
 // A caller that builds a command.Commit must decide with it whether a script or transaction may add
 // data. Submit cannot: the entry does not show whether a script has the flag allow-oom.
-func (n *Node) OverMemoryLimitIn(p *Partition) bool {
-	return n.limit.Refuses() || p != nil && p.mode.Load() == modeRaft && p.reading.Leads() && n.limit.FollowersRefuse(p)
-}
-
-// admitToMemory returns an error if a write to standalone partitions must wait for memory or is refused.
-// The partitions are locked.
-func (n *Node) admitToMemory(parts []Part) error {
-	if !parts[0].Partition.admission.NeedsEstimate(parts[0].Entry, len(parts)) {
-		return nil
-	}
-	var sum command.Growth
-	for i := range parts {
-		p := parts[i].Partition
-		p.admission.Estimate(&sum, p.Table, parts[i].Entry)
-	}
-	return n.limit.Admit(sum)
+func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
+	return w.set.Limiter.Refuses() || p != nil && p.Mode() == ModeRaft && p.raft.Leads() && w.set.Limiter.FollowersRefuse(p)
 }
 
 // endReservations calls end with the lock of p.admission, if there are reservations.
 func (p *Partition) endReservations(end func()) {
-	if !p.admission.HasReservations() {
+	if !p.HasReservations() {
 		return
 	}
 	p.proposing.Lock()
@@ -60,3 +35,16 @@ func (p *Partition) endReservations(end func()) {
 
 // HasWatches reports whether p records the changes of some keys for clients.
 func (p *Partition) HasWatches() bool { return p.clients.Keeps(statemachine.KeptChanges) }
+
+// UpdateMemory counts the memory that the replica keeps for clients, and ends the reservations of lost proposals.
+// The sweeper calls it, because the replica may have been loaded, replaced or removed.
+func (p *Partition) UpdateMemory() {
+	p.Locked(func(g *statemachine.Group) { p.clients.Update(g.Kept()) })
+	p.endReservations(func() { p.admission.Expire(p.set.Now(), p.Leads()) })
+}
+
+// Clients returns the account of the memory that the replica keeps for clients.
+func (p *Partition) Clients() *memory.ClientAccount { return p.clients }
+
+// HasReservations reports whether proposals that are not applied yet have reserved memory.
+func (p *Partition) HasReservations() bool { return p.admission.HasReservations() }

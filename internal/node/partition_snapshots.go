@@ -33,10 +33,10 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 		return m, nil
 	}
 	if known != NoSnapshot {
-		p.track().Cut()
+		p.Track().Cut()
 	}
 	// At the index of its split, the first hard state of a new replica may not be in the log yet.
-	m.Raft = p.mode.Load() == modeRaft && (m.Index != p.forkedAt || known == NoSnapshot)
+	m.Raft = p.Mode() == ModeRaft && (m.Index != p.forkedAt || known == NoSnapshot)
 	m.State = p.group.AppendState(nil)
 	m.KeepExpired = p.group.Watched() != nil
 	return m, p.Table.NewView()
@@ -45,7 +45,7 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 // position returns the last applied entry, in the form that a snapshot has. p.mu is held.
 func (p *Partition) position() snapshot.Meta {
 	state := p.group.State()
-	return snapshot.Meta{Group: groupID(p.Number), Term: state.Term, Index: state.Index, Timestamp: state.Stamp}
+	return snapshot.Meta{Group: GroupID(p.Number), Term: state.Term, Index: state.Index, Timestamp: state.Stamp}
 }
 
 // AcceptSnapshot reports whether a snapshot from the leader may replace the replica's log. It may not while a
@@ -61,6 +61,12 @@ func (p *Partition) AcceptSnapshot(index uint64) bool {
 	return true
 }
 
+// ReceivedUpTo returns the highest index for which AcceptSnapshot has returned true. Call it on the Raft loop.
+func (p *Partition) ReceivedUpTo() uint64 { return p.receivedUpTo }
+
+// Replacing reports whether Replace is at work, so that the table is incomplete. Call it inside Locked.
+func (p *Partition) Replacing() bool { return p.replacing }
+
 // Replace replaces the table and the state with those of a snapshot. load fills the emptied table. addSplit gets
 // each split that the snapshot has applied. After an error the partition stays unusable.
 func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(command.Split)) error {
@@ -72,7 +78,7 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	if err := load(); err != nil {
 		return err
 	}
-	g, err := RestoreGroup(p.commands, m)
+	g, err := RestoreGroup(p.set.c.Commands, m)
 	if err != nil {
 		return err
 	}
@@ -84,8 +90,8 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	p.batch.update(g)
 	logTime := g.LogTime()
 	p.mu.Unlock()
-	p.reading.EndApply(logTime)
-	p.reading.SetApplied(m.Index)
+	p.raft.EndApply(logTime)
+	p.raft.SetApplied(m.Index)
 	return nil
 }
 
@@ -97,10 +103,10 @@ func RestoreGroup(commands *command.Table, m snapshot.Meta) (*statemachine.Group
 // Clear empties the partition after its replica was removed from this node.
 func (p *Partition) Clear() {
 	p.mu.Lock()
-	p.reset()
+	p.Reset()
 	p.mu.Unlock()
 	// The next replica begins at a later index, so readers that lag may still need this change log.
-	p.history.Load().Seal(context.Background())
+	p.track.Load().Seal(context.Background())
 }
 
 // OldestCopy returns the log time of the oldest stored reply or watched change. Both can contain a value that
@@ -148,12 +154,12 @@ func (p *Partition) backupView() *BackupView {
 
 // BackupViews returns views of all partitions of a standalone node at one moment. It locks them together for an
 // instant. The error is wal.ErrBusy if the node has got a peer, because a cluster needs a barrier instead.
-func (n *Node) BackupViews() (views []*BackupView, err error) {
-	all := n.present()
+func (s *Set) BackupViews() (views []*BackupView, err error) {
+	all := s.Present()
 	for _, p := range all {
 		p.mu.Lock()
 	}
-	if n.clustered.Load() { // otherwise no table is being replaced
+	if s.Clustered() { // otherwise no table is being replaced
 		err = wal.ErrBusy
 	}
 	for _, p := range all {

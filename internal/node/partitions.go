@@ -1,77 +1,205 @@
 package node
 
 import (
+	"context"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // A node has a Partition for every number that splits can ever use, so that the slice never changes.
 // A table and a group for each of them would take about 25 MB. So the unused ones share an empty
-// group and a closed table, until Partition.open is called: before a partition gets slots or data.
+// group and a closed table, until Partition.Open is called: before a partition gets slots or data.
 
-// tableMaker makes the tables of a node.
-type tableMaker struct {
-	limit       *memory.Limiter
-	observation *store.Observation
-	founding    int          // the number of partitions with which the cluster began
-	unused      *store.Table // of the partitions that are not open; a write to it panics
+// Config has what the partitions of a node depend on.
+type Config struct {
+	Commands *command.Table // executes the entries
+	Memory   *store.Memory  // counts the memory of all tables, and has the limit
+	Clock    *monoclock.Clock
+	Standby  *standby.State
+
+	// Founding is the number of partitions with which the cluster began. MaxPartitions is the most that
+	// splits can lead to.
+	Founding, MaxPartitions int
+
+	// Timeline is that of the entries which this process adds to a log. A standalone partition begins it
+	// only if Restarted is set, because no other process can have written to a new directory.
+	Timeline  changelog.Timeline
+	Restarted bool
+
+	Policy         wal.SyncPolicy // when a standalone write is safe: see Log
+	MaxRecordBytes int64          // limits an entry; 0: no limit
+	// QueueBytes limits the proposals that have no outcome yet. KeepBytes is how much of their logs all Raft
+	// groups may keep in memory beyond that.
+	QueueBytes, KeepBytes int64
+	SharedBytes           int // limits an entry that several writes share
+
+	// What the node knows of its cluster. View returns the state of the meta group, or nil.
+	Leaders *peers.Leaders
+	Peers   *peers.States
+	Own     *peers.Own
+	View    func() *meta.State
+
+	// Sideloads has the files of sideloaded values. CheckSpace returns wal.ErrNoSpace if the disk has too
+	// little space for more of them. See Writer.SubmitAlone.
+	Sideloads  *sideload.Files
+	CheckSpace func(context.Context, []*sideload.Value) error
+
+	// AtBarrier gets a view of a partition whose leader has just applied the barrier of a backup. The
+	// partition is locked during the call.
+	AtBarrier func(txn.ID, *BackupView)
+	// Fatal reports an error after which the process must end.
+	Fatal func(doing string, err error)
 }
 
-// makePartitions creates count partitions, and opens those with which the cluster began.
-func (n *Node) makePartitions(count int) {
-	tables := &tableMaker{limit: n.limit, observation: &n.observation, founding: n.opts.Partitions}
-	tables.unused = store.New(store.Options{Stripes: 1})
-	tables.unused.Close()
-	unused := statemachine.NewGroup(n.opts.Commands, 0, statemachine.State{})
-	nowMs := func() int64 { return n.loop.NowMs() }
-	n.partitions = make([]*Partition, count)
-	for i := range n.partitions {
-		p := &Partition{
-			standby:   &n.standby,
-			solo:      &n.solo,
-			Number:    i,
-			Table:     tables.unused,
-			tables:    tables,
-			group:     unused,
-			commands:  n.opts.Commands,
-			atBarrier: n.backups.atBarrier,
-			sweepList: &n.sweepList,
-		}
-		p.clients = n.limit.Clients.NewAccount(p)
-		if i < n.opts.Partitions {
-			p.open()
+// Set has all partitions of a node, and the table that maps keys to them. Its methods are safe for concurrent
+// use.
+type Set struct {
+	Writer  *Writer
+	Reader  *Reader
+	Log     *Log
+	Limiter *memory.Limiter // keeps the tables and the stored replies within their limits
+
+	c           Config
+	all         []*Partition
+	slots       atomic.Pointer[ring.Table]
+	unused      *store.Table // of the partitions that are not open; a write to it panics
+	observation store.Observation
+	raftLoop    *raftgroup.Loop    // nil: the node cannot have peers
+	changeLog   *recorder.Recorder // nil: the node keeps no change log
+
+	ready, clustered, modeChanged atomic.Bool
+}
+
+// NewSet returns empty partitions, of which the founding ones are open and standalone. It starts no goroutine.
+// Writes are refused until SetReady is called.
+func NewSet(c Config) *Set {
+	s := &Set{c: c, Log: &Log{policy: c.Policy, fatal: c.Fatal}, unused: store.New(store.Options{Stripes: 1})}
+	s.Writer = &Writer{set: s, standalone: standaloneWriter{s, s.Log}}
+	s.Reader = &Reader{s}
+	s.Limiter = memory.New(c.Memory, s, s)
+	s.Limiter.Clients.Tick(c.Founding, c.Founding)
+	s.slots.Store(ring.Even(c.Founding))
+	s.unused.Close()
+	unused := statemachine.NewGroup(c.Commands, 0, statemachine.State{})
+	nowMs := func() int64 { return s.raftLoop.NowMs() }
+	for i := range c.MaxPartitions {
+		p := &Partition{Number: i, Table: s.unused, set: s, group: unused}
+		p.clients = s.Limiter.Clients.NewAccount(p)
+		if i < c.Founding {
+			p.Open()
 		} else {
-			p.setMode(modeAbsent)
+			p.SetMode(ModeAbsent)
 		}
-		p.reading.Init(nowMs, func() bool { return n.leaders.NoOther(groupID(i)) })
-		n.partitions[i] = p
+		p.raft.Init(nowMs, func() bool { return c.Leaders.NoOther(GroupID(i)) })
+		s.all = append(s.all, p)
+	}
+	return s
+}
+
+// SetLoop sets the loop that runs the Raft groups. Call it before other goroutines use s.
+func (s *Set) SetLoop(loop *raftgroup.Loop) { s.raftLoop = loop }
+
+// SetRecorder makes the partitions record their changes. Call it before the first entry is applied.
+func (s *Set) SetRecorder(r *recorder.Recorder) { s.changeLog = r }
+
+// SetReady lets the partitions accept writes after recovery, or refuse them again before CloseTables.
+func (s *Set) SetReady(ready bool) { s.ready.Store(ready) }
+
+// Ready reports whether recovery has ended, and the node is not closing.
+func (s *Set) Ready() bool { return s.ready.Load() }
+
+// SetClustered records that the node has peers. It cannot be undone.
+func (s *Set) SetClustered() { s.clustered.Store(true) }
+
+// Clustered reports whether the node has, or once had, peers. Then clients may be redirected, and a write
+// to several partitions needs the coordinator.
+func (s *Set) Clustered() bool { return s.clustered.Load() }
+
+// TakeModeChange reports whether a partition has changed its mode since the last call. It has one caller,
+// the sweeper.
+func (s *Set) TakeModeChange() bool { return s.modeChanged.Swap(false) }
+
+// Now returns the node's time in unix ms, usually that of the wall clock. Writes get it as their time
+// stamp, and expiry times are compared with it. It never goes back, and is never before a time stamp in the
+// log.
+func (s *Set) Now() int64 { return s.c.Clock.Now() }
+
+// Present returns the partitions that exist now, as far as this node knows.
+func (s *Set) Present() []*Partition { return s.all[:s.slots.Load().Len()] }
+
+// Partitions returns the partitions in ascending order. It includes the ones that only later splits
+// will create; the length of Slots is the number that exist now. The slice never changes.
+func (s *Set) Partitions() []*Partition { return s.all }
+
+// Slots returns the pointer to the table from slots to partitions, for reading only. A split can
+// replace the table at any time, so load it once for each request.
+func (s *Set) Slots() *atomic.Pointer[ring.Table] { return &s.slots }
+
+// Observation reports the changes of keys on this node: on the leader of a partition and on every
+// other replica. Set its observer before recovery. On a single node, changes are reported before they
+// are safe in the log: see Partition.Found.
+func (s *Set) Observation() *store.Observation { return &s.observation }
+
+// Partition returns the partition of key.
+func (s *Set) Partition(key []byte) *Partition {
+	return s.all[s.slots.Load().Of(key)]
+}
+
+// AddSplit adds a new partition to the table of slots, and reports whether it was unknown.
+func (s *Set) AddSplit(split command.Split) (isNew bool, err error) {
+	for {
+		old := s.slots.Load()
+		next, err := old.Split(split.At, split.Into)
+		if err != nil || next == old {
+			return false, err
+		}
+		for _, p := range s.all[:next.Len()] {
+			p.Open()
+		}
+		if s.slots.CompareAndSwap(old, next) {
+			return true, nil
+		}
 	}
 }
 
-// open gives the partition a table and a group of its own, unless it has them.
-func (p *Partition) open() {
+// Open gives the partition a table and a group of its own, unless it has them.
+func (p *Partition) Open() {
 	p.opened.Do(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.Table = p.newTable(0)
-		p.group = statemachine.NewGroup(p.commands, groupID(p.Number), statemachine.State{})
-		p.admission = p.tables.limit.NewAdmission(p, p.commands)
+		p.group = statemachine.NewGroup(p.set.c.Commands, GroupID(p.Number), statemachine.State{})
+		p.admission = p.set.Limiter.NewAdmission(p, p.set.c.Commands)
 	})
 }
 
 // newTable returns an empty table for the partition. sizeHint is the expected number of entries.
 func (p *Partition) newTable(sizeHint int) *store.Table {
 	const afterSplits = 32 // a number of partitions that gives 8 stripes
-	partitions := p.tables.founding
+	partitions := p.set.c.Founding
 	if p.Number >= partitions {
 		partitions = max(partitions, afterSplits)
 	}
 	return store.New(store.Options{
 		Stripes:     stripesFor(partitions),
-		Memory:      p.tables.limit.Usage,
+		Memory:      p.set.c.Memory,
 		SizeHint:    sizeHint,
-		Observation: p.tables.observation,
+		Observation: &p.set.observation,
 	})
 }
 
@@ -85,13 +213,16 @@ func stripesFor(partitions int) int {
 	return stripes
 }
 
-// closeTables frees the memory of all partitions.
-func (n *Node) closeTables() {
-	for _, p := range n.partitions {
+// CloseTables frees the memory of all partitions.
+func (s *Set) CloseTables() {
+	for _, p := range s.all {
 		p.mu.Lock() // so that Submit sees that the node is not ready, before the table is removed
-		if p.Table != p.tables.unused {
+		if p.IsOpen() {
 			p.Table.Close()
 		}
 		p.mu.Unlock()
 	}
 }
+
+// IsOpen reports whether Open was called.
+func (p *Partition) IsOpen() bool { return p.Table != p.set.unused }

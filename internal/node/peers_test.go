@@ -196,7 +196,7 @@ func (c *testCluster) put(key, value string) {
 			return false
 		}
 		if pos != 0 { // applied already
-			return n.awaitSafe(c.t.Context(), pos) == nil
+			return n.AwaitSafe(c.t.Context(), pos) == nil
 		}
 		select {
 		case err := <-o.done:

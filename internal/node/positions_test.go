@@ -26,40 +26,6 @@ func (s *switchable) hangLog() (release func()) {
 	return func() { s.clear(); close(released) }
 }
 
-// TestPositions_EachReadDependsOnTheWriteThatItSees compares the positions of a partition with those of all its entries: a reply
-// may wait for a later entry than necessary, but never for an earlier one.
-func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
-	var p Partition
-	entry := map[bool][]byte{
-		false: command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}),
-		true:  command.AppendDelete(command.Begin(nil), []byte("k"), command.DeleteOp{}),
-	}
-	if p.Found(7) != 0 || p.Missing() != 0 || p.Latest() != 0 {
-		t.Error("entries from before the start are durable")
-	}
-	removed := uint64(0)
-	for index := uint64(8); index < 100; index++ {
-		pos := 10 * index
-		removes := index%7 == 0
-		p.positions.record(index, pos, entry[removes])
-		if removes {
-			removed = pos
-		}
-		for version := uint64(1); version <= index; version++ {
-			least := uint64(0)
-			if version >= 8 {
-				least = 10 * version
-			}
-			if got := p.Found(version); got < least || index-version < recentPositions && got != least {
-				t.Fatalf("version %d of %d depends on position %d, it is at %d", version, index, got, least)
-			}
-		}
-		if p.Missing() != removed || p.Latest() != pos {
-			t.Fatalf("after entry %d: %d and %d, want %d and %d", index, p.Missing(), p.Latest(), removed, pos)
-		}
-	}
-}
-
 // TestPositions_SnapshotWaitsForItsEntries: the image contains entries that are not durable yet. A snapshot that is newer than
 // the log would leave a gap in it after a power cut.
 func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
@@ -104,20 +70,20 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 			t.Fatal(err)
 		}
 		target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
-		convert := func() (mode int32) {
+		convert := func() (mode Mode) {
 			n.loop.DoAndWait(func() {
-				if p.mode.Load() <= modeConverting { // the worker also does it by itself
+				if p.Mode() <= ModeConverting { // the worker also does it by itself
 					n.worker.convertToRaft(p, target)
 				}
-				mode = p.mode.Load()
+				mode = p.Mode()
 			})
 			return mode
 		}
-		if mode := convert(); mode != modeConverting || n.Safe(pos) {
+		if mode := convert(); mode != ModeConverting || n.Safe(pos) {
 			t.Errorf("mode %d while the log hangs", mode)
 		}
 		release()
-		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == modeRaft })
+		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == ModeRaft })
 		if !n.Safe(pos) {
 			t.Error("its last entry is not durable")
 		}

@@ -19,20 +19,20 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 		holds     bool
 	}{
 		{"nothing happens", func(*Partition) {}, true},
-		{"the lease ends", func(p *Partition) { p.reading.SetLease(0) }, false},
-		{"leadership is lost and won again", func(p *Partition) { p.reading.SetStatus(&raftgroup.Status{Term: 4, Leads: true, Conf: conf}) }, false},
+		{"the lease ends", func(p *Partition) { p.raft.SetLease(0) }, false},
+		{"leadership is lost and won again", func(p *Partition) { p.raft.SetStatus(&raftgroup.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
-		n, p := &Node{clusterParts: clusterParts{loop: raftgroup.NewLoop(raftgroup.Options{Clock: func() time.Duration { return 0 }}), requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
-		p.mode.Store(modeRaft)
-		p.reading.Init(n.loop.NowMs, func() bool { return true })
-		p.reading.SetStatus(&raftgroup.Status{Term: 3, Leads: true, Conf: conf})
-		p.reading.SetLease(time.Hour.Milliseconds())
-		grant, err := n.BeginRead(p, wire.Lease, 0, nil)
+		s := newSet(t)
+		r, p := s.Reader, s.all[0]
+		p.SetMode(ModeRaft)
+		p.raft.SetStatus(&raftgroup.Status{Term: 3, Leads: true, Conf: conf})
+		p.raft.SetLease(time.Hour.Milliseconds())
+		grant, err := r.BeginRead(p, wire.Lease, 0, nil)
 		if err != nil || grant.Wait || grant.Level != wire.Lease {
 			t.Fatalf("%+v, %v", grant, err)
 		}
 		c.happens(p)
-		if err := n.EndRead(p, grant); err == nil != c.holds {
+		if err := r.EndRead(p, grant); err == nil != c.holds {
 			t.Errorf("%s: %v", c.meanwhile, err)
 		}
 	}

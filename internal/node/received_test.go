@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -31,15 +32,15 @@ type sending struct {
 func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	t.Helper()
 	var st raftgroup.Status
-	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(groupID(p.Number)) })
-	p.mu.Lock()
-	state, replicated := p.group.State(), p.group.AppendState(nil)
-	p.mu.Unlock()
+	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(GroupID(p.Number)) })
+	var state statemachine.State
+	var replicated []byte
+	p.Locked(func(g *statemachine.Group) { state, replicated = g.State(), g.AppendState(nil) })
 	term := st.Term + 10
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
-		Group: groupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
-		Partitions: uint32(len(n.present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
+		Group: GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
+		Partitions: uint32(len(n.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	if sender == st.Replica {
 		sender = st.Conf.Voters[1]
 	}
-	header := binary.LittleEndian.AppendUint32(nil, groupID(p.Number))
+	header := binary.LittleEndian.AppendUint32(nil, GroupID(p.Number))
 	header = binary.LittleEndian.AppendUint64(header, st.Replica)
 	header = binary.LittleEndian.AppendUint64(header, sender)
 	header = binary.LittleEndian.AppendUint64(header, term)
@@ -89,7 +90,7 @@ func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testin
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
-		for partition := range c.nodes[0].present() {
+		for partition := range c.nodes[0].Present() {
 			n, p, hook := c.follower(partition)
 			all := []sending{makeSending(t, n, p, 100), makeSending(t, n, p, 200)}
 			var published atomic.Int32
@@ -138,7 +139,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 		var opens atomic.Int32
 		hook.set(func(op vfs.Op) error {
 			switch {
-			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(groupID(0), s.index)) && opens.Add(1) <= 3:
+			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(GroupID(0), s.index)) && opens.Add(1) <= 3:
 				return syscall.EMFILE
 			case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
 				return syscall.EIO // older snapshots that stay do no harm
@@ -169,7 +170,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		var once sync.Once
 		var between error
 		hook.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(groupID(0), s.index)) {
+			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(GroupID(0), s.index)) {
 				once.Do(func() { between = newer.to(t.Context(), n) })
 			}
 			return nil
@@ -181,7 +182,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		}
 		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
 				t.Errorf("%s was left behind", path)
 			}
 		}
@@ -201,7 +202,7 @@ func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 			t.Errorf("refused: %v", err)
 		}
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(groupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}
 		}
@@ -221,7 +222,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				partition = 1
 			}
 			n, p, hook := c.follower(partition)
-			group := groupID(partition)
+			group := GroupID(partition)
 			s := makeSending(t, n, p, 100)
 			var once sync.Once
 			hook.set(func(op vfs.Op) error {
@@ -233,7 +234,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 						st, _ := n.loop.Host().Status(group)
 						n.worker.removeReplica(&st, &meta.Placement{})
 					})
-					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.mode.Load() != modeAbsent; {
+					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.Mode() != ModeAbsent; {
 						time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
 					}
 				})
@@ -246,7 +247,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 			} else if err := s.to(t.Context(), n); err == nil {
 				t.Error("a snapshot for a replica that is gone was taken")
 			}
-			suite.Eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
+			suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == ModeAbsent })
 			hook.clear()
 			for i, other := range c.nodes {
 				if other != n {
@@ -284,7 +285,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 			st, _ := n.loop.Host().Status(1)
 			n.worker.removeReplica(&st, &meta.Placement{})
 		})
-		suite.Eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
+		suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == ModeAbsent })
 		if failures.Load() < 2 {
 			t.Errorf("%d files were removed: nothing was refused", failures.Load())
 		}

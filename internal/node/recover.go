@@ -64,7 +64,7 @@ func (n *Node) Load(ctx context.Context) error {
 	}
 	return n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
-		n.ready.Store(true)
+		n.SetReady(true)
 		n.joining.Store(false)
 		n.start()
 	})
@@ -110,7 +110,7 @@ func (n *Node) load(ctx context.Context) error {
 		return err
 	}
 	for _, p := range n.partitions {
-		if stamp := p.group.State().Stamp; stamp != 0 { // most partitions do not exist
+		if stamp := p.Group().State().Stamp; stamp != 0 { // most partitions do not exist
 			n.now.Reached(stamp)
 		}
 	}
@@ -193,6 +193,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		return fmt.Errorf("recover the log in %s: %w", n.dir.LogDir(), err)
 	}
 	n.log = log
+	n.Log.Attach(log)
 	n.snapshots.truncator.Begin(log, applied) // the part of the log that no snapshot includes counts as growth
 	return n.files.sideloaded.Clean()
 }

@@ -31,9 +31,9 @@ func (n *Node) importData(ctx context.Context) error {
 	n.imported, err = importer.Run(ctx, &from, importer.Options{
 		Name:          n.opts.Import,
 		Commands:      n.opts.Commands,
-		Slots:         n.slots.Load(),
+		Slots:         n.Slots().Load(),
 		Memory:        n.memory,
-		NewTable:      func(partition, keys int) *store.Table { return n.partitions[partition].replaceTable(keys) },
+		NewTable:      func(partition, keys int) *store.Table { return n.partitions[partition].ReplaceTable(keys) },
 		Now:           now,
 		MaxValueBytes: n.opts.MaxValueBytes,
 		Progress:      n.progress.set,
@@ -42,9 +42,9 @@ func (n *Node) importData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range n.present() {
-		first := statemachine.State{Term: p.group.Term(), Index: importer.Index, Stamp: now}
-		p.group = statemachine.NewGroup(n.opts.Commands, groupID(p.Number), first)
+	for _, p := range n.Present() {
+		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Stamp: now}
+		p.SetGroup(statemachine.NewGroup(n.opts.Commands, GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
 	n.seeVersionOffset(uint64(from.VersionOffset))
@@ -65,8 +65,8 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 		writers <- struct{}{}
 		all.Go(func() {
 			defer func() { <-writers }()
-			p.group.SetConfiguration(raftgroup.Alone(r.dir.Node))
-			errs[i] = r.files.writeImported(ctx, p, &loaded[groupID(i)])
+			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
+			errs[i] = r.files.writeImported(ctx, p, &loaded[GroupID(i)])
 		})
 	}
 	all.Wait()

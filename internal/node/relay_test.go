@@ -5,42 +5,42 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // amongMany returns a node that knows 900 partitions, and has a replica of none.
 func amongMany() *Node {
 	n := &Node{clusterParts: clusterParts{cluster: new(cluster), splitter: new(splitter)}}
 	n.worker = &worker{n: n, loop: raftgroup.NewLoop(raftgroup.Options{})}
-	for i := range 900 {
-		p := &Partition{Number: i, sweepList: &n.sweepList}
-		p.setMode(modeAbsent)
-		n.partitions = append(n.partitions, p)
-	}
+	n.Set = NewSet(Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
+	n.partitions = n.Partitions()
+	n.partitions[0].SetMode(ModeAbsent)
 	return n
 }
 
 func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	n, round := amongMany(), 0
+	list := sweepList{until: make([]int, 900)}
 	all := n.partitions[:899]
 	expect := func(when string, rounds, visits, replicas int) {
 		t.Helper()
 		got := 0
 		for range rounds {
-			got += len(n.sweepList.update(all, round))
+			got += len(list.update(all, round, n.TakeModeChange()))
 			round++
 		}
-		if got != visits || n.sweepList.replicas != replicas {
-			t.Errorf("%s: %d visits and %d replicas, want %d and %d", when, got, n.sweepList.replicas, visits, replicas)
+		if got != visits || list.replicas != replicas {
+			t.Errorf("%s: %d visits and %d replicas, want %d and %d", when, got, list.replicas, visits, replicas)
 		}
 	}
 	expect("without a replica", 3, 0, 0)
-	all[517].setMode(modeRaft)
+	all[517].SetMode(ModeRaft)
 	expect("after an arrival", 2*restAfter, 2*restAfter, 1)
-	all[517].setMode(modeAbsent)
+	all[517].SetMode(ModeAbsent)
 	expect("after it has left", restAfter, restAfter, 0)
 	round = 4 * restAfter
 	expect("much later", 3, 0, 0)
-	n.partitions[899].setMode(modeForming)
+	n.partitions[899].SetMode(ModeForming)
 	expect("during a split", 1, 0, 0)
 	all = n.partitions
 	expect("after the split", 1, 1, 1)
@@ -57,7 +57,7 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		{"at rest", func(*Node, *meta.State) {}, 0},
 		{"a split", func(_ *Node, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"a copy for a split", func(n *Node, _ *meta.State) { n.splitter.copies = map[int]*earlyCopy{7: {}} }, 901},
-		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].setMode(modeSolo) }, 901},
+		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].SetMode(ModeStandalone) }, 901},
 		{"damage", func(n *Node, _ *meta.State) { n.cluster.lost.damaged = map[uint32]*damagedReplica{7: {}} }, 901},
 	} {
 		n, view := amongMany(), &meta.State{Placements: make([]meta.Placement, 900)}

@@ -19,7 +19,7 @@ import (
 // recoveringGroup is a group during its recovery.
 type recoveringGroup struct {
 	*raftgroup.Recovery
-	// Apply applies an entry of any type; see replayEntry.
+	// Apply applies an entry of any type.
 	Apply func(e raftgroup.Entry) error
 	// Damage decides what to do if the history is incomplete. nil: no snapshot of the group is damaged.
 	Damage *raftgroup.Damage
@@ -69,29 +69,6 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 		if err := g.Apply(*e); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// replayEntry applies an entry of any type to a group with configuration conf. It calls apply for entries with
-// data, and advance for others.
-func replayEntry(
-	conf *raftgroup.Configuration,
-	e raftgroup.Entry,
-	apply func() error,
-	advance func(index, term uint64, conf *raftgroup.Configuration),
-) error {
-	switch e.Type {
-	case raftgroup.RecordEntry:
-		return apply()
-	case raftgroup.RecordConf:
-		conf, err := conf.Replay(&e)
-		if err != nil {
-			return err
-		}
-		advance(e.Index, e.Term, conf)
-	default:
-		advance(e.Index, e.Term, nil)
 	}
 	return nil
 }

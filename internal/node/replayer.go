@@ -28,7 +28,7 @@ type replayer struct {
 	joined     []wal.Record // copies of the first parts of a write to several partitions
 }
 
-// replayRecord is a record with the parts of its write: see Partition.joined.
+// replayRecord is a record with the parts of its write: see Partition.SetJoined.
 type replayRecord struct {
 	wal.Record
 	joined []changelog.Member
@@ -99,8 +99,8 @@ func (r *replayer) add(rec *wal.Record) error {
 func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func() error) error {
 	if rec.Group > 0 {
 		p := r.partitions[rec.Group-1]
-		p.joined = joined
-		defer func() { p.joined = nil }() // a snapshot may include the entry
+		p.SetJoined(joined)
+		defer func() { p.SetJoined(nil) }() // a snapshot may include the entry
 	}
 	return r.groups[rec.Group].AddWith(rec, fetch)
 }
@@ -117,7 +117,7 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 			rec.Group, len(r.groups)-1)
 	}
 	if rec.Group > 0 {
-		r.partitions[rec.Group-1].open()
+		r.partitions[rec.Group-1].Open()
 	}
 	if rec.Type == raftgroup.RecordFork && rec.Group > 0 {
 		return r.addFork(rec)
@@ -185,8 +185,8 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	f.View.Close()
 	f.Restored = true
 	f.SetDuplicateBytes(q.Table.Stats().Data)
-	q.setFork(f)
-	q.restoredFrom = r.partitions[origin.Parent-1]
+	q.SetFork(f)
+	q.Recovered.Parent = r.partitions[origin.Parent-1]
 	return g.Add(rec)
 }
 
@@ -195,7 +195,7 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}
-	for _, f := range r.partitions[origin.Parent-1].forks {
+	for _, f := range r.partitions[origin.Parent-1].Recovered.Forks {
 		if f.Into == q.Number && f.First.Index == origin.Index && !f.Restored {
 			return f
 		}

@@ -54,16 +54,17 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		p := r.partitions[l.Group-1]
-		if p.Table == p.tables.unused {
+		if !p.IsOpen() {
 			continue
 		}
 		l.Meta.Group = l.Group // also if there is no snapshot
-		p.group, err = RestoreGroup(p.commands, l.Meta)
+		g, err := RestoreGroup(r.files.opts.Commands, l.Meta)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
-		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
-			p.group.SetConfiguration(raftgroup.Alone(r.dir.Node))
+		p.SetGroup(g)
+		if r.dir.Joined.IsZero() && len(p.Group().Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
+			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
 		r.files.setNewest(p.Number, l.Meta.Index)
 	}
@@ -82,8 +83,8 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
 			m.Group, len(r.partitions))
 	}
-	r.partitions[p].open()
-	t := r.partitions[p].replaceTable(int(m.Entries))
+	r.partitions[p].Open()
+	t := r.partitions[p].ReplaceTable(int(m.Entries))
 	t.SetTime(m.Timestamp)
 	return t.LoadAll, nil
 }
@@ -100,8 +101,8 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 			continue
 		}
 		p := r.partitions[group-1]
-		groups[i].Apply, groups[i].Reset = p.replay, func() {
-			p.reset()
+		groups[i].Apply, groups[i].Reset = p.Replay, func() {
+			p.Reset()
 			r.files.setNewest(p.Number, 0)
 		}
 	}
@@ -113,45 +114,4 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 func (r *restorer) alone() bool {
 	view := r.meta.View()
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
-}
-
-// replaceTable gives the partition an empty table for about so many keys. No other goroutine may use p.
-func (p *Partition) replaceTable(keys int) *store.Table {
-	p.Table.Close()
-	p.Table = p.newTable(keys)
-	return p.Table
-}
-
-// reset empties the partition, which is open. No other goroutine may use it.
-func (p *Partition) reset() {
-	for _, f := range p.forks {
-		f.View.Close()
-		f.SetDuplicateBytes(0)
-	}
-	p.forks = nil
-	p.forkedAt, p.restoredFrom = 0, nil
-	p.Splits.Reset()
-	p.Table.Clear()
-	p.Table.SetTime(0)
-	p.group = statemachine.NewGroup(p.commands, p.group.ID(), statemachine.State{})
-	p.batch.update(p.group)
-}
-
-// replay applies a log entry during recovery. No other goroutine may use p.
-func (p *Partition) replay(e raftgroup.Entry) error {
-	err := replayEntry(p.group.Configuration(), e, func() error {
-		f, err := p.apply(e.Index, e.Term, e.Payload, nil)
-		if f != nil {
-			p.forks = append(p.forks, f)
-		}
-		if statemachine.Refused(err) {
-			err = nil
-		}
-		return err
-	}, p.advance)
-	if err != nil {
-		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w",
-			p.Number, e.Index, err)
-	}
-	return nil
 }

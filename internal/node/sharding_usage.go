@@ -47,13 +47,13 @@ func (s *Sharding) local() *usageReport {
 	}
 	now, since := time.Since(s.began), time.Duration(s.countingSince.Load())
 	recent, minute := s.borders.Window(now, 1), s.borders.Window(now, crossing.Minute)
-	slots := s.slots.Load()
+	slots := s.set.Slots().Load()
 	for i, p := range s.partitions[:slots.Len()] {
 		first, last := slots.Range(i)
 		if first > last {
 			continue
 		}
-		u := partitionUsage{First: first, Last: last, Leads: p.leads() && !p.Stalled()}
+		u := partitionUsage{First: first, Last: last, Leads: p.Leads() && !p.Stalled()}
 		u.Recent, u.Minute = requestsIn(recent, slots, i), requestsIn(minute, slots, i)
 		if u.Leads {
 			u.Observed = since != 0 && now-since >= s.period

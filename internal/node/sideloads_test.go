@@ -72,7 +72,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	if err != nil {
 		return err
 	}
-	return n.awaitSafe(t.Context(), pos)
+	return n.AwaitSafe(t.Context(), pos)
 }
 
 // lists returns the length and the checksum of each list.
@@ -200,7 +200,7 @@ func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 			t.Errorf("a move in a cluster: %v", err)
 		}
 		n.loop.DoAndWait(func() {}) // its turn is over
-		if n.partitions[2].mode.Load() != modeSolo {
+		if n.partitions[2].Mode() != ModeStandalone {
 			t.Error("the partition has peers, although only its log has the list")
 		}
 		c.stop(0)

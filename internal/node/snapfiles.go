@@ -68,7 +68,7 @@ func (f *snapshotFiles) setNewest(partition int, index uint64) {
 
 // Unsaved returns how many entries the replicas on this node have applied since their newest snapshots.
 func (n *Node) Unsaved() (entries uint64) {
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		if n.Holds(p) {
 			applied := p.State().Index
 			entries += applied - min(applied, n.files.newest(p.Number))
@@ -93,7 +93,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 	}
 	f.makeRoomFor(p)
 	pacer, duty := f.pacer, snapshot.NewDutyCycle(time.Now)
-	if p.mode.Load() == modeForming { // clients wait for it
+	if p.Mode() == ModeForming { // clients wait for it
 		pacer, duty = nil, nil
 	}
 	info, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{
@@ -101,7 +101,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		// A snapshot must not be newer than the durable log. After a power cut, the log would have a gap
 		// after the previous snapshot.
 		BeforePublish: func(ctx context.Context) error {
-			p.track().Seal(ctx) // a start does not replay these entries any more
+			p.Track().Seal(ctx) // a start does not replay these entries any more
 			return f.log.Sync(ctx)
 		},
 	})
@@ -109,7 +109,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		return 0, err
 	}
 	f.setNewest(p.Number, m.Index)
-	return info.Bytes, f.prune(groupID(p.Number))
+	return info.Bytes, f.prune(GroupID(p.Number))
 }
 
 // writeImported writes the first snapshot of an imported partition at full speed, before the log exists. It
@@ -239,7 +239,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	f.setNewest(p.Number, 0)
 	f.truncating.Lock()
 	defer f.truncating.Unlock()
-	group := groupID(p.Number)
+	group := GroupID(p.Number)
 	if err := f.keepDamaged(group); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (t *snapshotReceiver) receive(
 			return err
 		}
 		if group > 0 {
-			t.partitions[group-1].track().Seal(ctx) // a start will not replay the entries before this snapshot
+			t.partitions[group-1].Track().Seal(ctx) // a start will not replay the entries before this snapshot
 		}
 		// The replica's first hard state was appended before the worker answered. Make it durable now: a
 		// start that finds a snapshot of a Raft group needs a hard state too. See recoveredNode.CheckGroups.
@@ -188,7 +188,7 @@ func (t *snapshotReceiver) install(in raftgroup.Install) {
 		return
 	}
 	if in.Group > 0 {
-		t.partitions[in.Group-1].reading.BeginReplace()
+		t.partitions[in.Group-1].Raft().BeginReplace()
 	}
 	t.wg.Go(func() {
 		if err := t.load(a); err != nil {

@@ -9,8 +9,11 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // snapshotCheckEvery is the interval at which the snapshotter checks the size of the log.
@@ -247,4 +250,54 @@ func (s *snapshotter) round() (err error) {
 		bytes, err = s.truncator.Round()
 	}
 	return err
+}
+
+// checkSpace returns wal.ErrNoSpace if the files of values could take the space that snapshots need.
+func (s *snapshotter) checkSpace(ctx context.Context, values []*sideload.Value) error {
+	fits := func() bool {
+		need := s.reservedBytes(int64(s.files.log.Stats().RecordBytes))
+		for _, v := range values {
+			need += v.Held.MaxBytes()
+		}
+		free, err := s.disk().Free()
+		return err != nil || free >= uint64(need)
+	}
+	if fits() {
+		return nil
+	}
+	if err := s.files.sideloaded.Flush(ctx); err != nil || fits() { // files are smaller than their reservations
+		return err
+	}
+	s.requestRound()
+	return wal.ErrNoSpace
+}
+
+// openSideloaded configures package sideload for the data directory.
+func (s *snapshotter) openSideloaded() {
+	f := s.files
+	f.sideloaded.Options = sideload.Options{
+		FS: f.fs, Dir: f.dir.SideloadDir(), Written: s.truncator.Sideloaded,
+		Write: func() snapshot.WriteOptions {
+			return snapshot.WriteOptions{Pacer: f.pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: f.opts.Clock}
+		},
+	}
+}
+
+// writeSideloaded is the goroutine that writes the files of sideloaded values. It ends with the node.
+func (s *snapshotter) writeSideloaded() {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-s.files.sideloaded.Due:
+		case <-retry:
+		}
+		if err := s.files.sideloaded.Flush(s.ctx); err != nil && s.ctx.Err() == nil {
+			s.logger.Error(
+				"a renamed or copied collection is not in its file yet; no data is lost, because the log is kept",
+				"err", err)
+			retry = time.After(noSpaceRetryAfter)
+		}
+	}
 }

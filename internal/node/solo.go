@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -13,36 +12,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// soloWriter executes writes to partitions without other replicas. It appends them to the log and
-// applies them at once. The replies wait until the log is safe.
-type soloWriter struct {
-	*disk
-	policy    wal.SyncPolicy
-	clustered *atomic.Bool // of the node
-	fatal     func(doing string, err error)
-	// timeline is begun before the first write to each partition; 0: the directory is new. So a start alone
-	// writes nothing, and needs no space.
-	timeline changelog.Timeline
+// standaloneWriter executes admitted writes to partitions without Raft. It appends them to the log and
+// applies them at once. The replies wait until the log is safe: see Log.
+type standaloneWriter struct {
+	set *Set
+	log *Log
 }
 
-// needsTimeline reports whether the next entry of p must begin a timeline. The partition is locked.
-func (w *soloWriter) needsTimeline(p *Partition) bool {
-	return w.timeline != 0 && p.group.Lineage().Newest() != w.timeline && !mutant.On(mutant.SameTimeline)
+// needsTimeline reports whether the next standalone entry of p must begin a timeline. That happens at the first
+// write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
+func (p *Partition) needsTimeline() bool {
+	c := &p.set.c
+	return c.Restarted && p.group.Lineage().Newest() != c.Timeline && !mutant.On(mutant.SameTimeline)
 }
 
 // beginTimeline writes the entry that must precede a part, if any. The partition is locked.
-func (w *soloWriter) beginTimeline(part *Part, pending *pendingCallbacks) error {
+func (w *standaloneWriter) beginTimeline(part *Part, pending *pendingCallbacks) error {
 	p := part.Partition
-	if !w.needsTimeline(p) {
+	if !p.needsTimeline() {
 		return nil
 	}
-	entry := command.AppendTimeline(command.Begin(nil), uint32(w.timeline))
-	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, own: part.own}, p.group.Stamp(), pending)
+	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.c.Timeline))
+	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Stamp(), pending)
 	return err
 }
 
 // write executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
-func (w *soloWriter) write(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+func (w *standaloneWriter) write(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	if err := w.beginTimeline(part, pending); err != nil {
 		return 0, err
 	}
@@ -50,15 +46,15 @@ func (w *soloWriter) write(part *Part, now int64, pending *pendingCallbacks) (po
 }
 
 // writeEntry is write on the present timeline.
-func (w *soloWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+func (w *standaloneWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	index := p.rec.Index
-	if w.log != nil {
-		if part.own {
-			pos, err = w.log.AppendReserved(&p.rec)
+	if w.log.wal != nil {
+		if part.Internal {
+			pos, err = w.log.wal.AppendReserved(&p.rec)
 		} else {
-			pos, err = w.log.Append(&p.rec)
+			pos, err = w.log.wal.Append(&p.rec)
 		}
 		p.rec.Payload = nil // the payload belongs to the caller and may be large
 		if err != nil {
@@ -67,8 +63,8 @@ func (w *soloWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks
 		p.positions.record(index, pos, part.Entry)
 	}
 	if command.MayTakeLong(part.Entry) { // for Stalled
-		p.reading.BeginApply(index, true)
-		defer p.reading.EndApply(p.group.LogTime())
+		p.raft.BeginApply(index, true)
+		defer p.raft.EndApply(p.group.LogTime())
 	}
 	deferred, err := w.accept(p, index, pos, part.Entry, part.Sink, pending)
 	if deferred {
@@ -78,7 +74,7 @@ func (w *soloWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks
 }
 
 // writeAll executes all parts with one append, and lets readers see them together. The partitions are locked.
-func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+func (w *standaloneWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
 		if err := w.beginTimeline(&part, pending); err != nil {
@@ -89,7 +85,7 @@ func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks
 			if _, err := w.write(&Part{
 				Partition: p,
 				Entry:     command.AppendClock(command.Begin(nil)),
-				own:       part.own,
+				Internal:  part.Internal,
 			}, now, pending); err != nil {
 				return 0, err
 			}
@@ -110,7 +106,7 @@ func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks
 	}
 	if slices.ContainsFunc(parts, func(part Part) bool { return command.MayTakeLong(part.Entry) }) {
 		for _, part := range parts { // one long entry stalls all, because all stay locked
-			part.Partition.reading.BeginApply(part.Partition.rec.Index, true)
+			part.Partition.raft.BeginApply(part.Partition.rec.Index, true)
 		}
 		defer endApplying(parts)
 	}
@@ -128,7 +124,7 @@ func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks
 }
 
 // appendAll appends the prepared records of all parts at once. The partitions are locked.
-func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
+func (w *standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	var few [64]*wal.Record // enough for most nodes, without an allocation
 	records := few[:0]
 	for i := range parts {
@@ -138,15 +134,15 @@ func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
 		}
 	}
 	switch {
-	case w.log == nil:
-	case parts[0].own:
-		pos, err = w.log.AppendReserved(records...)
+	case w.log.wal == nil:
+	case parts[0].Internal:
+		pos, err = w.log.wal.AppendReserved(records...)
 	default:
-		pos, err = w.log.Append(records...)
+		pos, err = w.log.wal.Append(records...)
 	}
 	for i, record := range records {
-		record.Payload = nil            // the payload belongs to the caller and may be large
-		if w.log != nil && err == nil { // all, before a reader can see any part
+		record.Payload = nil                // the payload belongs to the caller and may be large
+		if w.log.wal != nil && err == nil { // all, before a reader can see any part
 			parts[i].Partition.positions.record(record.Index, pos, parts[i].Entry)
 		}
 	}
@@ -158,7 +154,7 @@ func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
 
 func endApplying(parts []Part) {
 	for _, part := range parts {
-		part.Partition.reading.EndApply(part.Partition.group.LogTime())
+		part.Partition.raft.EndApply(part.Partition.group.LogTime())
 	}
 }
 
@@ -185,25 +181,25 @@ func unlockTables(parts []Part) {
 
 // prepare sets the time stamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
-	p.group.Prepare(&p.rec, p.standby.Timestamp(p.group.LogTime(), now), entry)
+	p.group.Prepare(&p.rec, p.set.c.Standby.Timestamp(p.group.LogTime(), now), entry)
 	p.clients.SetBudget(entry)
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
-		err := p.commands.Validate(entry)
+		err := p.set.c.Commands.Validate(entry)
 		invariants.Check(err == nil, "an entry that cannot be applied is never proposed: %v", err)
 	}
 }
 
 // accept applies an entry that the log has accepted. deferred reports whether pending will call
 // Done of the sink. p.mu is held.
-func (w *soloWriter) accept(
+func (w *standaloneWriter) accept(
 	p *Partition, index, pos uint64, entry []byte, sink Waiter, pending *pendingCallbacks,
 ) (deferred bool, err error) {
 	p.group.Accept(entry)
 	if err := w.apply(p, index, entry, sink); err != nil {
 		return false, err
 	}
-	if !w.clustered.Load() || sink == nil || !sink.Later() {
+	if !w.set.Clustered() || sink == nil || !sink.Later() {
 		return false, nil
 	}
 	*pending = append(*pending, pendingCallback{waiter: sink, pos: pos})
@@ -212,7 +208,7 @@ func (w *soloWriter) accept(
 
 // apply applies an accepted entry to the table. p.mu is held. If it returns an error, which was reported as
 // fatal, the write must not be acknowledged.
-func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter) error {
+func (w *standaloneWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter) error {
 	var results command.Sink
 	if sink != nil {
 		results = sink // a nil Waiter must become a nil Sink
@@ -221,40 +217,13 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could
 		// cause more damage.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)
-		w.fatal("apply an entry", err)
+		w.set.c.Fatal("apply an entry", err)
 		return err
 	}
 	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions
 		p.clients.Update(p.group.Kept())
 	}
 	return nil
-}
-
-// flush implements Node.FlushLog.
-func (w *soloWriter) flush(pos uint64) error {
-	switch {
-	case w.safe(pos):
-		return nil
-	case w.policy == wal.Always:
-		w.log.Kick()
-		return nil
-	}
-	if err := w.log.Flush(pos); err != nil {
-		w.fatal("write the log", err)
-		return err
-	}
-	return nil
-}
-
-// safe is Node.Safe.
-func (w *soloWriter) safe(pos uint64) bool {
-	if pos == 0 { // nothing in the log; it may not exist
-		return true
-	}
-	if w.policy == wal.Always {
-		return w.log.DurablePos() >= pos
-	}
-	return w.log.WrittenPos() >= pos
 }
 
 // pendingCallbacks collects the outcomes of writes to partitions without peers in a cluster, while
@@ -268,18 +237,34 @@ type pendingCallback struct {
 	err    error  // nil: success
 }
 
-func (ts *pendingCallbacks) run(w *soloWriter) {
+func (ts *pendingCallbacks) run(log *Log) {
 	for _, t := range *ts {
 		if t.err == nil {
-			t.err = w.flush(t.pos)
+			t.err = log.FlushLog(t.pos)
 		}
 		switch {
 		case t.err != nil:
 			t.waiter.Failed(t.err)
-		case w.safe(t.pos):
+		case log.Safe(t.pos):
 			t.waiter.Done()
 		default:
-			w.log.NotifyDurable(t.pos, t.waiter.Done)
+			log.NotifyDurable(t.pos, t.waiter.Done)
 		}
+	}
+}
+
+// join links the records of a single node's write to several partitions. These are locked and prepared.
+func join(parts []Part) {
+	if len(parts) < 2 {
+		return
+	}
+	first := parts[0].Partition
+	first.members = first.members[:0]
+	for i := range parts {
+		p := parts[i].Partition
+		first.members = append(first.members, changelog.Member{Partition: p.Number, Index: p.rec.Index})
+	}
+	for i := range parts {
+		parts[i].Partition.joined = first.members
 	}
 }

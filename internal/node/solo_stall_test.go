@@ -21,7 +21,7 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o.Dir = ""
 	n := open(t, o)
 	defer closeNode(t, n)
-	all, free := n.present(), -1
+	all, free := n.Present(), -1
 	sink := resultHook{f: func() { free = len(n.Tables()) }}
 	parts := []Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},

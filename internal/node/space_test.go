@@ -60,7 +60,7 @@ func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 func (c *testCluster) fillLogs(want map[string]string) {
 	c.t.Helper()
 	refused := map[int]bool{}
-	for i := 0; len(refused) < len(c.nodes[0].present()); i++ {
+	for i := 0; len(refused) < len(c.nodes[0].Present()); i++ {
 		key := fmt.Sprint("fill-", i)
 		value := strings.Repeat("x", 1000)
 		switch err := c.tryPut(key, value); {
@@ -304,7 +304,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			c.put(key, want[key])
 		}
 		suite.Eventually(t, "it leads nothing", func() bool {
-			return !slices.ContainsFunc(full.present(), full.Leads)
+			return !slices.ContainsFunc(full.Present(), full.Leads)
 		})
 		for round := range 300 { // more than its reserve
 			key := fmt.Sprint("on-", round)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
@@ -43,10 +43,9 @@ import (
 // splitter executes the splits of partitions.
 type splitter struct {
 	*cluster
-	files    *snapshotFiles
-	groups   *groups
-	requests *raftRequests
-	now      *monoclock.Clock
+	files  *snapshotFiles
+	groups *groups
+	now    *monoclock.Clock
 
 	copies   map[int]*earlyCopy // by the new partition; used by the worker
 	newest   *earlyCopy         // used by the worker
@@ -60,31 +59,12 @@ func (s *splitter) resume() {
 		s.addSplitsFrom(view)
 	}
 	for _, p := range s.partitions {
-		for _, f := range p.forks {
+		for _, f := range p.Recovered.Forks {
 			s.begin(p, f)
 		}
-		p.forks = nil
-		if p.restoredFrom != nil {
-			s.saveLater(p.restoredFrom, p)
-		}
-	}
-}
-
-// addSplitTo adds a new partition to the table of slots, and reports whether it was unknown.
-func addSplitTo(
-	slots *atomic.Pointer[ring.Table], partitions []*Partition, split command.Split,
-) (isNew bool, err error) {
-	for {
-		old := slots.Load()
-		next, err := old.Split(split.At, split.Into)
-		if err != nil || next == old {
-			return false, err
-		}
-		for _, p := range partitions[:next.Len()] {
-			p.open()
-		}
-		if slots.CompareAndSwap(old, next) {
-			return true, nil
+		p.Recovered.Forks = nil
+		if p.Recovered.Parent != nil {
+			s.saveLater(p.Recovered.Parent, p)
 		}
 	}
 }
@@ -94,13 +74,13 @@ func addSplitTo(
 func (n *Node) addRecoveredSplits() error {
 	self := n.dir.Node
 	for _, p := range n.partitions {
-		for _, split := range p.group.Splits() {
-			if _, err := addSplitTo(&n.slots, n.partitions, split); err != nil {
+		for _, split := range p.Group().Splits() {
+			if _, err := n.AddSplit(split); err != nil {
 				return err
 			}
 		}
-		if p.Number >= n.dir.Partitions && p.group.Configuration().IsAlone(self) {
-			p.setMode(modeSolo)
+		if p.Number >= n.dir.Partitions && p.Group().Configuration().IsAlone(self) {
+			p.SetMode(ModeStandalone)
 		}
 	}
 	return nil
@@ -108,7 +88,7 @@ func (n *Node) addRecoveredSplits() error {
 
 // addSplit adds a new partition to the table of slots.
 func (c *cluster) addSplit(split command.Split) {
-	isNew, err := addSplitTo(c.slots, c.partitions, split)
+	isNew, err := c.set.AddSplit(split)
 	if err != nil {
 		c.fatal("split a partition", err)
 	}
@@ -141,28 +121,26 @@ func (s *splitter) maintain(into int, pl *meta.Placement, now time.Time) {
 // maySwitch reports whether the split of a copy would now delay no request. Splits take effect in the
 // order of their numbers, because a scan or a count would wait for a partition that is left out.
 func (s *splitter) maySwitch(c *earlyCopy) bool {
-	return c.ready.Load() && c.allReady.Load() && (s.slots.Load().Len() >= c.Into || s.blocksRepair(c))
+	return c.ready.Load() && c.allReady.Load() && (s.set.Slots().Load().Len() >= c.Into || s.blocksRepair(c))
 }
 
 // propose proposes a reserved split, if this node leads the partition. On the worker.
 func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	p, split := s.partitions[from.Partition], command.Split{At: from.At, Into: into}
-	if !p.reading.Leads() || time.Since(p.splitProposedAt) < splitAgainAfter {
+	if !p.Raft().Leads() || time.Since(p.SplitProposedAt) < splitAgainAfter {
 		return
 	}
-	if st, _ := s.loop.Host().Status(groupID(p.Number)); st.Applying {
+	if st, _ := s.loop.Host().Status(GroupID(p.Number)); st.Applying {
 		return // p.mu may be held for seconds
 	}
-	p.mu.Lock()
-	may := p.group.MaySplit(split)
-	p.mu.Unlock()
+	var may bool
+	p.Locked(func(g *statemachine.Group) { may = g.MaySplit(split) })
 	if !may {
 		return // it has happened, or a replica is being replaced
 	}
-	defer p.lockWrites().Unlock()
-	p.splitProposedAt = time.Now()
+	p.SplitProposedAt = time.Now()
 	entry := command.AppendSplit(command.Begin(nil), split)
-	if err := s.requests.propose(p, s.now.Now(), entry, false, nil); err != nil {
+	if _, err := s.set.Writer.SubmitAll(s.now.Now(), []Part{{Partition: p, Entry: entry, Internal: true}}); err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -38,7 +39,7 @@ type earlyCopy struct {
 	asking   sync.Once     // starts awaitPeers
 
 	// Used by the worker.
-	owns      bool               // the child is in modeForming for this copy
+	owns      bool               // the child is in ModeForming for this copy
 	room      int64              // reserved bytes: see splitter.reserved
 	overdueAt time.Time          // when it is given up, because the split has happened elsewhere
 	vote      *raftgroup.Message // the newest request for a vote of the child's replica; nil: none
@@ -59,8 +60,8 @@ const (
 // mayCopy reports whether this node should copy for a reserved split. On the worker.
 func (s *splitter) mayCopy(into int, from *meta.SplitFrom) bool {
 	parent := s.partitions[from.Partition]
-	return parent.mode.Load() == modeRaft && !mutant.On(mutant.LateCopy) &&
-		s.mayForm(s.partitions[into], parent.reading.Configuration().ReplicaOn(s.self))
+	return parent.Mode() == ModeRaft && !mutant.On(mutant.LateCopy) &&
+		s.mayForm(s.partitions[into], parent.Raft().Configuration().ReplicaOn(s.self))
 }
 
 // startCopy starts the copy for a reserved split, unless it has been started. On the worker.
@@ -80,8 +81,8 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 		owns:     true,
 	}
 	s.copies[into], s.newest = c, c
-	c.child.open()
-	c.child.setMode(modeForming)
+	c.child.Open()
+	c.child.SetMode(ModeForming)
 	s.wg.Go(func() {
 		defer close(c.done)
 		if s.awaitRoom(ctx, c) {
@@ -99,7 +100,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 func (c *earlyCopy) release() (room int64) {
 	c.cancel()
 	if c.owns {
-		c.child.setMode(modeAbsent)
+		c.child.SetMode(ModeAbsent)
 	}
 	room = c.room
 	c.owns, c.room = false, 0
@@ -188,40 +189,38 @@ func (c *earlyCopy) beginMirror(ctx context.Context) (*fork.Mirror, error) {
 	}
 }
 
-func (c *earlyCopy) tryMirror() (*fork.Mirror, error) {
+func (c *earlyCopy) tryMirror() (m *fork.Mirror, err error) {
 	p := c.parent
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case p.replacing:
-		return nil, nil
-	case p.group.HasSplit(c.Into), len(p.group.Configuration().Voters) == 0:
-		return nil, errSplit
-	}
-	return p.Splits.BeginMirror(c.Split, p.group, p.Table, c.child.Table), nil
+	p.Locked(func(g *statemachine.Group) {
+		switch {
+		case p.Replacing():
+		case g.HasSplit(c.Into), len(g.Configuration().Voters) == 0:
+			err = errSplit
+		default:
+			m = p.Splits.BeginMirror(c.Split, g, p.Table, c.child.Table)
+		}
+	})
+	return m, err
 }
 
 // abortMirror deletes the copies, unless the split has taken them.
 func (c *earlyCopy) abortMirror(m *fork.Mirror) {
-	p := c.parent
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.Splits.AbortMirror(m)
+	c.parent.Locked(func(*statemachine.Group) { c.parent.Splits.AbortMirror(m) })
 }
 
 // step calls work between two entries of the parent, and rests.
 func (c *earlyCopy) step(ctx context.Context, m *fork.Mirror, duty *snapshot.DutyCycle, work func()) error {
 	p := c.parent
-	p.mu.Lock()
 	err := ctx.Err()
-	switch {
-	case err != nil:
-	case !p.Splits.Mirrors(m), p.replacing:
-		err = errBroken
-	default:
-		work()
-	}
-	p.mu.Unlock()
+	p.Locked(func(*statemachine.Group) {
+		switch {
+		case err != nil:
+		case !p.Splits.Mirrors(m), p.Replacing():
+			err = errBroken
+		default:
+			work()
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -253,7 +252,7 @@ func (s *splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		ready, err := s.network.CallNode(call, r.Node, peers.CallSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
 		return err == nil && !slices.Equal(ready, []byte{1})
 	}
-	reading := &c.parent.reading
+	reading := c.parent.Raft()
 	var pause backoff.Pause
 	for {
 		if reading.Leads() && !slices.ContainsFunc(reading.Configuration().Replicas(), copying) {

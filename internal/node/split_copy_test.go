@@ -38,7 +38,7 @@ func (c *testCluster) reserveSplit(parent int) (into int) {
 
 // failSnapshotsOf lets no node write a snapshot of a partition.
 func (c *testCluster) failSnapshotsOf(partition int) {
-	name, _, _ := strings.Cut(snapshot.FileName(groupID(partition), 0), "-")
+	name, _, _ := strings.Cut(snapshot.FileName(GroupID(partition), 0), "-")
 	for _, hook := range c.hooks {
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, name) {
@@ -77,7 +77,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.settled(3)
 		want := map[string]string{}
 		c.putMany(want, "before-", 60, "old")
-		c.failSnapshotsOf(c.nodes[0].slots.Load().Len())
+		c.failSnapshotsOf(c.nodes[0].Slots().Load().Len())
 		child := c.reserveSplit(0)
 		c.divided(0, child)
 		c.settled(3)
@@ -116,7 +116,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		want := map[string]string{}
-		middle := c.nodes[0].slots.Load().Middle(0)
+		middle := c.nodes[0].Slots().Load().Middle(0)
 		for i := 0; len(want) < 200; i++ {
 			if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
 				want[key] = strings.Repeat("x", 6<<10)
@@ -133,7 +133,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			c.put(key, want[key])
 		}
 		for i, n := range c.nodes {
-			if n.slots.Load().Len() > into || n.splitter.reserved.Load() > 0 {
+			if n.Slots().Load().Len() > into || n.splitter.reserved.Load() > 0 {
 				t.Fatalf("the split has not waited on node %d", i)
 			}
 		}
@@ -204,7 +204,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 			for i, n := range c.nodes {
 				suite.Eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
 					keys := 0
-					for _, p := range n.present() {
+					for _, p := range n.Present() {
 						keys += p.Len()
 					}
 					return keys == len(want)

@@ -33,21 +33,21 @@ const (
 // offerAfter. On the worker.
 func (t *snapshotSender) offer(st *raftgroup.Status, now time.Time) {
 	p := t.partitions[st.Group-1]
-	if st.Leader != 0 || p.lastLeaderAt.IsZero() || p.offers.Load() > 0 || !p.reading.Readable() {
-		p.lastLeaderAt = now
+	if st.Leader != 0 || p.LastLeaderAt.IsZero() || p.Offers.Load() > 0 || !p.Raft().Readable() {
+		p.LastLeaderAt = now
 	}
-	if now.Sub(p.lastLeaderAt) < offerAfter {
+	if now.Sub(p.LastLeaderAt) < offerAfter {
 		return
 	}
-	p.lastLeaderAt = now
+	p.LastLeaderAt = now
 	for _, r := range st.Conf.Replicas() {
 		if r.Node == t.self || r.Role != raftgroup.Voter || t.peers.Silent(r.Node) {
 			continue
 		}
 		s := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
-		p.offers.Add(1)
+		p.Offers.Add(1)
 		t.wg.Go(func() {
-			defer p.offers.Add(-1)
+			defer p.Offers.Add(-1)
 			if err := t.send(t.ctx, s); err != nil { // usual: the node has its replica
 				t.logger.Debug("an offered snapshot was not taken", "group", s.Group, "to", s.Node, "err", err)
 			}
@@ -119,8 +119,8 @@ func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	lacks := false
 	return t.loop.DoAndWait(func() {
 		if lacks = t.missesReplica(group, id); lacks {
-			t.partitions[group-1].open()
-			t.partitions[group-1].setMode(modeForming)
+			t.partitions[group-1].Open()
+			t.partitions[group-1].SetMode(ModeForming)
 		}
 	}) && lacks
 }

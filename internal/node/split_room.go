@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -88,9 +89,8 @@ func (s *splitter) blocksRepair(c *earlyCopy) bool {
 // tables share them.
 func (c *earlyCopy) measure(ctx context.Context) int64 {
 	p := c.parent
-	p.mu.Lock()
-	moves := fork.MovingKeys(c.At, p.group)
-	p.mu.Unlock()
+	var moves func(key []byte) bool
+	p.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	var copied, all int64
 	add := func(e *store.Entry) {
 		all += int64(len(e.Key)+entryOverhead) + e.Bytes()

@@ -15,7 +15,7 @@ import (
 // begin executes a split. On the worker, or before it runs.
 func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 	q := s.partitions[f.Into]
-	q.open()
+	q.Open()
 	var room int64
 	var vote *raftgroup.Message
 	if c := s.copies[f.Into]; c != nil {
@@ -27,11 +27,11 @@ func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 	forms := s.mayForm(q, hard.Replica)
 	switch {
 	// A snapshot of the parent that is about to be installed would replace the log that q needs.
-	case forms && f.Filled && parent.receivedUpTo < f.First.Index:
+	case forms && f.Filled && parent.ReceivedUpTo() < f.First.Index:
 		s.switchOver(parent, q, f, hard, vote)
 		forms = false
 	case forms:
-		q.setMode(modeForming)
+		q.SetMode(ModeForming)
 	case f.Filled:
 		q.Table.Clear()
 		f.SetDuplicateBytes(0)
@@ -52,17 +52,17 @@ func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 // mayForm reports whether this node has never had the replica of a new partition with this id. On
 // the worker, or before it runs.
 func (c *cluster) mayForm(q *Partition, id uint64) bool {
-	group := groupID(q.Number)
-	return q.mode.Load() == modeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
+	group := GroupID(q.Number)
+	return q.Mode() == ModeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
 }
 
 // switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
 // request that has arrived for it; nil: none. On the worker.
 func (s *splitter) switchOver(parent, q *Partition, f *fork.Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
-	q.setFork(f)
+	q.SetFork(f)
 	parent.Splits.CountMoved(f, q.Table)
-	q.reading.BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
-	start := raftgroup.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
+	q.Raft().BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
+	start := raftgroup.RaftConfig{Hard: hard, Parent: GroupID(parent.Number), Campaign: parent.Leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
 		s.fatal("begin a new partition", err)
 		return
@@ -100,16 +100,16 @@ func (s *splitter) form(parent, q *Partition, f *fork.Fork, hard raftgroup.HardS
 			return false
 		}
 	}
-	q.setFork(f)
+	q.SetFork(f)
 	parent.Splits.CountMoved(f, q.Table)
-	return s.writeFirst(q) && s.run(q, hard, parent.leads())
+	return s.writeFirst(q) && s.run(q, hard, parent.Leads())
 }
 
 // writeFirst waits until a new partition has a snapshot, or is removed. It returns false if the node closes.
 func (s *splitter) writeFirst(q *Partition) bool {
 	for {
 		_, err := s.files.writePartition(s.ctx, q)
-		if err == nil && s.files.newest(q.Number) > 0 || q.mode.Load() == modeAbsent {
+		if err == nil && s.files.newest(q.Number) > 0 || q.Mode() == ModeAbsent {
 			return true
 		}
 		pause := pollAtLeast // it is being replaced or split itself
@@ -142,7 +142,7 @@ const splitAgainAfter = time.Second
 // removed. A replica can only be removed by an entry after the first one. It returns false if the
 // node closes.
 func (s *splitter) awaitMajority(q *Partition, f *fork.Fork) bool {
-	for q.reading.Applied() <= f.First.Index && q.mode.Load() != modeAbsent {
+	for q.Raft().Applied() <= f.First.Index && q.Mode() != ModeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
 		}

@@ -21,11 +21,11 @@ import (
 // split orders a partition to give its upper half to a new one, until its leader has done it.
 func (c *testCluster) split(parent, into int) {
 	c.t.Helper()
-	first, last := c.leader(parent).slots.Load().Range(parent)
+	first, last := c.leader(parent).Slots().Load().Range(parent)
 	at := first + (last-first)/2 + 1
 	suite.Eventually(c.t, "the partition is split", func() bool {
 		n := c.leader(parent)
-		if n.slots.Load().Len() > into {
+		if n.Slots().Load().Len() > into {
 			return true
 		}
 		o := newOutcome()
@@ -41,7 +41,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.slots.Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].mode.Load() != modeRaft) {
+			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].Mode() != ModeRaft) {
 				return false
 			}
 		}
@@ -54,7 +54,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		into := c.nodes[0].slots.Load().Len()
+		into := c.nodes[0].Slots().Load().Len()
 		want, stop := map[string]string{}, make(chan struct{})
 		for i := range 500 {
 			want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
@@ -117,7 +117,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 		bubble.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
-			into := c.nodes[0].slots.Load().Len()
+			into := c.nodes[0].Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
 				want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
@@ -172,8 +172,8 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		n := c.nodes[0]
-		into := n.slots.Load().Len()
-		first, last := n.slots.Load().Range(1)
+		into := n.Slots().Load().Len()
+		first, last := n.Slots().Load().Range(1)
 		want := map[string]string{}
 		for i := range 300 {
 			want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
@@ -210,7 +210,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		into := c.nodes[0].slots.Load().Len()
+		into := c.nodes[0].Slots().Load().Len()
 		c.put("key", "value")
 		parent := c.partitionOf("key")
 		c.split(parent, into)
@@ -231,7 +231,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 		for _, complete := range []bool{true, false} {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
-			into := c.nodes[0].slots.Load().Len()
+			into := c.nodes[0].Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
 				want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
@@ -274,16 +274,16 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		n, parent := c.nodes[2], c.partitionOf("key")
 		c.holdEverywhere(map[string]string{"key": "value"})
 		for _, n := range c.nodes { // the split is reserved, but no node applies it
-			n.loop.DoAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
+			n.loop.DoAndWait(func() { n.partitions[parent].SplitProposedAt = time.Now().Add(time.Hour) })
 		}
-		into := n.slots.Load().Len()
-		first, last := n.slots.Load().Range(parent)
+		into := n.Slots().Load().Len()
+		first, last := n.Slots().Load().Range(parent)
 		suite.Eventually(t, "the split is reserved", func() bool {
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into
 		})
 		m, img := n.files.imageOf(n.partitions[parent], NoSnapshot)
-		m.Group = groupID(into)
+		m.Group = GroupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
 		size := written.Bytes
 		img.Close()
@@ -300,7 +300,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		disk, left := c.disks[2], make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
 		c.hooks[2].set(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].mode.Load() == modeRaft {
+			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].Mode() == ModeRaft {
 				cut()
 			}
 			return nil

@@ -15,9 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// IsStandby reports whether the cluster refuses the writes of clients.
-func (n *Node) IsStandby() bool { return n.standby.On() }
-
 // standbyCall is the body of peers.CallStandby. The reply is a wire.StandbyStatus, or null.
 type standbyCall struct {
 	Await    string `json:"await,omitempty"` // a value of the setting
@@ -104,24 +101,12 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 		}
 	}
 	if call.Await == metagroup.On {
-		for _, p := range n.present() {
-			if err := n.finishWrites(ctx, p); err != nil {
+		for _, p := range n.Present() {
+			if err := n.FinishWrites(ctx, p); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", p.Number, err)
 			}
 		}
 	}
 	n.standby.Report(call.Complete, call.Problem)
 	return json.Marshal(n.standby.Status(n.Now()))
-}
-
-// finishWrites waits for the writes that p has admitted so far.
-func (n *Node) finishWrites(ctx context.Context, p *Partition) error {
-	p.lockWrites().Unlock() // a write may have seen the old setting
-	if !p.leads() {
-		return nil // the next leader decides about these writes before it permits a read
-	}
-	if err := n.AwaitUnlocked(ctx, p); p.leads() {
-		return err
-	}
-	return nil
 }

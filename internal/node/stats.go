@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -14,7 +15,7 @@ func (n *Node) Stats() stats.Facts {
 			ClusterID:  n.clusterID,
 			StartedAt:  n.startedAt,
 			Durability: n.DurabilityName(),
-			Partitions: n.slots.Load().Len(),
+			Partitions: n.Slots().Load().Len(),
 			Expired:    n.sweeper.expired.Load(),
 			ClockJumps: n.sweeper.clockJumps.Load(),
 			Evicted:    n.limit.Evictor.Evicted(),
@@ -34,7 +35,7 @@ func (n *Node) Stats() stats.Facts {
 		return f // Load is still using the tables and the log
 	}
 	st.Types = map[string]int64{}
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		table := p.Table.Stats()
 		st.Keys += int64(table.Entries - table.Staging)
 		st.Expiring += int64(table.Expiring - table.Staging)
@@ -54,7 +55,8 @@ func (n *Node) Stats() stats.Facts {
 	if n.log != nil {
 		f.Log = n.log.Stats()
 		if n.cluster != nil {
-			f.Log.RefusedNoSpace += n.cluster.noSpace.Load()
+			_, noSpace := n.Refused()
+			f.Log.RefusedNoSpace += noSpace
 		}
 	}
 	return f
@@ -88,7 +90,7 @@ func (n *Node) Keys() (keys int64) {
 	if !n.Ready() {
 		return 0
 	}
-	for _, p := range n.present() {
+	for _, p := range n.Present() {
 		keys += int64(p.Table.Len())
 	}
 	return keys
@@ -100,4 +102,16 @@ func (n *Node) DurabilityName() string {
 		return "in-memory"
 	}
 	return n.opts.Durability.String()
+}
+
+// watchStats returns the number of watched keys and prefixes in all partitions, and the memory for
+// their changes in bytes.
+func (n *Node) watchStats() (watches, bytes int) {
+	for _, p := range n.Present() {
+		p.Locked(func(g *statemachine.Group) {
+			w, b := g.WatchStats()
+			watches, bytes = watches+w, bytes+b
+		})
+	}
+	return watches, bytes
 }

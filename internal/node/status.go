@@ -73,15 +73,15 @@ func (c *statusCollector) local() nodeReport {
 	for _, group := range c.lost.damagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}
-	partitions := c.present()
+	partitions := c.set.Present()
 	tables := make([]store.Stats, len(partitions))
 	for i, p := range partitions { // not on the worker: a long entry may hold a stripe
 		tables[i] = p.Table.Stats()
 	}
 	c.loop.DoAndWait(func() {
 		for i, p := range partitions {
-			mode := p.mode.Load()
-			if mode == modeAbsent {
+			mode := p.Mode()
+			if mode == ModeAbsent {
 				continue
 			}
 			keys, bytes := int64(tables[i].Entries-tables[i].Staging), tables[i].Bytes
@@ -89,7 +89,7 @@ func (c *statusCollector) local() nodeReport {
 			r.Node.Keys += keys
 			r.Node.Bytes += bytes
 			part := wire.PartitionStatus{Number: i, Keys: keys, Bytes: bytes, Leader: c.self.String()}
-			if mode != modeRaft {
+			if mode != ModeRaft {
 				r.Node.Leads++
 				part.Replicas = []wire.ReplicaStatus{
 					{Node: c.self.String(), ID: raftgroup.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index},
@@ -98,7 +98,7 @@ func (c *statusCollector) local() nodeReport {
 				r.Partitions = append(r.Partitions, part)
 				continue
 			}
-			st, ok := c.loop.Host().Status(groupID(i))
+			st, ok := c.loop.Host().Status(GroupID(i))
 			if !ok {
 				continue
 			}
@@ -245,7 +245,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 
 // describeLeaderless fills the status of a partition from the meta state, because its leader has not answered.
 func (c *statusCollector) describeLeaderless(part *wire.PartitionStatus, pl *meta.Placement) {
-	if leader, term := c.leaders.Get(groupID(part.Number)); !leader.IsZero() {
+	if leader, term := c.leaders.Get(GroupID(part.Number)); !leader.IsZero() {
 		part.Leader, part.Term = leader.String(), term
 	}
 	for _, r := range pl.Actual {

@@ -28,8 +28,21 @@ const (
 // sweeper deletes expired entries in small steps, on a goroutine of its own.
 type sweeper struct {
 	n          *Node
+	list       sweepList
+	states     []sweepState  // index: partition
 	expired    atomic.Uint64 // deleted entries
 	clockJumps atomic.Uint64 // jumps of the system clock; see monoclock.Clock.Jumped
+}
+
+// sweepState is what the sweeper remembers of one partition.
+type sweepState struct {
+	sweepable
+	clockEntryAt time.Time // of the last entry without effect
+}
+
+func (s *sweeper) init(n *Node) {
+	s.n, s.states = n, make([]sweepState, len(n.partitions))
+	s.list.until = make([]int, len(n.partitions))
 }
 
 func (s *sweeper) run() {
@@ -51,20 +64,20 @@ func (s *sweeper) run() {
 		if n.limit.Evictor.Needed() { // no write may follow the one that has exceeded the limit
 			n.limit.Evictor.Wake()
 		}
-		all := n.present()
-		list := n.sweepList.update(all, round)
-		n.limit.Clients.Tick(n.sweepList.replicas, len(all))
+		all := n.Present()
+		list := s.list.update(all, round, n.TakeModeChange())
+		n.limit.Clients.Tick(s.list.replicas, len(all))
 		s.forwardAcks(list)
 		// A very large table may still have memory to free after restAfter rounds.
-		if p := all[round%len(all)]; p.sweptUntil <= round && !p.Stalled() {
-			s.sweep(p, &p.clockEntryAt, began)
+		if p := all[round%len(all)]; s.list.until[p.Number] <= round && !p.Stalled() {
+			s.sweep(p, &s.states[p.Number], began)
 		}
 		for range list {
 			next %= len(list)                 // it may have become shorter
 			if p := list[next]; p.Stalled() { // the other partitions must not wait for it
 				full = full || n.limit.TableFull()
 			} else {
-				s.sweep(p, &p.clockEntryAt, began)
+				s.sweep(p, &s.states[p.Number], began)
 				full = full || p.Table.Full()
 			}
 			next++
@@ -82,9 +95,7 @@ func (s *sweeper) run() {
 // sweepList has the partitions that the sweeper visits in each round: those with a replica on this node,
 // and those whose replica has just left. In a large cluster, they are a small part of all.
 type sweepList struct {
-	outdated atomic.Bool // see Partition.setMode
-
-	// Used by the sweeper.
+	until      []int // by partition: the round from which it is no longer listed
 	partitions []*Partition
 	replicas   int // how many of them have a replica here
 	total      int // the partitions of the cluster
@@ -92,19 +103,19 @@ type sweepList struct {
 
 // update returns the list for a round. It looks at all partitions only after a change, and once in
 // restAfter rounds.
-func (l *sweepList) update(all []*Partition, round int) []*Partition {
-	if !l.outdated.Swap(false) && l.total == len(all) && round%restAfter != 0 {
+func (l *sweepList) update(all []*Partition, round int, modeChanged bool) []*Partition {
+	if !modeChanged && l.total == len(all) && round%restAfter != 0 {
 		return l.partitions
 	}
 	l.partitions, l.replicas = nil, 0
 	l.total = len(all)
 	for _, p := range all {
-		p.sweptUntil = min(p.sweptUntil, round+restAfter)
-		if p.mode.Load() != modeAbsent {
-			p.sweptUntil = math.MaxInt
+		l.until[p.Number] = min(l.until[p.Number], round+restAfter)
+		if p.Mode() != ModeAbsent {
+			l.until[p.Number] = math.MaxInt
 			l.replicas++
 		}
-		if p.sweptUntil > round {
+		if l.until[p.Number] > round {
 			l.partitions = append(l.partitions, p)
 		}
 	}
@@ -117,26 +128,27 @@ func (l *sweepList) update(all []*Partition, round int) []*Partition {
 // the log's time, sweep proposes an entry without effect. The same entry sets the log's time back after a
 // wrong clock has moved it far ahead, and frees the replies of expired sessions, and
 // old ones for which the node has no room.
-func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) {
+func (s *sweeper) sweep(p *Partition, state *sweepState, began time.Time) {
 	n := s.n
 	now := n.Now()
 	due := n.standby.ExpiryTime(now)
-	p.mu.Lock()
-	limit := p.sweepable.limit(n, p)
-	stale := p.group.LogTime().Ahead(now) && p.Locks() == nil || p.group.NeedsPurge(due)
-	p.clients.Update(p.group.Kept()) // the replica may have been loaded, replaced or removed
-	p.mu.Unlock()
-	p.endReservations(func() { p.admission.Expire(n.Now(), p.leads()) })
-	swept := p.sweepTable(limit, due)
+	var limit store.SweepLimit
+	var stale bool
+	p.Locked(func(g *statemachine.Group) {
+		limit = state.limit(n, p, g)
+		stale = g.LogTime().Ahead(now) && p.Locks() == nil || g.NeedsPurge(due)
+	})
+	p.UpdateMemory()
+	swept := p.SweepTable(limit, due, sweepBatch)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
-	since := began.Sub(*clockEntryAt)
-	reclaims := since >= reclaimEvery && p.clients.MustReclaim()
+	since := began.Sub(state.clockEntryAt)
+	reclaims := since >= reclaimEvery && p.Clients().MustReclaim()
 	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !n.Leads(p) {
 		return
 	}
-	*clockEntryAt = began
+	state.clockEntryAt = began
 	entry := command.AppendClock(command.Begin(nil))
 	if reclaims {
 		command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
@@ -153,7 +165,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 // write, so that all replicas record the change at the same index.
 func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 	n := s.n
-	keys = p.withoutLocked(keys)
+	keys = withoutLocked(p, keys)
 	if len(keys) == 0 || !n.Leads(p) {
 		return
 	}
@@ -172,7 +184,7 @@ func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 }
 
 // withoutLocked removes the keys that a pending batch has locked. Their writes would pile up.
-func (p *Partition) withoutLocked(keys [][]byte) [][]byte {
+func withoutLocked(p *Partition, keys [][]byte) [][]byte {
 	if l := p.Locks(); l != nil {
 		return slices.DeleteFunc(keys, l.HasKey)
 	}
@@ -197,7 +209,7 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 		keys = append(keys, found)
 	}
 	var until uint64
-	for _, key := range p.withoutLocked(keys) {
+	for _, key := range withoutLocked(p, keys) {
 		pos, err := n.Submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key), nil)
 		if err != nil {
 			n.logger.Debug("expired fields not removed", "partition", p.Number, "err", err)
@@ -217,22 +229,22 @@ type sweepable struct {
 }
 
 // limit returns the limit for a round of the sweeper. While the newest entries are not safe, these
-// are the entries before an earlier round. p.mu is held.
-func (s *sweepable) limit(n *Node, p *Partition) store.SweepLimit {
-	limit := s.safeLimit(n, p)
-	limit.Keep = p.group.Watched()
+// are the entries before an earlier round. The partition is locked.
+func (s *sweepable) limit(n *Node, p *Partition, g *statemachine.Group) store.SweepLimit {
+	limit := s.safeLimit(n, p, g)
+	limit.Keep = g.Watched()
 	// A watch that begins during the sweep must not miss a key that expires later.
-	limit.Time = min(limit.Time, p.group.State().Stamp)
+	limit.Time = min(limit.Time, g.State().Stamp)
 	return limit
 }
 
-func (s *sweepable) safeLimit(n *Node, p *Partition) store.SweepLimit {
-	if p.mode.Load() == modeRaft { // applied entries are committed
+func (s *sweepable) safeLimit(n *Node, p *Partition, g *statemachine.Group) store.SweepLimit {
+	if p.Mode() == ModeRaft { // applied entries are committed
 		return store.SweepLimit{Version: math.MaxUint64, Time: math.MaxInt64}
 	}
 	if n.Safe(s.pos) {
 		s.safe = s.later
-		state := p.group.State()
+		state := g.State()
 		s.later, s.pos = store.SweepLimit{Version: state.Index, Time: state.Stamp}, p.Latest()
 		if n.Safe(s.pos) {
 			s.safe = s.later
@@ -250,12 +262,11 @@ func (s *sweeper) forwardAcks(all []*Partition) {
 	}
 	var until uint64
 	for _, p := range all {
-		if !p.clients.Keeps(statemachine.KeptLarge) || !n.Leads(p) || p.Stalled() {
+		if !p.Clients().Keeps(statemachine.KeptLarge) || !n.Leads(p) || p.Stalled() {
 			continue
 		}
-		p.mu.Lock()
-		useful := p.group.Acknowledgements(acks)
-		p.mu.Unlock()
+		var useful []command.Session
+		p.Locked(func(g *statemachine.Group) { useful = g.Acknowledgements(acks) })
 		for _, id := range useful {
 			pos, err := n.Submit(p, n.Now(), command.AppendClock(command.BeginSession(nil, id)), nil)
 			if err != nil {

@@ -32,7 +32,7 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 		n := c.nodes[0]
 		// Otherwise the worker would soon convert the partition to a Raft group.
 		n.loop.DoAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
-		n.clustered.Store(true)
+		n.SetClustered()
 		for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
 			"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
 			"several": func(p *Partition, entry []byte, w Waiter) (uint64, error) {
@@ -82,7 +82,7 @@ func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 					continue
 				}
 				n.loop.DoAndWait(func() {
-					n.loop.Host().Progress(groupID(0), func(p raftgroup.Progress) {
+					n.loop.Host().Progress(GroupID(0), func(p raftgroup.Progress) {
 						if p.Probing {
 							probing++
 						}

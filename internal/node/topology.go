@@ -50,13 +50,13 @@ func (n *Node) OnTopology(f func()) { n.topology.listeners = append(n.topology.l
 func (n *Node) Topology() (*wire.Topology, uint64) {
 	return n.topology.get(func() *wire.Topology {
 		view := n.meta.View()
-		if n.cluster == nil || view == nil || !n.clustered.Load() {
-			t := singleNodeTopology(n.clusterID, n.nodeID, n.slots.Load().Len(), view)
-			t.Firsts, t.Standby = n.slots.Load().Firsts(), n.IsStandby()
+		if n.cluster == nil || view == nil || !n.Clustered() {
+			t := singleNodeTopology(n.clusterID, n.nodeID, n.Slots().Load().Len(), view)
+			t.Firsts, t.Standby = n.Slots().Load().Firsts(), n.IsStandby()
 			return t
 		}
 		t := n.cluster.makeTopology(view)
-		t.ClusterID, t.Firsts = n.clusterID, n.slots.Load().Firsts()
+		t.ClusterID, t.Firsts = n.clusterID, n.Slots().Load().Firsts()
 		t.Standby = n.IsStandby()
 		return t
 	})
@@ -79,7 +79,7 @@ func singleNodeTopology(cluster, node string, partitions int, view *meta.State) 
 }
 
 func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
-	t := &wire.Topology{Epoch: view.Epoch, Partitions: make([]wire.TopologyPartition, c.slots.Load().Len())}
+	t := &wire.Topology{Epoch: view.Epoch, Partitions: make([]wire.TopologyPartition, c.set.Slots().Load().Len())}
 	at := make(map[ring.NodeID]uint16, len(view.Members))
 	for i := range view.Members {
 		m := &view.Members[i]
@@ -101,7 +101,7 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}
-		} else if c.partitions[p].isSolo() {
+		} else if c.partitions[p].IsStandalone() {
 			part.Leader = at[c.self]
 		}
 		pl := view.Group(uint64(group))

@@ -66,7 +66,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 func (c *testCluster) staysAt(partition int, asked, to *Node) bool {
 	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
-		known, _ := asked.cluster.leaders.Get(groupID(partition))
+		known, _ := asked.cluster.leaders.Get(GroupID(partition))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.Leads(leader.partitions[partition])
 	})

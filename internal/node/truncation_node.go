@@ -25,11 +25,11 @@ func (k *truncatorAdapter) Groups() []uint32 {
 	if k.cluster != nil {
 		groups = append(groups, 0)
 	}
-	for _, p := range (*Node)(k).present() {
-		if k.cluster != nil && k.cluster.lost.damagedIn(groupID(p.Number)) != nil {
+	for _, p := range (*Node)(k).Present() {
+		if k.cluster != nil && k.cluster.lost.damagedIn(GroupID(p.Number)) != nil {
 			continue // all of its files stay
 		}
-		groups = append(groups, groupID(p.Number))
+		groups = append(groups, GroupID(p.Number))
 	}
 	return groups
 }
@@ -41,7 +41,7 @@ func (k *truncatorAdapter) Idle(group uint32) (index uint64, peers, idle bool) {
 	}
 	p := k.partitions[group-1]
 	index = p.State().Index
-	return index, p.mode.Load() == modeRaft, index == k.files.newest(p.Number)
+	return index, p.Mode() == ModeRaft, index == k.files.newest(p.Number)
 }
 
 func (k *truncatorAdapter) WriteSnapshot(group uint32) (bytes int64, err error) {
@@ -117,12 +117,11 @@ func (k *truncatorAdapter) AppendEmpty(group uint32) (bytes int64, err error) {
 		return 0, n.files.writeMeta(n.snapshots.ctx)
 	}
 	p := n.partitions[group-1]
-	if p.mode.Load() != modeSolo {
+	if p.Mode() != ModeStandalone {
 		return 0, nil
 	}
-	done := make(entryWaiter, 1)
 	entry := command.AppendClock(command.Begin(nil))
-	err = n.submitAndWait(n.snapshots.ctx, []Part{{Partition: p, Entry: entry, Sink: done, own: true}}, done)
+	err = n.SubmitAndWait(n.snapshots.ctx, Part{Partition: p, Entry: entry, Internal: true})
 	if errors.Is(err, wal.ErrNoSpace) {
 		n.logger.Warn("the log cannot be truncated further, because the disk is full", "partition", p.Number)
 	}

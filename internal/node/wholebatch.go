@@ -69,7 +69,7 @@ func (n *Node) attemptWhole(
 	}
 	b := coordinator.Batch{AllKeys: true, Timeout: patience, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
-	slots := n.slots.Load()
+	slots := n.Slots().Load()
 	for number := range slots.Len() {
 		_, last := slots.Range(number)
 		b.Parts = append(b.Parts, coordinator.Part{Partition: number, LastSlot: last, Body: body(number)})

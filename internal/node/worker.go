@@ -7,9 +7,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // worker is what the node does on the goroutine of its raftgroup.Loop. It is the loop's Supervisor, DiskMonitor
@@ -80,7 +79,7 @@ func (w *worker) run() {
 func (w *worker) UnknownGroup(m *raftgroup.Message) { w.n.groups.createOnFirstMessage(m) }
 
 // Refusal implements raftgroup.Supervisor.
-func (w *worker) Refusal(group uint32) error { return w.n.requests.refusal(group) }
+func (w *worker) Refusal(group uint32) error { return w.n.Refusal(group) }
 
 // Changed implements raftgroup.Supervisor.
 func (w *worker) Changed(group uint32) { w.n.cluster.groupChanged(group) }
@@ -98,17 +97,8 @@ func (w *worker) SendSnapshot(what raftgroup.SendSnapshot) { w.n.sender.start(wh
 // Install implements raftgroup.Snapshots.
 func (w *worker) Install(what raftgroup.Install) { w.n.receiver.install(what) }
 
-// NoSpace refuses proposals in the inbox for which there is no disk space.
-func (w *worker) NoSpace(group uint32, lacks bool) error {
-	if err := w.n.requests.spaceFor(w.n.partitions[group-1]); err != nil {
-		return err
-	}
-	if lacks {
-		w.n.cluster.noSpace.Add(1)
-		return wal.ErrNoSpace
-	}
-	return nil
-}
+// NoSpace implements raftgroup.DiskMonitor.
+func (w *worker) NoSpace(group uint32, lacks bool) error { return w.n.NoSpace(group, lacks) }
 
 // Full is called when this node's disk becomes full or has space again.
 func (w *worker) Full(full bool, roomBytes int64) {

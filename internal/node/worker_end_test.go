@@ -33,8 +33,8 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 			}
 		}
 		n.loop.Do(func() {
-			st, _ := n.loop.Host().Status(groupID(0))
-			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: groupID(0), Raft: &raftpb.Message{
+			st, _ := n.loop.Host().Status(GroupID(0))
+			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: GroupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})
@@ -46,7 +46,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 				return false
 			}
 		})
-		p.reading.SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.cluster.self)}) // a session may have looked before
+		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.cluster.self)}) // a session may have looked before
 		answered := make(chan string)
 		go func() {
 			defer close(answered)

@@ -1,0 +1,150 @@
+package node
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// admit decides whether a write may enter the log. It has all refusals of a write before it is appended or
+// proposed, so a new limit goes here. (The shortcut LockSolo must then step aside while that limit is near.) After an
+// error, no part was executed. wal.ErrBusy is backpressure: the caller tries again after a moment.
+//
+// A refusal that depends on the entries before the write in the log cannot be decided here. It belongs to package
+// statemachine, where all replicas decide alike.
+//
+// The caller has called lockWrites for all partitions. So CloseTables cannot remove a table during an admitted write.
+func (w *Writer) admit(parts []Part) error {
+	s, c := w.set, &w.set.c
+	switch {
+	case !s.Ready():
+		return wal.ErrClosed
+	case c.Own.AddressClaimed():
+		return ErrAddressClaimed
+	}
+	var growth command.Growth // of the standalone partitions
+	for i := range parts {
+		part := &parts[i]
+		p, writes := part.Partition, part.Entry
+		message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
+		if message != nil {
+			writes = message.writes
+		}
+
+		// Who may write? A standby takes only replayed writes, and a Hold only those of its owner.
+		if i == 0 && (c.Standby.On() || part.Replayed) && isClientWrite(writes, part.Sink) {
+			if err := c.Standby.Admit(part.Replayed); err != nil {
+				return err
+			}
+		}
+		switch {
+		case message != nil && message.aheadMs > monoclock.Tolerance:
+			return ErrClockBehind
+		case message != nil && p.IsStandalone():
+			return wal.ErrBusy // the partition is about to become a Raft group
+		case part.Hold != nil && !part.Hold.protects(p):
+			return ErrCheckFailed
+		case part.Hold != p.hold && !part.Internal:
+			return p.hold.refuseWrite()
+		}
+
+		// A standalone partition only needs memory. The log itself refuses a record that it has no space for.
+		mode := p.Mode()
+		if mode == ModeStandalone {
+			if p.admission.NeedsEstimate(writes, len(parts)) {
+				p.admission.Estimate(&growth, p.Table, writes)
+			}
+			continue
+		}
+
+		// A Raft group needs its leader, and space in the queue.
+		pendingBytes := s.raftLoop.PendingBytes()
+		switch {
+		case mode == ModeConverting && c.Own.HasFlag(peers.DiskFull):
+			w.noSpace.Add(1)
+			return wal.ErrNoSpace
+		case mode == ModeConverting, part.Sink != nil && !part.Sink.Later():
+			return wal.ErrBusy
+		case !p.raft.Leads() && !p.transferringLeadership():
+			return s.Reader.Leader(p)
+		case message != nil && message.unlimited:
+			continue
+		case pendingBytes >= 2*c.QueueBytes, s.raftLoop.LogBytes() > c.QueueBytes+c.KeepBytes,
+			// A partition that makes no progress leaves the rest of the queue to the others.
+			pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
+			w.busy.Add(1)
+			return wal.ErrBusy
+		case w.tooLarge(writes):
+			return wal.ErrTooLarge
+		case writes == nil:
+			p.admitted = memory.Reservation{}
+			continue
+		}
+
+		// Its replicas need disk space and memory.
+		err := w.spaceFor(p)
+		if err == nil {
+			p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.Limiter.Admit(growth)
+}
+
+// isClientWrite reports whether an entry changes keys for a client. The node's own entries have no sink, and
+// change only what has expired. A barrier has no writes, and the beginning of a watch changes no key.
+func isClientWrite(writes []byte, sink Waiter) bool {
+	_, watches := command.WatchOf(writes)
+	return writes != nil && sink != nil && !watches
+}
+
+// tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
+// because a script can both write and return a value of the largest size.
+func (w *Writer) tooLarge(entry []byte) bool {
+	size, limit := int64(len(entry)), w.set.c.MaxRecordBytes
+	if size <= limit || limit <= 0 {
+		return false
+	}
+	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
+}
+
+// spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
+func (w *Writer) spaceFor(p *Partition) error {
+	c := &w.set.c
+	if !c.Own.HasFlag(peers.DiskFull) && !c.Peers.AnyHasFlag(peers.DiskFull) {
+		return nil
+	}
+	disks := raftgroup.Disks{
+		Self:       c.Leaders.Self(),
+		Full:       c.Own.HasFlag(peers.DiskFull),
+		FullMs:     w.set.raftLoop.NowMs() - c.Own.DiskFullSince(),
+		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
+		PeerFull:   func(node ring.NodeID) bool { return c.Peers.HasFlag(node, peers.DiskFull) },
+	}
+	err := disks.Refusal(p.raft.Configuration())
+	if err == wal.ErrNoSpace {
+		w.noSpace.Add(1)
+	}
+	return err
+}
+
+// NoSpace repeats admit's check of the disks for a proposal that still waits in the inbox. It implements that
+// method of raftgroup.DiskMonitor.
+func (w *Writer) NoSpace(group uint32, lacks bool) error {
+	err := w.spaceFor(w.set.all[group-1])
+	if err == nil && lacks {
+		w.noSpace.Add(1)
+		return wal.ErrNoSpace
+	}
+	return err
+}
+
+// Refused returns how many writes to Raft groups were refused because the queue was full, and because disks were.
+func (w *Writer) Refused() (busy, noSpace uint64) { return w.busy.Load(), w.noSpace.Load() }

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// TestPositions_EachReadDependsOnTheWriteThatItSees compares the positions of a partition with those of all its entries: a reply
+// may wait for a later entry than necessary, but never for an earlier one.
+func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
+	var p Partition
+	entry := map[bool][]byte{
+		false: command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}),
+		true:  command.AppendDelete(command.Begin(nil), []byte("k"), command.DeleteOp{}),
+	}
+	if p.Found(7) != 0 || p.Missing() != 0 || p.Latest() != 0 {
+		t.Error("entries from before the start are durable")
+	}
+	removed := uint64(0)
+	for index := uint64(8); index < 100; index++ {
+		pos := 10 * index
+		removes := index%7 == 0
+		p.positions.record(index, pos, entry[removes])
+		if removes {
+			removed = pos
+		}
+		for version := uint64(1); version <= index; version++ {
+			least := uint64(0)
+			if version >= 8 {
+				least = 10 * version
+			}
+			if got := p.Found(version); got < least || index-version < recentPositions && got != least {
+				t.Fatalf("version %d of %d depends on position %d, it is at %d", version, index, got, least)
+			}
+		}
+		if p.Missing() != removed || p.Latest() != pos {
+			t.Fatalf("after entry %d: %d and %d, want %d and %d", index, p.Missing(), p.Latest(), removed, pos)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The methods of this file take no lock. They are for recovery, while no other goroutine uses the partition.
+
+// RecoveredSplits are the splits that recovery has found in the log. They go on when the Raft groups run.
+type RecoveredSplits struct {
+	Forks  []*fork.Fork // the children that Replay has made
+	Parent *Partition   // set if this partition was made from its parent's log, and has no snapshot yet
+}
+
+// Group returns the state machine. After recovery, use Locked.
+func (p *Partition) Group() *statemachine.Group { return p.group }
+
+// SetGroup replaces the state machine, for example with that of a snapshot.
+func (p *Partition) SetGroup(g *statemachine.Group) { p.group = g }
+
+// SetJoined tells the change log that the next entry is one part of a standalone write to several partitions.
+func (p *Partition) SetJoined(parts []changelog.Member) { p.joined = parts }
+
+// Reset empties the partition, which is open. No other goroutine may use it.
+func (p *Partition) Reset() {
+	for _, f := range p.Recovered.Forks {
+		f.View.Close()
+		f.SetDuplicateBytes(0)
+	}
+	p.Recovered = RecoveredSplits{}
+	p.forkedAt = 0
+	p.Splits.Reset()
+	p.Table.Clear()
+	p.Table.SetTime(0)
+	p.group = statemachine.NewGroup(p.set.c.Commands, p.group.ID(), statemachine.State{})
+	p.batch.update(p.group)
+}
+
+// Replay applies a committed entry of any type.
+func (p *Partition) Replay(e raftgroup.Entry) (err error) {
+	var conf *raftgroup.Configuration
+	switch e.Type {
+	case raftgroup.RecordEntry:
+		var child *fork.Fork
+		if child, err = p.apply(e.Index, e.Term, e.Payload, nil); child != nil {
+			p.Recovered.Forks = append(p.Recovered.Forks, child)
+		}
+	case raftgroup.RecordConf:
+		conf, err = p.group.Configuration().Replay(&e)
+	}
+	if err != nil && !statemachine.Refused(err) {
+		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w",
+			p.Number, e.Index, err)
+	}
+	if e.Type != raftgroup.RecordEntry {
+		p.advance(e.Index, e.Term, conf)
+	}
+	return nil
+}
+
+// ReplaceTable gives the partition an empty table for about so many keys.
+func (p *Partition) ReplaceTable(keys int) *store.Table {
+	p.Table.Close()
+	p.Table = p.newTable(keys)
+	return p.Table
+}
