@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/optimistic"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -163,7 +163,7 @@ func (c *Conn) admitToStream(r *request.Request) error {
 }
 
 // admitOp checks a native write. In a batch, an error concerns only this op.
-func (c *Conn) admitOp(r *request.Request, op *request.Op, p *node.Partition) error {
+func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partition) error {
 	if !r.MayExecute(op) {
 		return request.ErrKeyDenied
 	}
@@ -242,7 +242,7 @@ func (c *Conn) locate(r *request.Request) error {
 	if n := c.engine.Node; isRead && n.Holds(c.plan.Partition) && !n.Leads(c.plan.Partition) && !r.AtLeader {
 		return request.ErrOnePartition // it is a job, which a follower can run only in two steps
 	}
-	if err := c.engine.Node.Leader(c.plan.Partition); err != node.ErrTransferring {
+	if err := c.engine.Node.Leader(c.plan.Partition); err != partition.ErrTransferring {
 		return err
 	}
 	return nil // a write waits for the next leader, because cluster clients do not repeat all refused writes
@@ -282,7 +282,7 @@ func (c *Conn) addKey(key []byte) bool {
 // recent split may have created the next two: the client then tries again. Other numbers are invalid.
 func (e *Engine) unknownPartition(number int, invalid error) error {
 	if e.Node.Clustered() && number < min(len(e.Present())+2, len(e.Partitions)) {
-		return node.ErrNotHere
+		return partition.ErrNotHere
 	}
 	return invalid
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -25,7 +25,7 @@ var errAhead = wire.NewError(wire.Compacted,
 // changeLogReader answers one request.
 type changeLogReader struct {
 	engine    *Engine
-	partition *node.Partition
+	partition *partition.Partition
 	flags     uint8
 	wire.HistoryBody
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -13,7 +13,7 @@ import (
 
 // encoder builds the log entries of a direct request, one for each partition.
 type encoder struct {
-	parts []node.Part // in the order of their first use, until finishEntries sorts them
+	parts []partition.Part // in the order of their first use, until finishEntries sorts them
 }
 
 // size returns the memory of the entries, which are kept for reuse.
@@ -30,7 +30,7 @@ func (enc *encoder) reset() { enc.parts = enc.parts[:0] }
 const noItem = -1
 
 // encode returns the entries of a request, in the order of their partitions.
-func (w *write) encode(r *request.Request) ([]node.Part, error) {
+func (w *write) encode(r *request.Request) ([]partition.Part, error) {
 	e, slots := w.conn.engine, w.conn.plan.Slots
 	w.replies.Proto = w.out.W.Proto
 	for _, check := range r.Checks {
@@ -60,7 +60,7 @@ func (w *write) encode(r *request.Request) ([]node.Part, error) {
 }
 
 // entryIndex returns the index of a partition's entry. It begins the entry if there is none yet.
-func (w *write) entryIndex(r *request.Request, p *node.Partition) int {
+func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
 	parts := w.encoder.parts
 	for i := range parts {
 		if parts[i].Partition == p {
@@ -70,7 +70,7 @@ func (w *write) entryIndex(r *request.Request, p *node.Partition) int {
 	n := len(parts)
 	// The elements beyond the length have the buffers of an earlier request.
 	if n == cap(parts) {
-		parts = append(parts, node.Part{})
+		parts = append(parts, partition.Part{})
 	}
 	if n == cap(w.sinks) {
 		w.sinks = append(w.sinks, sink{})
@@ -175,7 +175,7 @@ func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte
 }
 
 // finishEntries completes the headers, and returns the entries that have ops.
-func (w *write) finishEntries() []node.Part {
+func (w *write) finishEntries() []partition.Part {
 	parts := w.encoder.parts
 	for i := range parts {
 		part, s := &parts[i], &w.sinks[i]

@@ -6,13 +6,13 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// sink takes the results of one entry of a write. It implements node.Waiter. The node may hold locks
+// sink takes the results of one entry of a write. It implements partition.Waiter. The node may hold locks
 // when it calls the methods, so they must not block and must not call the node.
 type sink struct {
 	// only is the command of writeOneKey, whose reply goes to out. Then the other fields are not used.
@@ -21,7 +21,7 @@ type sink struct {
 	out  *resp.Writer
 
 	write     *write
-	partition *node.Partition
+	partition *partition.Partition
 	index     uint64  // of the entry, if it has changed a key
 	items     []int32 // for each op of the entry, its index in write.items, or noItem
 
@@ -30,7 +30,7 @@ type sink struct {
 	alone       bool // the entry must not share a Raft entry with others
 }
 
-// Result implements node.Waiter.
+// Result implements partition.Waiter.
 func (s *sink) Result(i int, r *command.Result) {
 	if s.only != nil {
 		s.only.Reply(s.out, r, s.mode)
@@ -67,13 +67,13 @@ func (s *sink) take(i int, r *command.Result) {
 	}
 }
 
-// Later implements node.Waiter.
+// Later implements partition.Waiter.
 func (s *sink) Later() bool { return s.only == nil && s.write.proposed }
 
-// Done implements node.Waiter.
+// Done implements partition.Waiter.
 func (s *sink) Done() { s.write.partDone() }
 
-// Failed implements node.Waiter.
+// Failed implements partition.Waiter.
 func (s *sink) Failed(err error) {
 	w := s.write
 	if w.form == request.MultiOp {
@@ -94,7 +94,7 @@ func (s *sink) LeaderAcks() bool {
 		w.frame.Acks == wire.AcksLeader && w.form != request.MultiOp
 }
 
-// Stream implements node.StreamWaiter: the writes of a RESP connection do not overtake one that waits for a lock.
+// Stream implements partition.StreamWaiter: the writes of a RESP connection do not overtake one that waits for a lock.
 func (s *sink) Stream() any {
 	if w := s.write; w != nil && w.ordered {
 		return w.conn
@@ -102,10 +102,10 @@ func (s *sink) Stream() any {
 	return nil
 }
 
-// MayShare implements node.StreamWaiter. A watch gets only one change for each version of a key.
+// MayShare implements partition.StreamWaiter. A watch gets only one change for each version of a key.
 func (s *sink) MayShare() (entry, version bool) { return !s.alone, !s.partition.HasWatches() }
 
-var _ node.StreamWaiter = (*sink)(nil)
+var _ partition.StreamWaiter = (*sink)(nil)
 
 // AckedByLeader records that only the leader has acknowledged the write.
 func (s *sink) AckedByLeader() { s.write.receipt.leaderOnly = true }

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -55,7 +56,7 @@ func (e *Engine) FeedStats() (waiting int64, sent, compacted uint64) {
 // feedReader waits for the changes of a key or prefix.
 type feedReader struct {
 	engine    *Engine
-	partition *node.Partition
+	partition *partition.Partition
 	key       string
 	prefix    bool
 	from      wire.WatchPosition
@@ -112,12 +113,12 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 }
 
 // numbered returns the partition with a number from a request.
-func (e *Engine) numbered(number uint32, clustered bool) (*node.Partition, error) {
+func (e *Engine) numbered(number uint32, clustered bool) (*partition.Partition, error) {
 	switch {
 	case uint64(number) < uint64(len(e.Present())):
 		return e.Partitions[number], nil
 	case clustered && uint64(number) < uint64(len(e.Partitions)):
-		return nil, node.ErrNotHere // this node may have missed many automatic splits
+		return nil, partition.ErrNotHere // this node may have missed many automatic splits
 	}
 	return nil, request.ErrNoPartition
 }
@@ -211,7 +212,7 @@ func (f *feedReader) changes() (node.Changes, error) {
 	case ok:
 		return changes, nil
 	case !f.prefix && e.Partition([]byte(f.key)) != f.partition:
-		return changes, node.ErrNoLeader // after a split, the client asks the partition that has the key
+		return changes, partition.ErrNoLeader // after a split, the client asks the partition that has the key
 	}
 	e.feeds.compacted.Add(1)
 	return changes, errCompacted
@@ -233,8 +234,8 @@ func (f *feedReader) renew(until int64) {
 	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.Node.Leads(f.partition) {
 		return
 	}
-	part := node.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
-	if position, err := e.Commit(&dataset.Submission{Now: now, Parts: []node.Part{part}}); err == nil {
+	part := partition.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
+	if position, err := e.Commit(&dataset.Submission{Now: now, Parts: []partition.Part{part}}); err == nil {
 		_ = e.Node.FlushLog(position) // after an error of the log, the process ends
 	}
 }

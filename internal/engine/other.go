@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -62,7 +62,7 @@ func (c *Conn) count(r *request.Request, out *request.Reply) error {
 		counted[number] = false
 	}
 	listing := e.NewListing(r.Clustered, false, listed == nil)
-	includes := func(p *node.Partition) bool {
+	includes := func(p *partition.Partition) bool {
 		if _, wanted := counted[p.Number]; listed != nil && !wanted {
 			return false
 		}
@@ -76,7 +76,7 @@ func (c *Conn) count(r *request.Request, out *request.Reply) error {
 		reply = wire.AppendInt(reply, e.CountKeys(db, includes))
 	}
 	if listing.HasGap() || slices.ContainsFunc(listed, func(number int) bool { return !counted[number] }) {
-		return dataset.ClientError(node.ErrNoLeader, request.NoSlot)
+		return dataset.ClientError(partition.ErrNoLeader, request.NoSlot)
 	}
 	out.W.Buf = reply
 	out.Position = e.LatestPosition()

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -87,7 +87,7 @@ func (rd *reader) begin(r *request.Request, p *plan, pending *pendingRead, out *
 }
 
 // runRead reads the tables. It returns the partition of the keys; nil if there were several.
-func (c *Conn) runRead(r *request.Request, partition *node.Partition) *node.Partition {
+func (c *Conn) runRead(r *request.Request, partition *partition.Partition) *partition.Partition {
 	rd := &c.reader
 	switch r.Form {
 	case request.SingleOp:
@@ -110,7 +110,7 @@ func (c *Conn) runRead(r *request.Request, partition *node.Partition) *node.Part
 }
 
 // lock locks the stripes of a command or transaction, and returns their partition, like runRead.
-func (rd *reader) lock(r *request.Request, partition *node.Partition) *node.Partition {
+func (rd *reader) lock(r *request.Request, partition *partition.Partition) *partition.Partition {
 	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
 		cmd := &r.Commands[0]
 		rd.only = rd.engine.LocateWithHint(rd.slots, partition, cmd.Args[1], cmd.Hint)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -25,7 +25,7 @@ import (
 // (AwaitReadBarriers). Then they all run as on a single node, without a copy. Other reads are deferred
 // (read_pending.go). For example, a native connection must not stop, because many clients share it.
 
-// readBarrier is the permission to read one partition. It implements node.ReadWaiter.
+// readBarrier is the permission to read one partition. It implements partition.ReadWaiter.
 type readBarrier struct {
 	barrierState
 	// When arrived is set, err and waiters belong to the connection's goroutine.
@@ -39,15 +39,15 @@ type readBarrier struct {
 type barrierState struct {
 	barrierKey
 	now     int64 // of the first read
-	grant   node.ReadGrant
-	renewed node.ReadGrant // see renew
-	holders int            // the pendingReads that have it; without any, it can be used again
-	used    bool           // a read has ended with it
+	grant   partition.ReadGrant
+	renewed partition.ReadGrant // see renew
+	holders int                 // the pendingReads that have it; without any, it can be used again
+	used    bool                // a read has ended with it
 }
 
 // barrierKey is equal for the reads that may share a permit.
 type barrierKey struct {
-	partition *node.Partition
+	partition *partition.Partition
 	input     uint64
 	level     wire.Consistency
 	arg       uint64
@@ -106,25 +106,25 @@ func (p *readBarrier) mustWait() bool {
 
 // barrierFor returns the permit for a read of a partition. It asks the node, unless an earlier read of the
 // same input has done so. A permit that needed no wait is shared only for a moment, because a lease ends.
-func (c *Conn) barrierFor(r *request.Request, partition *node.Partition) *readBarrier {
-	for len(c.barriers) <= partition.Number {
+func (c *Conn) barrierFor(r *request.Request, replica *partition.Partition) *readBarrier {
+	for len(c.barriers) <= replica.Number {
 		c.barriers = append(c.barriers, nil)
 	}
-	level, arg := c.levelOf(r, partition)
-	key, p := barrierKey{partition, c.state.Input, level, arg}, c.barriers[partition.Number]
+	level, arg := c.levelOf(r, replica)
+	key, p := barrierKey{replica, c.state.Input, level, arg}, c.barriers[replica.Number]
 	switch {
 	case p != nil && p.barrierKey == key && key.input != 0 && (p.grant.Wait || p.now == r.Now):
 		return p
 	case p == nil || p.holders > 0 || !p.arrived.Load():
 		p = new(readBarrier)
-		c.barriers[partition.Number] = p
+		c.barriers[replica.Number] = p
 	}
 	p.barrierState = barrierState{barrierKey: key, now: r.Now}
 	p.waiters = slices.Delete(p.waiters, 0, len(p.waiters))
 	p.arrived.Store(false)
-	err := node.ErrNotHere
-	if !c.plan.forProxy || c.Leads(partition.Number) || c.Follows(partition.Number) {
-		p.grant, err = c.engine.Node.BeginRead(partition, level, arg, p)
+	err := partition.ErrNotHere
+	if !c.plan.forProxy || c.Leads(replica.Number) || c.Follows(replica.Number) {
+		p.grant, err = c.engine.Node.BeginRead(replica, level, arg, p)
 	}
 	c.waitedInput = key.input
 	if err != nil || !p.grant.Wait {
@@ -145,7 +145,7 @@ func (c *Conn) RequestReadBarrier(r *request.Request, key []byte) (more bool) {
 func (c *Conn) AwaitReadBarriers(later *request.Reply) { c.inputWait.await(c.barriers, later) }
 
 // levelOf returns the consistency level of a read of p.
-func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consistency, arg uint64) {
+func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.Consistency, arg uint64) {
 	level, arg = r.Level, r.LevelArg
 	switch {
 	case r.Form == request.Transaction && !r.DeclaresReads():
@@ -177,7 +177,7 @@ func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consis
 }
 
 // seenIndex returns the log index that a read of p at the level SessionReads must include.
-func (c *Conn) seenIndex(p *node.Partition) uint64 {
+func (c *Conn) seenIndex(p *partition.Partition) uint64 {
 	// The connection has used only this node so far, so it has seen no more than this node has applied.
 	e := c.engine
 	for count := max(len(e.Present()), p.Number+1); len(c.seen) < count; {
@@ -187,7 +187,7 @@ func (c *Conn) seenIndex(p *node.Partition) uint64 {
 }
 
 // noteSeen records that the connection may have seen everything that p has applied.
-func (c *Conn) noteSeen(p *node.Partition) {
+func (c *Conn) noteSeen(p *partition.Partition) {
 	if p != nil && p.Number < len(c.seen) {
 		c.seen[p.Number] = max(c.seen[p.Number], c.engine.Node.Applied(p))
 	}
@@ -229,7 +229,7 @@ func (e *Engine) endRead(p *readBarrier, slots *ring.Table) error {
 	if err == nil {
 		return nil
 	}
-	if _, moved := errors.AsType[*node.NotLeaderError](err); moved {
+	if _, moved := errors.AsType[*partition.NotLeaderError](err); moved {
 		return err
 	}
 	return dataset.ErrReadBarrierExpired

@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -25,7 +25,7 @@ func (p *readBarrier) isLocked(r *request.Request) bool {
 	return l != nil && obeysLocks && p.err == nil && readsWrittenKey(r, l)
 }
 
-func readsWrittenKey(r *request.Request, l *node.Locks) bool {
+func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 	if r.Form == request.FrameOnly {
 		return l.WritesAny() && !mutant.On(mutant.ScanPastLock)
 	}
@@ -85,7 +85,7 @@ func (c *Conn) afterBatches(r *request.Request, out *request.Reply, list lister)
 // lister writes the reply to a request that lists or counts keys.
 type lister func(*request.Request, *request.Reply) error
 
-func (c *Conn) listInBackground(r *request.Request, batches []node.PendingBatch, list lister) {
+func (c *Conn) listInBackground(r *request.Request, batches []partition.PendingBatch, list lister) {
 	kept := new(request.Copy)
 	kept.Set(r)
 	c.inBackground(func(later *request.Reply) error {
@@ -100,7 +100,7 @@ func (c *Conn) listInBackground(r *request.Request, batches []node.PendingBatch,
 }
 
 // batchesToList returns the pending batches that may change the result of a listing.
-func (e *Engine) batchesToList(r *request.Request) (batches []node.PendingBatch) {
+func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingBatch) {
 	if !r.Clustered || r.FromReplicas || mutant.On(mutant.ScanPastLock) {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (e *Engine) batchesToList(r *request.Request) (batches []node.PendingBatch)
 }
 
 // lockedSource returns the pending batch that writes a key of a blocking command.
-func (e *Engine) lockedSource(spec *command.Spec, args [][]byte) (batch node.PendingBatch, locked bool) {
+func (e *Engine) lockedSource(spec *command.Spec, args [][]byte) (batch partition.PendingBatch, locked bool) {
 	keys := spec.KeysOf(args)
 	for i := range keys.Len() {
 		p := e.Partition(keys.At(i))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -51,7 +51,7 @@ type longRead struct {
 }
 
 // pin is runRead for the first step of a long read. Call start or release next.
-func (c *Conn) pin(r *request.Request, partition *node.Partition) (*longRead, *node.Partition) {
+func (c *Conn) pin(r *request.Request, partition *partition.Partition) (*longRead, *partition.Partition) {
 	rd, e := &c.reader, &c.reader.entry
 	l := &longRead{conn: c, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
 	l.reader = reader{engine: c.engine, account: c.client, out: rd.out, now: rd.now, long: l}

@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -15,7 +15,7 @@ var errWrongType = wire.NewError(wire.WrongType,
 	"the value is not a byte string: use the Redis commands of its type")
 
 // get executes a native GET, and returns the key's partition.
-func (rd *reader) get(r *request.Request, client request.Client) *node.Partition {
+func (rd *reader) get(r *request.Request, client request.Client) *partition.Partition {
 	op := &r.Ops[0]
 	out := rd.out
 	e := &rd.entry
@@ -62,7 +62,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 
 // getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the
 // partition of all keys; nil if there are several.
-func (rd *reader) getBatch(r *request.Request, client request.Client) *node.Partition {
+func (rd *reader) getBatch(r *request.Request, client request.Client) *partition.Partition {
 	e, out := rd.engine, rd.out
 	start := len(out.W.Buf)
 	end := start + int(e.Limits.MaxFrame) - wire.MaxReplyHeader
@@ -74,7 +74,7 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *node.Part
 	prefetch := e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
 	var places [2 * distance]dataset.KeyLocation
-	var only *node.Partition
+	var only *partition.Partition
 	for i := range len(r.Ops) + distance {
 		if i < len(r.Ops) {
 			at := e.Locate(rd.slots, r.Ops[i].Key)
@@ -114,14 +114,14 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *node.Part
 }
 
 // refusals returns the status of each partition that may not be read; nil if there is none.
-func (rd *reader) refusals() (refused map[*node.Partition]wire.Status) {
+func (rd *reader) refusals() (refused map[*partition.Partition]wire.Status) {
 	if rd.pending == nil {
 		return nil
 	}
 	for _, p := range rd.pending.barriers {
 		if p.err != nil {
 			if refused == nil {
-				refused = map[*node.Partition]wire.Status{}
+				refused = map[*partition.Partition]wire.Status{}
 			}
 			refused[p.partition] = dataset.StatusOf(p.err)
 		}
@@ -131,7 +131,7 @@ func (rd *reader) refusals() (refused map[*node.Partition]wire.Status) {
 
 // appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
 func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
-	refused map[*node.Partition]wire.Status, end int,
+	refused map[*partition.Partition]wire.Status, end int,
 ) []byte {
 	const head = 16
 	switch {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -29,7 +29,7 @@ type pendingRead struct {
 
 	// batches are the transactions across partitions that it must wait for. lockErr is the outcome of the
 	// last such wait, if waited is set.
-	batches []node.PendingBatch
+	batches []partition.PendingBatch
 	waited  bool
 	lockErr error
 
@@ -100,7 +100,7 @@ var errCursor = wire.NewError(wire.InvalidArgument, "the cursor names a partitio
 // requestBarriers adds a permit for each partition that the request reads.
 func (rd *pendingRead) requestBarriers(r *request.Request) error {
 	e, slots := rd.conn.engine, rd.plan.Slots
-	add := func(partition *node.Partition) {
+	add := func(partition *partition.Partition) {
 		p := rd.conn.barrierFor(r, partition)
 		p.holders++
 		rd.barriers = append(rd.barriers, p)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -12,7 +12,7 @@ import (
 // receipt describes how a native request was executed. A client can ask for that with the flags
 // wire.FlagReceipt and wire.FlagTiming.
 type receipt struct {
-	partition  *node.Partition // nil: several
+	partition  *partition.Partition // nil: several
 	level      wire.Consistency
 	leaderOnly bool          // only the leader has acknowledged the write
 	began      time.Time     // of the execution

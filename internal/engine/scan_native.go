@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -41,7 +41,7 @@ type page struct {
 }
 
 // scanPage executes a native SCAN. In a cluster, it reads only the partition of its permit.
-func (c *Conn) scanPage(r *request.Request, out *request.Reply) *node.Partition {
+func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Partition {
 	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
 	e := c.engine
 	var scan wire.ScanBody

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -142,14 +143,14 @@ type transferRequest struct {
 	Node      ring.NodeID `json:"node"`
 }
 
-func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) ([]byte, error) {
-	if partition >= len(a.set.Present()) {
+func (a *admin) transfer(ctx context.Context, number int, node ring.NodeID) ([]byte, error) {
+	if number >= len(a.set.Present()) {
 		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(a.set.Present())-1)
 	}
-	if leader, _ := a.leaders.Get(GroupID(partition)); leader == node {
+	if leader, _ := a.leaders.Get(partition.GroupID(number)); leader == node {
 		return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch})
 	}
-	body, err := json.Marshal(transferRequest{partition, node})
+	body, err := json.Marshal(transferRequest{number, node})
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +163,8 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	if err != nil {
 		return nil, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
 	}
-	var to *NotLeaderError
-	switch err := a.set.Reader.Leader(a.partitions[partition]); {
+	var to *partition.NotLeaderError
+	switch err := a.set.Reader.Leader(a.partitions[number]); {
 	case err == nil:
 		err = a.handleTransfer(body)
 		if err != nil {
@@ -180,7 +181,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if leader, _ := a.leaders.Get(GroupID(partition)); leader == node {
+		if leader, _ := a.leaders.Get(partition.GroupID(number)); leader == node {
 			return json.Marshal(wire.AdminReply{Epoch: a.meta.View().Epoch, Changed: true})
 		}
 		select {
@@ -206,7 +207,7 @@ func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
 // prefers another replica.
 func (a *admin) handlePinLeader(body []byte) error {
 	r, err := a.decodeTransfer(body)
-	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(GroupID(r.Partition)) }) {
+	if err == nil && !a.loop.DoAndWait(func() { a.pinLeader(partition.GroupID(r.Partition)) }) {
 		return nodeapi.ErrClosed
 	}
 	return err
@@ -224,7 +225,7 @@ func (a *admin) handleTransfer(body []byte) error {
 	if err != nil {
 		return err
 	}
-	group := GroupID(r.Partition)
+	group := partition.GroupID(r.Partition)
 	ran := a.loop.DoAndWait(func() {
 		st, ok := a.loop.Host().Status(group)
 		if !ok || !st.Leads {

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -136,8 +137,8 @@ type OpenedBase struct {
 }
 
 // OpenBase opens the newest snapshot of a partition. It first writes one if that has an index below atLeast.
-func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b OpenedBase, err error) {
-	p := n.partitions[partition]
+func (n *Node) OpenBase(ctx context.Context, number int, atLeast uint64) (b OpenedBase, err error) {
+	p := n.partitions[number]
 	if n.files.newest(p.Number) < atLeast {
 		if _, err := n.files.writePartition(ctx, p); err != nil {
 			return b, err
@@ -147,7 +148,7 @@ func (n *Node) OpenBase(ctx context.Context, partition int, atLeast uint64) (b O
 	if index < atLeast {
 		return b, errors.New("its replica is being split or replaced")
 	}
-	path := filepath.Join(n.dir.SnapshotDir(), snapshot.FileName(GroupID(partition), index))
+	path := filepath.Join(n.dir.SnapshotDir(), snapshot.FileName(partition.GroupID(number), index))
 	b.Info, err = snapshot.Verify(n.fs, path) // older bases will be deleted for this one
 	if err != nil {
 		return b, err
@@ -173,7 +174,7 @@ func (n *Node) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.
 		return needs
 	}
 	for _, p := range n.Present() {
-		if GroupID(p.Number) != m.Group {
+		if partition.GroupID(p.Number) != m.Group {
 			needs = append(needs, changelog.Cursor{Partition: p.Number, Index: p.State().Index})
 		}
 	}

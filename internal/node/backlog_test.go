@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -68,7 +69,7 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 			t.Errorf("the snapshot: %v", err)
 		}
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}
 		}

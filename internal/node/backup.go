@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -56,7 +57,7 @@ func (n *Node) BeginBackup(ctx context.Context, replaced uint64) (token uint64, 
 }
 
 // begin opens a backup of the views that capture returns.
-func (b *backups) begin(capture func() ([]*BackupView, error)) (token uint64, partitions int, err error) {
+func (b *backups) begin(capture func() ([]*partition.BackupView, error)) (token uint64, partitions int, err error) {
 	if token, err = b.newToken(); err != nil {
 		return 0, 0, err
 	}
@@ -89,7 +90,7 @@ func barrierToken(id txn.ID) uint64 {
 
 // atBarrier takes the image of a partition whose leader has just applied the Finish of a barrier. p.mu is held.
 // Without an image, the client gets ErrBackupGone, and begins again.
-func (b *backups) atBarrier(id txn.ID, view *BackupView) {
+func (b *backups) atBarrier(id txn.ID, view *partition.BackupView) {
 	part := b.newPart(view)
 	b.adding.Lock()
 	defer b.adding.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -32,7 +33,7 @@ type backupFile interface {
 
 // backupPart is one partition of a backup.
 type backupPart struct {
-	view   *BackupView
+	view   *partition.BackupView
 	ctx    context.Context // ends with close
 	cancel context.CancelFunc
 
@@ -48,7 +49,7 @@ type backupPart struct {
 }
 
 // newPart takes over a view.
-func (b *backups) newPart(view *BackupView) *backupPart {
+func (b *backups) newPart(view *partition.BackupView) *backupPart {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(b.ctx)
 	return part

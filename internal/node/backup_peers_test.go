@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -81,7 +82,7 @@ func TestBackup_OnlyTheCoordinatorBeginsABackup(t *testing.T) {
 			}
 			suite.Eventually(t, "a follower says who leads", func() bool {
 				_, _, err := n.BeginBackup(t.Context(), 0)
-				var elsewhere *NotLeaderError
+				var elsewhere *partition.NotLeaderError
 				return errors.As(err, &elsewhere)
 			})
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -60,7 +61,7 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 }
 
 // beginBackupOf begins a backup of a single node, and keeps only the file of p open.
-func beginBackupOf(t testing.TB, n *Node, p *Partition) (info nodeapi.BackupInfo, err error) {
+func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.BackupInfo, err error) {
 	token, partitions, err := n.BeginBackup(t.Context(), 0)
 	if err != nil {
 		return info, err
@@ -84,7 +85,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 			t.Fatal(err)
 		}
 		meta, entries := entriesOf(t, readAll(t, n, info))
-		if meta.Group != GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.Present()) {
+		if meta.Group != partition.GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.Present()) {
 			t.Errorf("%+v of %+v", meta, info)
 		}
 		for k, v := range entries {
@@ -197,7 +198,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 		}
 		snapshotNow(t, n)
 	}
-	if _, err := disk.Stat(n.dir.SnapshotDir() + "/" + snapshot.FileName(GroupID(p.Number), info.Index)); err == nil {
+	if _, err := disk.Stat(n.dir.SnapshotDir() + "/" + snapshot.FileName(partition.GroupID(p.Number), info.Index)); err == nil {
 		t.Fatal("the file was not pruned: the test proves nothing")
 	}
 	if _, entries := entriesOf(t, readAll(t, n, info)); entries["k"] != "old" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -155,7 +156,7 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 		if why := n.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
 			t.Errorf("it is ready, or says %q", why)
 		}
-		if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, ErrAddressClaimed) {
+		if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
 		n.cluster.claim.Store(&claim{at: n.cluster.peers.NowMs() - claimDuration.Milliseconds() - 1})

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -129,7 +130,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	defer closeNode(t, n)
 	b := budget.New(func() int64 { return 1 << 20 })
 	n.limit.Clients.ChargeTo(b)
-	submit := func(p *Partition, entry []byte) {
+	submit := func(p *partition.Partition, entry []byte) {
 		if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
 			t.Fatal(err)
 		}

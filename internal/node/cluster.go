@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -67,8 +68,8 @@ type ClusterOptions struct {
 type cluster struct {
 	*disk
 	logger     *slog.Logger
-	partitions []*Partition
-	set        *Set
+	partitions []*partition.Partition
+	set        *partition.Set
 	meta       *metagroup.Replica
 	worker     *worker
 	loop       *raftgroup.Loop
@@ -252,8 +253,8 @@ func (c *cluster) standaloneGroups(view *meta.State) (groups []uint32) {
 	}
 	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
 		target := view.Placements[i].Target
-		if len(target) == 1 && target[0].Node == c.self && p.Mode() == ModeStandalone {
-			groups = append(groups, GroupID(i))
+		if len(target) == 1 && target[0].Node == c.self && p.Mode() == partition.ModeStandalone {
+			groups = append(groups, partition.GroupID(i))
 		}
 	}
 	return groups

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -106,7 +107,7 @@ func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.To
 	for _, m := range meta.Moves(view) {
 		move := stats.Move{Partition: m.Partition, From: nodeName(m.From), To: nodeName(m.To), Step: string(m.Step)}
 		if m.Step == meta.Copying {
-			move.SentBytes, move.TotalBytes = c.sender.progressOf(GroupID(m.Partition), m.To)
+			move.SentBytes, move.TotalBytes = c.sender.progressOf(partition.GroupID(m.Partition), m.To)
 		}
 		s.Moves = append(s.Moves, move)
 	}

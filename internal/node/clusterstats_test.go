@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -116,7 +117,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		})
 		suite.Eventually(t, "the node is empty", func() bool {
 			for _, p := range n.Present() {
-				if n.Holds(p) || p.Mode() != ModeAbsent {
+				if n.Holds(p) || p.Mode() != partition.ModeAbsent {
 					return false
 				}
 			}

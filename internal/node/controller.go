@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
@@ -99,7 +100,7 @@ func (c *controller) fillView(v *meta.View) bool {
 	v.MetaCaughtUp[st.Replica] = true
 	c.loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
 	for i, p := range c.set.Present() {
-		if leader, _ := c.leaders.Get(GroupID(i)); leader.IsZero() && !p.IsStandalone() {
+		if leader, _ := c.leaders.Get(partition.GroupID(i)); leader.IsZero() && !p.IsStandalone() {
 			v.Leaderless[i] = true
 		}
 	}

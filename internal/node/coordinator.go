@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -17,10 +18,10 @@ import (
 // LeaderService answers the requests of package exchange that are not messages of package txn. Its
 // methods must not block.
 type LeaderService interface {
-	Serve(p *Partition, r exchange.Request, answer exchange.Answer)
+	Serve(p *partition.Partition, r exchange.Request, answer exchange.Answer)
 	// Prepare calls propose with the Hold of a batch, which may be nil, or returns why the batch must not
 	// be proposed. owner is coordinator.Batch.Owner.
-	Prepare(p *Partition, owner uint64, propose func(*Hold) error) error
+	Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error
 	// SetCoordinator tells which node leads partition 0. It is called at least after each change.
 	SetCoordinator(ring.NodeID)
 }
@@ -73,23 +74,23 @@ func (t *Transactions) Commit(ctx context.Context, b *coordinator.Batch) error {
 	err := t.Coordinator.Commit(ctx, b)
 	switch {
 	case errors.Is(err, coordinator.ErrUnknownOutcome):
-		return ErrUnknownOutcome
+		return partition.ErrUnknownOutcome
 	case errors.Is(err, coordinator.ErrNotCoordinator):
-		return t.n.Refusal(GroupID(0))
+		return t.n.Refusal(partition.GroupID(0))
 	}
 	return err
 }
 
-func (t *Transactions) leader(partition int) ring.NodeID {
-	if partition >= len(t.n.partitions) {
+func (t *Transactions) leader(number int) ring.NodeID {
+	if number >= len(t.n.partitions) {
 		return ring.NodeID{}
 	}
-	leader, _ := t.n.cluster.leaders.Get(GroupID(partition))
+	leader, _ := t.n.cluster.leaders.Get(partition.GroupID(number))
 	return leader
 }
 
 func (t *Transactions) send(to ring.NodeID, head, body []byte) {
-	if len(body) >= LargeEntryBytes {
+	if len(body) >= partition.LargeEntryBytes {
 		t.n.cluster.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
@@ -100,7 +101,7 @@ func (t *Transactions) send(to ring.NodeID, head, body []byte) {
 func (t *Transactions) handle(r exchange.Request, answer exchange.Answer) {
 	n, service := t.n, t.service.Load()
 	if !n.Ready() || r.Partition >= len(n.partitions) {
-		answer(nil, WireError(ErrNotHere))
+		answer(nil, WireError(partition.ErrNotHere))
 		return
 	}
 	p := n.partitions[r.Partition]
@@ -109,7 +110,7 @@ func (t *Transactions) handle(r exchange.Request, answer exchange.Answer) {
 	case r.Kind <= exchange.Fence:
 		err = t.participate(p, r, answer)
 	case service == nil:
-		err = ErrNotHere
+		err = partition.ErrNotHere
 	default:
 		(*service).Serve(p, r, answer)
 	}
@@ -119,7 +120,7 @@ func (t *Transactions) handle(r exchange.Request, answer exchange.Answer) {
 }
 
 // participate proposes a message of the coordinator. Without an error, answer is called later.
-func (t *Transactions) participate(p *Partition, r exchange.Request, answer exchange.Answer) error {
+func (t *Transactions) participate(p *partition.Partition, r exchange.Request, answer exchange.Answer) error {
 	var head coordinator.PrepareHead
 	encoded := r.Body
 	if r.Kind == exchange.Prepare {
@@ -129,7 +130,7 @@ func (t *Transactions) participate(p *Partition, r exchange.Request, answer exch
 	if err != nil {
 		return err
 	}
-	propose := func(hold *Hold) error {
+	propose := func(hold *partition.Hold) error {
 		return t.n.Participate(p, m, hold, func(a txn.Answer, err error) { answer(a.Append(nil), WireError(err)) })
 	}
 	if r.Kind != exchange.Prepare {
@@ -149,7 +150,7 @@ func (t *Transactions) participate(p *Partition, r exchange.Request, answer exch
 const unreservedSkewMs = 250
 
 // checkClock refuses a batch whose time would give its keys wrong expiry times.
-func (t *Transactions) checkClock(p *Partition, head coordinator.PrepareHead) error {
+func (t *Transactions) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
 	ahead := t.n.Now() - head.Now
 	switch {
 	case head.Owner == coordinator.Urgent:
@@ -159,7 +160,7 @@ func (t *Transactions) checkClock(p *Partition, head coordinator.PrepareHead) er
 			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
 			t.addressOfLeader(0), t.n.cluster.network.Describe().Addr, p.Number, max(ahead, -ahead)/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
-		return ErrCheckFailed
+		return partition.ErrCheckFailed
 	}
 	return nil
 }
@@ -184,13 +185,13 @@ func WireError(err error) *wire.Error {
 	if coded, ok := errors.AsType[*wire.Error](err); ok {
 		return coded
 	}
-	status, text, ok := StatusOf(err)
+	status, text, ok := partition.StatusOf(err)
 	switch {
 	case ok:
 		return wire.NewError(status, text)
-	case errors.Is(err, ErrCheckFailed):
+	case errors.Is(err, partition.ErrCheckFailed):
 		status = wire.VersionMismatch
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrLeaseEnded):
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, partition.ErrLeaseEnded):
 		status = wire.Unavailable
 	default:
 		status = wire.Internal
@@ -203,7 +204,7 @@ type coordinatorNode Transactions
 
 // Epoch returns the term in which this node leads partition 0.
 func (c *coordinatorNode) Epoch() uint64 {
-	leader, term := c.n.cluster.leaders.Get(GroupID(0)) // both at once, so no other node has led in this term
+	leader, term := c.n.cluster.leaders.Get(partition.GroupID(0)) // both at once, so no other node has led in this term
 	if leader != c.n.cluster.self {
 		return 0
 	}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	mathrand "math/rand" // what vfs takes
+	mathrand "math/rand"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -318,7 +319,7 @@ func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		index := n.Partition([]byte("key")).Group().Last() + 1
-		rec := wal.Record{Group: GroupID(n.Partition([]byte("key")).Number), Type: 1, Term: 1, Index: index, Payload: []byte(payload)}
+		rec := wal.Record{Group: partition.GroupID(n.Partition([]byte("key")).Number), Type: 1, Term: 1, Index: index, Payload: []byte(payload)}
 		if _, err := l.Append(&rec); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -164,8 +165,8 @@ func (w *worker) removeDamaged(group uint32, pl *meta.Placement) {
 }
 
 // discard deletes a damaged replica after its group has removed it.
-func (r *remover) discard(p *Partition, damaged *damagedReplica) {
-	for _, step := range []func(context.Context, *Partition, *damagedReplica) error{
+func (r *remover) discard(p *partition.Partition, damaged *damagedReplica) {
+	for _, step := range []func(context.Context, *partition.Partition, *damagedReplica) error{
 		r.markBad, r.recordGone, r.dropDamaged,
 	} {
 		for {
@@ -182,7 +183,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 			}
 		}
 	}
-	r.lost.setDamaged(GroupID(p.Number), nil)
+	r.lost.setDamaged(partition.GroupID(p.Number), nil)
 	r.lost.replaced.Add(1)
 	r.logger.Warn("removed a damaged replica; its damaged files are in "+
 		r.dir.DamagedDir()+"; other nodes send the data for a new replica",
@@ -192,7 +193,7 @@ func (r *remover) discard(p *Partition, damaged *damagedReplica) {
 
 // markBad renames files that could not be read, so that no later start uses them, even if they become
 // readable again.
-func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedReplica) error {
+func (r *remover) markBad(_ context.Context, _ *partition.Partition, damaged *damagedReplica) error {
 	for len(damaged.unreadable) > 0 {
 		if _, err := snapshot.SetAside(r.fs, damaged.unreadable[0]); err != nil {
 			return err
@@ -203,8 +204,8 @@ func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedRepli
 }
 
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
-func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damagedReplica) (err error) {
-	group, id := GroupID(p.Number), damaged.hard.Replica
+func (r *remover) recordGone(ctx context.Context, p *partition.Partition, damaged *damagedReplica) (err error) {
+	group, id := partition.GroupID(p.Number), damaged.hard.Replica
 	ran := r.loop.DoAndWait(func() {
 		if err = r.loop.Record(raftgroup.GoneRecord(group, id)); err != nil {
 			return
@@ -221,7 +222,7 @@ func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damaged
 	return r.log.Sync(ctx)
 }
 
-func (r *remover) dropDamaged(_ context.Context, p *Partition, _ *damagedReplica) error {
+func (r *remover) dropDamaged(_ context.Context, p *partition.Partition, _ *damagedReplica) error {
 	return r.files.drop(p)
 }
 
@@ -229,7 +230,7 @@ func (r *remover) dropDamaged(_ context.Context, p *Partition, _ *damagedReplica
 const dropAgainAfter = time.Second
 
 // remove deletes the data of a removed replica after its removal is durable.
-func (r *remover) remove(p *Partition) {
+func (r *remover) remove(p *partition.Partition) {
 	if err := r.log.Sync(r.ctx); err != nil {
 		return // the next start completes this
 	}
@@ -244,6 +245,6 @@ func (r *remover) remove(p *Partition) {
 			return // the next start completes this
 		}
 	}
-	p.SetMode(ModeAbsent)
+	p.SetMode(partition.ModeAbsent)
 	r.loop.Wake()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -107,7 +108,7 @@ func (n *Node) dropCopies(ctx context.Context, upTo int64) (done bool, err error
 }
 
 // withCopies returns the partitions that have replies or watched changes up to a log time.
-func (n *Node) withCopies(upTo int64) (found []*Partition) {
+func (n *Node) withCopies(upTo int64) (found []*partition.Partition) {
 	for _, p := range n.Present() {
 		if p.OldestCopy() <= upTo {
 			found = append(found, p)

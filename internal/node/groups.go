@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // groups creates this node's replicas of Raft groups: after recovery, when a cluster begins, and
@@ -69,7 +70,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 	g.lost.setGone(r.Group(), r.Gone())
 	switch f {
 	case statusDamaged:
-		p.SetMode(ModeAbsent)
+		p.SetMode(partition.ModeAbsent)
 		g.set.SetClustered()
 	case statusRaft:
 		return g.addRaft(p, raftgroup.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
@@ -80,14 +81,14 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		if err := g.files.drop(p); err != nil {
 			return err
 		}
-		p.SetMode(ModeAbsent)
+		p.SetMode(partition.ModeAbsent)
 		g.set.SetClustered() // other nodes have the data, so the empty table here means nothing
 	}
 	return nil
 }
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
-func (g *groups) addRaft(p *Partition, start raftgroup.RaftConfig) error {
+func (g *groups) addRaft(p *partition.Partition, start raftgroup.RaftConfig) error {
 	return p.StartRaft(start, g.splitter.begin)
 }
 
@@ -140,7 +141,7 @@ func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
 	p := g.partitions[m.Group-1]
 	pl := view.Group(uint64(m.Group))
 	gone := g.lost.goneUpTo(m.Group)
-	if pl == nil || p.Mode() != ModeAbsent || g.lost.damagedIn(m.Group) != nil ||
+	if pl == nil || p.Mode() != partition.ModeAbsent || g.lost.damagedIn(m.Group) != nil ||
 		!reconfig.ShouldCreate(pl, g.self, to, gone) {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -116,9 +117,9 @@ func write(t testing.TB, n *Node, m *mutation) error {
 func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	t.Helper()
 	w := make(waiter, len(m.ops))
-	var parts []Part
+	var parts []partition.Part
 	for _, p := range slices.Sorted(maps.Keys(m.ops)) {
-		parts = append(parts, Part{Partition: n.partitions[p], Entry: m.ops[p], Sink: w})
+		parts = append(parts, partition.Part{Partition: n.partitions[p], Entry: m.ops[p], Sink: w})
 	}
 	pos, err := n.SubmitAll(now, parts)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, wal.ErrBusy) && time.Now().Before(deadline); {

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	mathrand "math/rand" // what vfs takes
+	mathrand "math/rand"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -468,7 +469,7 @@ func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason
 		c.settled(2)
 		n := c.nodes[0]
 		r := remover{cluster: n.cluster}
-		if refusal := r.checkReplaceable(GroupID(len(n.Present()))); !strings.Contains(refusal, "does not know") {
+		if refusal := r.checkReplaceable(partition.GroupID(len(n.Present()))); !strings.Contains(refusal, "does not know") {
 			t.Errorf("the refusal is %q", refusal)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -26,8 +27,8 @@ func (n *Node) openHistory() (err error) {
 		Reserved:    n.snapshots.reservedFromHistory,
 		SnapshotDir: n.dir.SnapshotDir(),
 		Describe:    n.describeBase,
-		Removed: func(partition int) bool {
-			return partition >= len(n.partitions) || n.partitions[partition].Mode() == ModeAbsent
+		Removed: func(number int) bool {
+			return number >= len(n.partitions) || n.partitions[number].Mode() == partition.ModeAbsent
 		},
 		Created: n.dir.Manifest.Created.UnixMilli(),
 		Now:     n.Now,
@@ -54,7 +55,7 @@ func (n *Node) endHistoryRecovery() (err error) {
 		if n.dir.Joined.IsZero() {
 			p.Track()
 		}
-		if _, raft := n.recovered[GroupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
+		if _, raft := n.recovered[partition.GroupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
 			err = errors.Join(err, p.Track().Rewind(p.Group().State().Index))
 		}
 	}
@@ -70,7 +71,7 @@ func (s *snapshotter) reservedFromHistory() int64 {
 
 // makeRoomFor lets the history give way to a snapshot of p. To keep that space free all the time would
 // cost undo a step.
-func (f *snapshotFiles) makeRoomFor(p *Partition) {
+func (f *snapshotFiles) makeRoomFor(p *partition.Partition) {
 	if r := f.recorder.Load(); r != nil && f.log != nil {
 		r.Expect(min(p.Table.Stats().Bytes, f.imageBytes(int64(f.log.Stats().RecordBytes))))
 	}
@@ -88,7 +89,7 @@ type Changes = statemachine.Changes
 // Changes returns the changes of a watched key or prefix after a place in p, up to about most
 // bytes. It returns false if this replica does not have all changes since then. They may not be
 // safe in the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
-func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.WatchPosition, most int) (c Changes, ok bool) {
+func (n *Node) Changes(p *partition.Partition, key string, prefix bool, from wire.WatchPosition, most int) (c Changes, ok bool) {
 	p.Locked(func(g *statemachine.Group) { c, ok = g.Changes(key, prefix, from, most) })
 	if len(c.Bodies) > 0 && n.TooOld(c.Time) {
 		return Changes{}, false

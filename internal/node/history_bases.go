@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -30,7 +31,7 @@ func (n *Node) groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	if m.Cluster != n.dir.Cluster {
 		return nil, snapshot.ErrForeign
 	}
-	return RestoreGroup(n.opts.Commands, m)
+	return partition.RestoreGroup(n.opts.Commands, m)
 }
 
 func (n *Node) baseOf(m snapshot.Meta, g *statemachine.Group) changelog.BaseSnapshot {
@@ -51,7 +52,7 @@ func (n *Node) Holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
 func (n *Node) HistoryInventory() (changelog.Inventory, error) {
 	r := n.recorder.Load()
 	if r == nil {
-		return changelog.Inventory{}, ErrNoHistory
+		return changelog.Inventory{}, partition.ErrNoHistory
 	}
 	all := r.Inventory()
 	all.ClusterID, all.Roots = n.dir.Cluster.String(), n.dir.Partitions
@@ -166,7 +167,7 @@ func (s *snapshotter) wantsBase() bool {
 		if number >= len(f.partitions) {
 			continue // a stray file
 		}
-		if p := f.partitions[number]; p.Mode() != ModeAbsent {
+		if p := f.partitions[number]; p.Mode() != partition.ModeAbsent {
 			changed = changed || span.Last > f.newest(p.Number)
 			lacks = lacks || span.Since == changelog.NoBaseSnapshot && span.Last > 0
 		}

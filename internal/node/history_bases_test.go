@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -48,7 +49,7 @@ func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
 			spans := newestSpans(n.recorder.Load().Inventory().Spans)
 			for _, p := range n.Present() {
-				if _, listed := spans[p.Number]; listed != (p.Mode() == ModeRaft) {
+				if _, listed := spans[p.Number]; listed != (p.Mode() == partition.ModeRaft) {
 					return false
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -31,15 +32,15 @@ func (n *Node) SwapDatabases(ctx context.Context, a, b int, by *command.Session)
 		return n.changeDatabases(ctx, databaseChange{Swap: true, A: a, B: b}, by)
 	}
 	all := n.Present()
-	parts := make([]Part, len(all))
+	parts := make([]partition.Part, len(all))
 	for i, p := range all {
-		parts[i] = Part{Partition: p, Entry: command.AppendSwap(command.Begin(nil), a, b)}
+		parts[i] = partition.Part{Partition: p, Entry: command.AppendSwap(command.Begin(nil), a, b)}
 	}
 	if by != nil {
 		parts[0].Entry = command.SetSession(parts[0].Entry, *by)
 	}
 	err := n.SubmitAndWait(ctx, parts...)
-	if by == nil || !errors.Is(err, ErrCheckFailed) {
+	if by == nil || !errors.Is(err, partition.ErrCheckFailed) {
 		return err
 	}
 	if first, _ := n.Outcome(all[0], *by); first.Status != wire.OK {
@@ -49,10 +50,10 @@ func (n *Node) SwapDatabases(ctx context.Context, a, b int, by *command.Session)
 }
 
 // submitTo writes an entry to each of the given partitions, and waits for all.
-func (n *Node) submitTo(ctx context.Context, partitions []*Partition, encode func(entry []byte) []byte) error {
-	parts := make([]Part, len(partitions))
+func (n *Node) submitTo(ctx context.Context, partitions []*partition.Partition, encode func(entry []byte) []byte) error {
+	parts := make([]partition.Part, len(partitions))
 	for i, p := range partitions {
-		parts[i] = Part{Partition: p, Entry: encode(command.Begin(nil))}
+		parts[i] = partition.Part{Partition: p, Entry: encode(command.Begin(nil))}
 	}
 	return n.SubmitAndWait(ctx, parts...)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -252,7 +253,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	self := raftgroup.Alone(dir.Node)
 	for _, p := range f.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // without a snapshot it would not begin
-			p.SetGroup(statemachine.NewGroup(f.opts.Commands, GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
+			p.SetGroup(statemachine.NewGroup(f.opts.Commands, partition.GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
 		}
 		p.Group().SetConfiguration(self)
 		f.setNewest(p.Number, 0)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -34,7 +35,7 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 		return n.libraries.load(), nil
 	}
 	if !n.meta.Current() && !n.meta.Sync(ctx, peers.CallTimeout) {
-		return nil, ErrNoLeader
+		return nil, partition.ErrNoLeader
 	}
 	return n.meta.View().Libraries, nil
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -21,7 +22,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		c.start(0)
 		c.settled(3)
 		n := c.nodes[0]
-		var p *Partition
+		var p *partition.Partition
 		suite.Eventually(t, "the restarted node leads something for good", func() bool {
 			for _, p = range n.Present() {
 				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {

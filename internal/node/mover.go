@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -89,7 +90,7 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 		w.view = view
 		w.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
 	}
-	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(n.partitions, (*Partition).IsStandalone)
+	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(n.partitions, (*partition.Partition).IsStandalone)
 	last := uint32(min(len(view.Placements), len(n.partitions)))
 	add := func(group uint32) {
 		if group <= last { // the meta state here may not have a new partition yet
@@ -249,7 +250,7 @@ func (c *cluster) report(groups []meta.GroupReport) {
 // convertToRaft changes a partition of a single node to a Raft group, before it gets more replicas. New
 // writes wait until all earlier ones are safe in the log: a peer must not get an entry that this
 // node can still lose.
-func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
+func (w *worker) convertToRaft(p *partition.Partition, pl *meta.Placement) {
 	n := w.n
 	alone := len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == raftgroup.FirstReplica
 	if alone && !n.Clustered() { // in a cluster, only Raft groups can take part in transactions

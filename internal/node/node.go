@@ -24,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
@@ -117,11 +118,11 @@ type Node struct {
 	startedAt time.Time
 	now       monoclock.Clock
 
-	*Set
-	*Writer
-	*Reader
-	*Log
-	partitions []*Partition
+	*partition.Set
+	*partition.Writer
+	*partition.Reader
+	*partition.Log
+	partitions []*partition.Partition
 	memory     *store.Memory
 	limit      *memory.Limiter
 	sweeper    sweeper
@@ -202,7 +203,7 @@ func (n *Node) makeParts() {
 	n.meta = metagroup.New(n.opts.Rand, n.now.Now)
 	n.topology.number.Store(1)
 	sideloaded := sideload.New()
-	n.Set = NewSet(Config{
+	n.Set = partition.NewSet(partition.Config{
 		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
 		Founding: n.opts.Partitions, MaxPartitions: room,
 		Timeline: n.timeline, Restarted: n.dir != nil && !n.dir.Created,

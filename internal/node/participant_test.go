@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -151,7 +152,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		c := startParticipants(t)
 		n := c.nodes[1]
 		ahead := setting(1, "k", n.Now()+2*monoclock.Tolerance)
-		if err := participate(n, 1, ahead); !errors.Is(err, ErrClockBehind) {
+		if err := participate(n, 1, ahead); !errors.Is(err, partition.ErrClockBehind) {
 			t.Errorf("a batch from the future: %v", err)
 		}
 		one, two, three := c.nthKey(1, 0), c.nthKey(2, 0), c.nthKey(3, 0)

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -241,7 +242,7 @@ func (c *testCluster) get(key string) (value string) {
 	return value
 }
 
-func lookUp(p *Partition, key string) string {
+func lookUp(p *partition.Partition, key string) string {
 	h := p.Table.Hash([]byte(key))
 	s := p.Table.Stripe(h)
 	s.Lock()
@@ -342,7 +343,7 @@ func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 				continue
 			}
 			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
-				var to *NotLeaderError
+				var to *partition.NotLeaderError
 				_, err := n.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
 				return errors.As(err, &to) && to.Leader == leader.cluster.self && strings.HasPrefix(to.Addr, "client-")
 			})

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -70,20 +71,20 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 			t.Fatal(err)
 		}
 		target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
-		convert := func() (mode Mode) {
+		convert := func() (mode partition.Mode) {
 			n.loop.DoAndWait(func() {
-				if p.Mode() <= ModeConverting { // the worker also does it by itself
+				if p.Mode() <= partition.ModeConverting { // the worker also does it by itself
 					n.worker.convertToRaft(p, target)
 				}
 				mode = p.Mode()
 			})
 			return mode
 		}
-		if mode := convert(); mode != ModeConverting || n.Safe(pos) {
+		if mode := convert(); mode != partition.ModeConverting || n.Safe(pos) {
 			t.Errorf("mode %d while the log hangs", mode)
 		}
 		release()
-		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == ModeRaft })
+		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == partition.ModeRaft })
 		if !n.Safe(pos) {
 			t.Error("its last entry is not durable")
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -29,17 +30,17 @@ type sending struct {
 	index        uint64
 }
 
-func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
+func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) sending {
 	t.Helper()
 	var st raftgroup.Status
-	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(GroupID(p.Number)) })
+	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(partition.GroupID(p.Number)) })
 	var state statemachine.State
 	var replicated []byte
 	p.Locked(func(g *statemachine.Group) { state, replicated = g.State(), g.AppendState(nil) })
 	term := st.Term + 10
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
-		Group: GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
+		Group: partition.GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
 		Partitions: uint32(len(n.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {
@@ -49,7 +50,7 @@ func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	if sender == st.Replica {
 		sender = st.Conf.Voters[1]
 	}
-	header := binary.LittleEndian.AppendUint32(nil, GroupID(p.Number))
+	header := binary.LittleEndian.AppendUint32(nil, partition.GroupID(p.Number))
 	header = binary.LittleEndian.AppendUint64(header, st.Replica)
 	header = binary.LittleEndian.AppendUint64(header, sender)
 	header = binary.LittleEndian.AppendUint64(header, term)
@@ -70,11 +71,11 @@ func (s sending) to(ctx context.Context, n *Node) error {
 }
 
 // follower is a node that has a replica of p and does not lead it.
-func (c *testCluster) follower(partition int) (*Node, *Partition, *switchable) {
+func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switchable) {
 	c.t.Helper()
-	leader := c.leader(partition)
+	leader := c.leader(number)
 	for i, n := range c.nodes {
-		if p := n.partitions[partition]; n != leader && n.Holds(p) {
+		if p := n.partitions[number]; n != leader && n.Holds(p) {
 			return n, p, c.hooks[i]
 		}
 	}
@@ -139,7 +140,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 		var opens atomic.Int32
 		hook.set(func(op vfs.Op) error {
 			switch {
-			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(GroupID(0), s.index)) && opens.Add(1) <= 3:
+			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) && opens.Add(1) <= 3:
 				return syscall.EMFILE
 			case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
 				return syscall.EIO // older snapshots that stay do no harm
@@ -170,7 +171,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		var once sync.Once
 		var between error
 		hook.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(GroupID(0), s.index)) {
+			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) {
 				once.Do(func() { between = newer.to(t.Context(), n) })
 			}
 			return nil
@@ -182,7 +183,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		}
 		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was left behind", path)
 			}
 		}
@@ -202,7 +203,7 @@ func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 			t.Errorf("refused: %v", err)
 		}
 		for _, path := range files(t, n.fs, "snapshots", "") {
-			if strings.Contains(path, snapshot.FileName(GroupID(0), s.index)) {
+			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}
 		}
@@ -217,12 +218,12 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		for _, own := range []bool{false, true} {
-			partition := 0
+			number := 0
 			if own {
-				partition = 1
+				number = 1
 			}
-			n, p, hook := c.follower(partition)
-			group := GroupID(partition)
+			n, p, hook := c.follower(number)
+			group := partition.GroupID(number)
 			s := makeSending(t, n, p, 100)
 			var once sync.Once
 			hook.set(func(op vfs.Op) error {
@@ -234,7 +235,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 						st, _ := n.loop.Host().Status(group)
 						n.worker.removeReplica(&st, &meta.Placement{})
 					})
-					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.Mode() != ModeAbsent; {
+					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.Mode() != partition.ModeAbsent; {
 						time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
 					}
 				})
@@ -247,7 +248,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 			} else if err := s.to(t.Context(), n); err == nil {
 				t.Error("a snapshot for a replica that is gone was taken")
 			}
-			suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == ModeAbsent })
+			suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
 			hook.clear()
 			for i, other := range c.nodes {
 				if other != n {
@@ -285,7 +286,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 			st, _ := n.loop.Host().Status(1)
 			n.worker.removeReplica(&st, &meta.Placement{})
 		})
-		suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == ModeAbsent })
+		suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
 		if failures.Load() < 2 {
 			t.Errorf("%d files were removed: nothing was refused", failures.Load())
 		}

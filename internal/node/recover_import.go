@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -33,7 +34,7 @@ func (n *Node) importData(ctx context.Context) error {
 		Commands:      n.opts.Commands,
 		Slots:         n.Slots().Load(),
 		Memory:        n.memory,
-		NewTable:      func(partition, keys int) *store.Table { return n.partitions[partition].ReplaceTable(keys) },
+		NewTable:      func(number, keys int) *store.Table { return n.partitions[number].ReplaceTable(keys) },
 		Now:           now,
 		MaxValueBytes: n.opts.MaxValueBytes,
 		Progress:      n.progress.set,
@@ -44,7 +45,7 @@ func (n *Node) importData(ctx context.Context) error {
 	}
 	for _, p := range n.Present() {
 		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Stamp: now}
-		p.SetGroup(statemachine.NewGroup(n.opts.Commands, GroupID(p.Number), first))
+		p.SetGroup(statemachine.NewGroup(n.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
 	n.seeVersionOffset(uint64(from.VersionOffset))
@@ -66,7 +67,7 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 		all.Go(func() {
 			defer func() { <-writers }()
 			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
-			errs[i] = r.files.writeImported(ctx, p, &loaded[GroupID(i)])
+			errs[i] = r.files.writeImported(ctx, p, &loaded[partition.GroupID(i)])
 		})
 	}
 	all.Wait()

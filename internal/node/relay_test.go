@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -12,9 +13,9 @@ import (
 func amongMany() *Node {
 	n := &Node{clusterParts: clusterParts{cluster: new(cluster), splitter: new(splitter)}}
 	n.worker = &worker{n: n, loop: raftgroup.NewLoop(raftgroup.Options{})}
-	n.Set = NewSet(Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
+	n.Set = partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
 	n.partitions = n.Partitions()
-	n.partitions[0].SetMode(ModeAbsent)
+	n.partitions[0].SetMode(partition.ModeAbsent)
 	return n
 }
 
@@ -34,13 +35,13 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 		}
 	}
 	expect("without a replica", 3, 0, 0)
-	all[517].SetMode(ModeRaft)
+	all[517].SetMode(partition.ModeRaft)
 	expect("after an arrival", 2*restAfter, 2*restAfter, 1)
-	all[517].SetMode(ModeAbsent)
+	all[517].SetMode(partition.ModeAbsent)
 	expect("after it has left", restAfter, restAfter, 0)
 	round = 4 * restAfter
 	expect("much later", 3, 0, 0)
-	n.partitions[899].SetMode(ModeForming)
+	n.partitions[899].SetMode(partition.ModeForming)
 	expect("during a split", 1, 0, 0)
 	all = n.partitions
 	expect("after the split", 1, 1, 1)
@@ -57,7 +58,7 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		{"at rest", func(*Node, *meta.State) {}, 0},
 		{"a split", func(_ *Node, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"a copy for a split", func(n *Node, _ *meta.State) { n.splitter.copies = map[int]*earlyCopy{7: {}} }, 901},
-		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].SetMode(ModeStandalone) }, 901},
+		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].SetMode(partition.ModeStandalone) }, 901},
 		{"damage", func(n *Node, _ *meta.State) { n.cluster.lost.damaged = map[uint32]*damagedReplica{7: {}} }, 901},
 	} {
 		n, view := amongMany(), &meta.State{Placements: make([]meta.Placement, 900)}

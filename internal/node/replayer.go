@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -23,7 +24,7 @@ type replayer struct {
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
 
-	partitions []*Partition
+	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // copies of the first parts of a write to several partitions
 }
@@ -53,7 +54,7 @@ const (
 )
 
 func newReplayer(
-	groups []*recoveringGroup, partitions []*Partition, sideloaded *sideload.Files, workers int,
+	groups []*recoveringGroup, partitions []*partition.Partition, sideloaded *sideload.Files, workers int,
 ) *replayer {
 	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
 	for range min(workers, len(groups)) {
@@ -191,7 +192,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 }
 
 // forkOf returns the replayed split that has made q; nil: none.
-func (r *replayer) forkOf(origin raftgroup.Origin, q *Partition) *fork.Fork {
+func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}

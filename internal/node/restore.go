@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,7 +19,7 @@ import (
 type restorer struct {
 	*disk
 	logger     *slog.Logger
-	partitions []*Partition
+	partitions []*partition.Partition
 	meta       *metagroup.Replica
 	progress   *loadProgress
 	files      *snapshotFiles
@@ -58,7 +59,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		l.Meta.Group = l.Group // also if there is no snapshot
-		g, err := RestoreGroup(r.files.opts.Commands, l.Meta)
+		g, err := partition.RestoreGroup(r.files.opts.Commands, l.Meta)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}

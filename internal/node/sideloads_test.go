@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	mathrand "math/rand" // what vfs takes
+	mathrand "math/rand"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -61,14 +62,14 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	if lent {
 		load.CopyOf(p, source)
 	}
-	parts := []Part{
+	parts := []partition.Part{
 		{Partition: p, Entry: command.AppendDelete(command.Begin(nil), source, command.DeleteOp{})},
 		{Partition: q, Entry: command.AppendTake(command.Begin(nil), keyIn(n, to), e.Kind, load.Number, 0)},
 	}
 	if from > to {
 		slices.Reverse(parts)
 	}
-	pos, err := n.SubmitAlone(t.Context(), parts, []*Sideload{load})
+	pos, err := n.SubmitAlone(t.Context(), parts, []*partition.Sideload{load})
 	if err != nil {
 		return err
 	}
@@ -196,11 +197,11 @@ func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 		c.add(wal.Always)
 		c.add(wal.Always)
 		suite.Eventually(t, "the node has peers", n.Clustered)
-		if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
+		if err := moveList(t, n, 1, 0, true); !errors.Is(err, partition.ErrClustered) {
 			t.Errorf("a move in a cluster: %v", err)
 		}
 		n.loop.DoAndWait(func() {}) // its turn is over
-		if n.partitions[2].Mode() != ModeStandalone {
+		if n.partitions[2].Mode() != partition.ModeStandalone {
 			t.Error("the partition has peers, although only its log has the list")
 		}
 		c.stop(0)

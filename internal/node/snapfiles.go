@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -34,7 +35,7 @@ type disk struct {
 type snapshotFiles struct {
 	*disk
 	opts       *Options
-	partitions []*Partition
+	partitions []*partition.Partition
 	states     []snapshotState // index: partition
 	meta       *metagroup.Replica
 	pacer      *snapshot.Pacer
@@ -79,7 +80,7 @@ func (n *Node) Unsaved() (entries uint64) {
 
 // writePartition writes a snapshot of p and returns its size in bytes. It skips p if nothing has changed
 // since the newest snapshot.
-func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64, error) {
+func (f *snapshotFiles) writePartition(ctx context.Context, p *partition.Partition) (int64, error) {
 	state := &f.states[p.Number]
 	state.writing.Lock()
 	defer state.writing.Unlock()
@@ -93,7 +94,7 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 	}
 	f.makeRoomFor(p)
 	pacer, duty := f.pacer, snapshot.NewDutyCycle(time.Now)
-	if p.Mode() == ModeForming { // clients wait for it
+	if p.Mode() == partition.ModeForming { // clients wait for it
 		pacer, duty = nil, nil
 	}
 	info, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{
@@ -109,13 +110,13 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		return 0, err
 	}
 	f.setNewest(p.Number, m.Index)
-	return info.Bytes, f.prune(GroupID(p.Number))
+	return info.Bytes, f.prune(partition.GroupID(p.Number))
 }
 
 // writeImported writes the first snapshot of an imported partition at full speed, before the log exists. It
 // describes the file in loaded.
-func (f *snapshotFiles) writeImported(ctx context.Context, p *Partition, loaded *snapshot.Loaded) error {
-	m, img := f.imageOf(p, NoSnapshot)
+func (f *snapshotFiles) writeImported(ctx context.Context, p *partition.Partition, loaded *snapshot.Loaded) error {
+	m, img := f.imageOf(p, partition.NoSnapshot)
 	defer img.Close()
 	info, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), m, img, snapshot.WriteOptions{Now: f.opts.Clock})
 	if err != nil {
@@ -145,7 +146,7 @@ func (f *snapshotFiles) retire(group uint32, keep int) error {
 
 // imageOf is Partition.Capture, with the fields that tie a snapshot to this cluster. The caller holds the
 // partition's writing lock until it has closed the image.
-func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.TableView) {
+func (f *snapshotFiles) imageOf(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, img := p.Capture(known)
 	m.Partitions, m.Cluster = uint32(f.opts.Partitions), f.dir.Cluster
 	return m, img
@@ -210,12 +211,12 @@ func (f *snapshotFiles) open(path string) (file io.ReadCloser, size int64, index
 
 // writeForSend writes a temporary snapshot of a partition for one transfer.
 func (f *snapshotFiles) writeForSend(
-	ctx context.Context, p *Partition,
+	ctx context.Context, p *partition.Partition,
 ) (file io.ReadCloser, size int64, index uint64, err error) {
 	state := &f.states[p.Number]
 	state.writing.Lock()
 	defer state.writing.Unlock()
-	m, img := f.imageOf(p, NoSnapshot)
+	m, img := f.imageOf(p, partition.NoSnapshot)
 	if img == nil {
 		return nil, 0, 0, fmt.Errorf("partition %d is being replaced or split here", p.Number)
 	}
@@ -229,7 +230,7 @@ func (f *snapshotFiles) writeForSend(
 
 // drop empties a partition and deletes its files. The log already records durably that the replica is gone. No
 // snapshot of it is being written or received any more.
-func (f *snapshotFiles) drop(p *Partition) error {
+func (f *snapshotFiles) drop(p *partition.Partition) error {
 	state := &f.states[p.Number]
 	state.writing.Lock()
 	defer state.writing.Unlock()
@@ -239,7 +240,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	f.setNewest(p.Number, 0)
 	f.truncating.Lock()
 	defer f.truncating.Unlock()
-	group := GroupID(p.Number)
+	group := partition.GroupID(p.Number)
 	if err := f.keepDamaged(group); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -53,7 +54,7 @@ func (t *snapshotReceiver) receive(
 	if term == offerTerm {
 		return t.adopt(ctx, group, to, size, body)
 	}
-	if err := t.checkWanted(group, to, term, NoSnapshot); err != nil {
+	if err := t.checkWanted(group, to, term, partition.NoSnapshot); err != nil {
 		return err
 	}
 	var conf *raftgroup.Configuration

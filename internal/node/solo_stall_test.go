@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -23,7 +24,7 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	defer closeNode(t, n)
 	all, free := n.Present(), -1
 	sink := resultHook{f: func() { free = len(n.Tables()) }}
-	parts := []Part{
+	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},
 	}

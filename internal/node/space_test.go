@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -28,8 +29,8 @@ import (
 func (c *testCluster) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
-		var elsewhere *NotLeaderError
-		moves := errors.As(err, &elsewhere) || errors.Is(err, ErrNoLeader) || errors.Is(err, ErrUnknownOutcome)
+		var elsewhere *partition.NotLeaderError
+		moves := errors.As(err, &elsewhere) || errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnknownOutcome)
 		if !moves && !errors.Is(err, wal.ErrBusy) || time.Now().After(deadline) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // Splits make new partitions from the upper slots of others.
@@ -80,7 +81,7 @@ func (n *Node) addRecoveredSplits() error {
 			}
 		}
 		if p.Number >= n.dir.Partitions && p.Group().Configuration().IsAlone(self) {
-			p.SetMode(ModeStandalone)
+			p.SetMode(partition.ModeStandalone)
 		}
 	}
 	return nil
@@ -130,7 +131,7 @@ func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	if !p.Raft().Leads() || time.Since(p.SplitProposedAt) < splitAgainAfter {
 		return
 	}
-	if st, _ := s.loop.Host().Status(GroupID(p.Number)); st.Applying {
+	if st, _ := s.loop.Host().Status(partition.GroupID(p.Number)); st.Applying {
 		return // p.mu may be held for seconds
 	}
 	var may bool
@@ -140,7 +141,7 @@ func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	}
 	p.SplitProposedAt = time.Now()
 	entry := command.AppendSplit(command.Begin(nil), split)
-	if _, err := s.set.Writer.SubmitAll(s.now.Now(), []Part{{Partition: p, Entry: entry, Internal: true}}); err != nil {
+	if _, err := s.set.Writer.SubmitAll(s.now.Now(), []partition.Part{{Partition: p, Entry: entry, Internal: true}}); err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}
 }

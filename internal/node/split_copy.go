@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -28,7 +29,7 @@ import (
 // earlyCopy is this node's copy for one reserved split. It has a goroutine.
 type earlyCopy struct {
 	command.Split
-	parent, child *Partition
+	parent, child *partition.Partition
 	previous      *earlyCopy // gets memory first; nil: none. Used by the goroutine
 
 	cancel   context.CancelFunc
@@ -60,7 +61,7 @@ const (
 // mayCopy reports whether this node should copy for a reserved split. On the worker.
 func (s *splitter) mayCopy(into int, from *meta.SplitFrom) bool {
 	parent := s.partitions[from.Partition]
-	return parent.Mode() == ModeRaft && !mutant.On(mutant.LateCopy) &&
+	return parent.Mode() == partition.ModeRaft && !mutant.On(mutant.LateCopy) &&
 		s.mayForm(s.partitions[into], parent.Raft().Configuration().ReplicaOn(s.self))
 }
 
@@ -82,7 +83,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 	}
 	s.copies[into], s.newest = c, c
 	c.child.Open()
-	c.child.SetMode(ModeForming)
+	c.child.SetMode(partition.ModeForming)
 	s.wg.Go(func() {
 		defer close(c.done)
 		if s.awaitRoom(ctx, c) {
@@ -100,7 +101,7 @@ func (s *splitter) startCopy(into int, from *meta.SplitFrom) {
 func (c *earlyCopy) release() (room int64) {
 	c.cancel()
 	if c.owns {
-		c.child.SetMode(ModeAbsent)
+		c.child.SetMode(partition.ModeAbsent)
 	}
 	room = c.room
 	c.owns, c.room = false, 0

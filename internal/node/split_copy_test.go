@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -37,12 +38,12 @@ func (c *testCluster) reserveSplit(parent int) (into int) {
 }
 
 // failSnapshotsOf lets no node write a snapshot of a partition.
-func (c *testCluster) failSnapshotsOf(partition int) {
-	name, _, _ := strings.Cut(snapshot.FileName(GroupID(partition), 0), "-")
+func (c *testCluster) failSnapshotsOf(number int) {
+	name, _, _ := strings.Cut(snapshot.FileName(partition.GroupID(number), 0), "-")
 	for _, hook := range c.hooks {
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, name) {
-				return errors.New("no snapshot of the new partition")
+				return errors.New("no snapshot of the new number")
 			}
 			return nil
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -120,7 +121,7 @@ func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	return t.loop.DoAndWait(func() {
 		if lacks = t.missesReplica(group, id); lacks {
 			t.partitions[group-1].Open()
-			t.partitions[group-1].SetMode(ModeForming)
+			t.partitions[group-1].SetMode(partition.ModeForming)
 		}
 	}) && lacks
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -13,7 +14,7 @@ import (
 // What a node does when it has applied a split: steps 3 to 5 of split.go.
 
 // begin executes a split. On the worker, or before it runs.
-func (s *splitter) begin(parent *Partition, f *fork.Fork) {
+func (s *splitter) begin(parent *partition.Partition, f *fork.Fork) {
 	q := s.partitions[f.Into]
 	q.Open()
 	var room int64
@@ -31,7 +32,7 @@ func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 		s.switchOver(parent, q, f, hard, vote)
 		forms = false
 	case forms:
-		q.SetMode(ModeForming)
+		q.SetMode(partition.ModeForming)
 	case f.Filled:
 		q.Table.Clear()
 		f.SetDuplicateBytes(0)
@@ -51,18 +52,18 @@ func (s *splitter) begin(parent *Partition, f *fork.Fork) {
 
 // mayForm reports whether this node has never had the replica of a new partition with this id. On
 // the worker, or before it runs.
-func (c *cluster) mayForm(q *Partition, id uint64) bool {
-	group := GroupID(q.Number)
-	return q.Mode() == ModeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
+func (c *cluster) mayForm(q *partition.Partition, id uint64) bool {
+	group := partition.GroupID(q.Number)
+	return q.Mode() == partition.ModeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
 }
 
 // switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
 // request that has arrived for it; nil: none. On the worker.
-func (s *splitter) switchOver(parent, q *Partition, f *fork.Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
+func (s *splitter) switchOver(parent, q *partition.Partition, f *fork.Fork, hard raftgroup.HardState, vote *raftgroup.Message) {
 	q.SetFork(f)
 	parent.Splits.CountMoved(f, q.Table)
 	q.Raft().BeginTransfer(s.loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs) // requests wait for the first leader
-	start := raftgroup.RaftConfig{Hard: hard, Parent: GroupID(parent.Number), Campaign: parent.Leads()}
+	start := raftgroup.RaftConfig{Hard: hard, Parent: partition.GroupID(parent.Number), Campaign: parent.Leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
 		s.fatal("begin a new partition", err)
 		return
@@ -77,7 +78,7 @@ func (s *splitter) switchOver(parent, q *Partition, f *fork.Fork, hard raftgroup
 }
 
 // saveLater writes the first snapshot of a new partition that is running. The parent keeps its log until then.
-func (s *splitter) saveLater(parent, q *Partition) {
+func (s *splitter) saveLater(parent, q *partition.Partition) {
 	parent.Splits.AddUnsaved(1)
 	s.wg.Go(func() {
 		if s.writeFirst(q) {
@@ -87,7 +88,7 @@ func (s *splitter) saveLater(parent, q *Partition) {
 }
 
 // form makes this node's replica of a new partition in the background. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *fork.Fork, hard raftgroup.HardState) bool {
+func (s *splitter) form(parent, q *partition.Partition, f *fork.Fork, hard raftgroup.HardState) bool {
 	copied := func() error {
 		f.SetDuplicateBytes(q.Table.Stats().Data)
 		return s.ctx.Err()
@@ -106,10 +107,10 @@ func (s *splitter) form(parent, q *Partition, f *fork.Fork, hard raftgroup.HardS
 }
 
 // writeFirst waits until a new partition has a snapshot, or is removed. It returns false if the node closes.
-func (s *splitter) writeFirst(q *Partition) bool {
+func (s *splitter) writeFirst(q *partition.Partition) bool {
 	for {
 		_, err := s.files.writePartition(s.ctx, q)
-		if err == nil && s.files.newest(q.Number) > 0 || q.Mode() == ModeAbsent {
+		if err == nil && s.files.newest(q.Number) > 0 || q.Mode() == partition.ModeAbsent {
 			return true
 		}
 		pause := pollAtLeast // it is being replaced or split itself
@@ -126,7 +127,7 @@ func (s *splitter) writeFirst(q *Partition) bool {
 
 // run starts the replica of a new partition, whose first snapshot is durable. It returns false if
 // the node closes.
-func (s *splitter) run(q *Partition, hard raftgroup.HardState, leads bool) bool {
+func (s *splitter) run(q *partition.Partition, hard raftgroup.HardState, leads bool) bool {
 	return s.loop.Do(func() {
 		if err := s.groups.addRaft(q, raftgroup.RaftConfig{Hard: hard, Campaign: leads}); err != nil {
 			s.fatal("begin a new partition", err)
@@ -141,8 +142,8 @@ const splitAgainAfter = time.Second
 // has begun, or until the new partition's replica here was
 // removed. A replica can only be removed by an entry after the first one. It returns false if the
 // node closes.
-func (s *splitter) awaitMajority(q *Partition, f *fork.Fork) bool {
-	for q.Raft().Applied() <= f.First.Index && q.Mode() != ModeAbsent {
+func (s *splitter) awaitMajority(q *partition.Partition, f *fork.Fork) bool {
+	for q.Raft().Applied() <= f.First.Index && q.Mode() != partition.ModeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
 		}
@@ -151,7 +152,7 @@ func (s *splitter) awaitMajority(q *Partition, f *fork.Fork) bool {
 }
 
 // dropMoved deletes the entries that the parent has given to q. An error means that the node closes.
-func (s *splitter) dropMoved(parent, q *Partition, f *fork.Fork) error {
+func (s *splitter) dropMoved(parent, q *partition.Partition, f *fork.Fork) error {
 	if s.o.BeforeDrop != nil {
 		s.o.BeforeDrop(s.ctx)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -41,7 +42,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].Mode() != ModeRaft) {
+			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].Mode() != partition.ModeRaft) {
 				return false
 			}
 		}
@@ -282,8 +283,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into
 		})
-		m, img := n.files.imageOf(n.partitions[parent], NoSnapshot)
-		m.Group = GroupID(into)
+		m, img := n.files.imageOf(n.partitions[parent], partition.NoSnapshot)
+		m.Group = partition.GroupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
 		size := written.Bytes
 		img.Close()
@@ -300,7 +301,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		disk, left := c.disks[2], make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
 		c.hooks[2].set(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].Mode() == ModeRaft {
+			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].Mode() == partition.ModeRaft {
 				cut()
 			}
 			return nil

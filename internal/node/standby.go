@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -34,7 +35,7 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		}
 	}
 	if r.Value == metagroup.On {
-		timeout += MaxLockWait
+		timeout += partition.MaxLockWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -93,7 +94,7 @@ func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &call); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+MaxLockWait)
+	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+partition.MaxLockWait)
 	defer cancel()
 	for call.Await != "" && n.standby.On() != (call.Await == metagroup.On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {

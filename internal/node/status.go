@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -81,7 +82,7 @@ func (c *statusCollector) local() nodeReport {
 	c.loop.DoAndWait(func() {
 		for i, p := range partitions {
 			mode := p.Mode()
-			if mode == ModeAbsent {
+			if mode == partition.ModeAbsent {
 				continue
 			}
 			keys, bytes := int64(tables[i].Entries-tables[i].Staging), tables[i].Bytes
@@ -89,7 +90,7 @@ func (c *statusCollector) local() nodeReport {
 			r.Node.Keys += keys
 			r.Node.Bytes += bytes
 			part := wire.PartitionStatus{Number: i, Keys: keys, Bytes: bytes, Leader: c.self.String()}
-			if mode != ModeRaft {
+			if mode != partition.ModeRaft {
 				r.Node.Leads++
 				part.Replicas = []wire.ReplicaStatus{
 					{Node: c.self.String(), ID: raftgroup.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index},
@@ -98,7 +99,7 @@ func (c *statusCollector) local() nodeReport {
 				r.Partitions = append(r.Partitions, part)
 				continue
 			}
-			st, ok := c.loop.Host().Status(GroupID(i))
+			st, ok := c.loop.Host().Status(partition.GroupID(i))
 			if !ok {
 				continue
 			}
@@ -245,7 +246,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 
 // describeLeaderless fills the status of a partition from the meta state, because its leader has not answered.
 func (c *statusCollector) describeLeaderless(part *wire.PartitionStatus, pl *meta.Placement) {
-	if leader, term := c.leaders.Get(GroupID(part.Number)); !leader.IsZero() {
+	if leader, term := c.leaders.Get(partition.GroupID(part.Number)); !leader.IsZero() {
 		part.Leader, part.Term = leader.String(), term
 	}
 	for _, r := range pl.Actual {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -96,14 +97,14 @@ func (s *sweeper) run() {
 // and those whose replica has just left. In a large cluster, they are a small part of all.
 type sweepList struct {
 	until      []int // by partition: the round from which it is no longer listed
-	partitions []*Partition
+	partitions []*partition.Partition
 	replicas   int // how many of them have a replica here
 	total      int // the partitions of the cluster
 }
 
 // update returns the list for a round. It looks at all partitions only after a change, and once in
 // restAfter rounds.
-func (l *sweepList) update(all []*Partition, round int, modeChanged bool) []*Partition {
+func (l *sweepList) update(all []*partition.Partition, round int, modeChanged bool) []*partition.Partition {
 	if !modeChanged && l.total == len(all) && round%restAfter != 0 {
 		return l.partitions
 	}
@@ -111,7 +112,7 @@ func (l *sweepList) update(all []*Partition, round int, modeChanged bool) []*Par
 	l.total = len(all)
 	for _, p := range all {
 		l.until[p.Number] = min(l.until[p.Number], round+restAfter)
-		if p.Mode() != ModeAbsent {
+		if p.Mode() != partition.ModeAbsent {
 			l.until[p.Number] = math.MaxInt
 			l.replicas++
 		}
@@ -128,7 +129,7 @@ func (l *sweepList) update(all []*Partition, round int, modeChanged bool) []*Par
 // the log's time, sweep proposes an entry without effect. The same entry sets the log's time back after a
 // wrong clock has moved it far ahead, and frees the replies of expired sessions, and
 // old ones for which the node has no room.
-func (s *sweeper) sweep(p *Partition, state *sweepState, began time.Time) {
+func (s *sweeper) sweep(p *partition.Partition, state *sweepState, began time.Time) {
 	n := s.n
 	now := n.Now()
 	due := n.standby.ExpiryTime(now)
@@ -163,7 +164,7 @@ func (s *sweeper) sweep(p *Partition, state *sweepState, began time.Time) {
 
 // removeWatched removes expired keys that clients watch. The partition's leader does it with a
 // write, so that all replicas record the change at the same index.
-func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
+func (s *sweeper) removeWatched(p *partition.Partition, now int64, keys [][]byte) {
 	n := s.n
 	keys = withoutLocked(p, keys)
 	if len(keys) == 0 || !n.Leads(p) {
@@ -184,7 +185,7 @@ func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 }
 
 // withoutLocked removes the keys that a pending batch has locked. Their writes would pile up.
-func withoutLocked(p *Partition, keys [][]byte) [][]byte {
+func withoutLocked(p *partition.Partition, keys [][]byte) [][]byte {
 	if l := p.Locks(); l != nil {
 		return slices.DeleteFunc(keys, l.HasKey)
 	}
@@ -197,7 +198,7 @@ const fieldWrites = 16
 // sweepFields removes expired fields of hashes, so that their memory is free even if no client
 // writes to the hash any more. The partition's leader does it with writes, because the fields of a
 // hash must be the same on all replicas.
-func (s *sweeper) sweepFields(p *Partition, now int64) {
+func (s *sweeper) sweepFields(p *partition.Partition, now int64) {
 	n := s.n
 	keys := p.Table.SeenExpired() // one write for each
 	if !n.Leads(p) {
@@ -230,7 +231,7 @@ type sweepable struct {
 
 // limit returns the limit for a round of the sweeper. While the newest entries are not safe, these
 // are the entries before an earlier round. The partition is locked.
-func (s *sweepable) limit(n *Node, p *Partition, g *statemachine.Group) store.SweepLimit {
+func (s *sweepable) limit(n *Node, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
 	limit := s.safeLimit(n, p, g)
 	limit.Keep = g.Watched()
 	// A watch that begins during the sweep must not miss a key that expires later.
@@ -238,8 +239,8 @@ func (s *sweepable) limit(n *Node, p *Partition, g *statemachine.Group) store.Sw
 	return limit
 }
 
-func (s *sweepable) safeLimit(n *Node, p *Partition, g *statemachine.Group) store.SweepLimit {
-	if p.Mode() == ModeRaft { // applied entries are committed
+func (s *sweepable) safeLimit(n *Node, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
+	if p.Mode() == partition.ModeRaft { // applied entries are committed
 		return store.SweepLimit{Version: math.MaxUint64, Time: math.MaxInt64}
 	}
 	if n.Safe(s.pos) {
@@ -254,7 +255,7 @@ func (s *sweepable) safeLimit(n *Node, p *Partition, g *statemachine.Group) stor
 }
 
 // forwardAcks writes the recent acknowledgements to the partitions in which they free large replies.
-func (s *sweeper) forwardAcks(all []*Partition) {
+func (s *sweeper) forwardAcks(all []*partition.Partition) {
 	n := s.n
 	acks := n.limit.Clients.TakeAcks()
 	if len(acks) == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -14,7 +15,7 @@ import (
 // asking is a Waiter that looks at the partition when it is told.
 type asking struct {
 	n    *Node
-	p    *Partition
+	p    *partition.Partition
 	told chan uint64
 }
 
@@ -33,10 +34,12 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 		// Otherwise the worker would soon convert the partition to a Raft group.
 		n.loop.DoAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
 		n.SetClustered()
-		for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
-			"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
-			"several": func(p *Partition, entry []byte, w Waiter) (uint64, error) {
-				return n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: w}})
+		for what, submit := range map[string]func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error){
+			"one": func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error) {
+				return n.Submit(p, n.Now(), entry, w)
+			},
+			"several": func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error) {
+				return n.SubmitAll(n.Now(), []partition.Part{{Partition: p, Entry: entry, Sink: w}})
 			},
 		} {
 			p := n.Partition([]byte("k"))
@@ -82,7 +85,7 @@ func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 					continue
 				}
 				n.loop.DoAndWait(func() {
-					n.loop.Host().Progress(GroupID(0), func(p raftgroup.Progress) {
+					n.loop.Host().Progress(partition.GroupID(0), func(p raftgroup.Progress) {
 						if p.Probing {
 							probing++
 						}

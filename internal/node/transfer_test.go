@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -63,19 +64,19 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 
 // staysAt has a partition transferred and reports whether it stays there for longer than a
 // look for preferred leaders.
-func (c *testCluster) staysAt(partition int, asked, to *Node) bool {
+func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
-		known, _ := asked.cluster.leaders.Get(GroupID(partition))
+		known, _ := asked.cluster.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
-		return !known.IsZero() && leader.Leads(leader.partitions[partition])
+		return !known.IsZero() && leader.Leads(leader.partitions[number])
 	})
-	led := to.Leads(to.partitions[partition])
-	if reply := c.transfer(asked, partition, to); !reply.Changed && !led {
+	led := to.Leads(to.partitions[number])
+	if reply := c.transfer(asked, number, to); !reply.Changed && !led {
 		return false
 	}
 	for range 40 {
-		if !to.Leads(to.partitions[partition]) {
+		if !to.Leads(to.partitions[number]) {
 			return false
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -26,10 +27,10 @@ func (k *truncatorAdapter) Groups() []uint32 {
 		groups = append(groups, 0)
 	}
 	for _, p := range (*Node)(k).Present() {
-		if k.cluster != nil && k.cluster.lost.damagedIn(GroupID(p.Number)) != nil {
+		if k.cluster != nil && k.cluster.lost.damagedIn(partition.GroupID(p.Number)) != nil {
 			continue // all of its files stay
 		}
-		groups = append(groups, GroupID(p.Number))
+		groups = append(groups, partition.GroupID(p.Number))
 	}
 	return groups
 }
@@ -41,7 +42,7 @@ func (k *truncatorAdapter) Idle(group uint32) (index uint64, peers, idle bool) {
 	}
 	p := k.partitions[group-1]
 	index = p.State().Index
-	return index, p.Mode() == ModeRaft, index == k.files.newest(p.Number)
+	return index, p.Mode() == partition.ModeRaft, index == k.files.newest(p.Number)
 }
 
 func (k *truncatorAdapter) WriteSnapshot(group uint32) (bytes int64, err error) {
@@ -117,11 +118,11 @@ func (k *truncatorAdapter) AppendEmpty(group uint32) (bytes int64, err error) {
 		return 0, n.files.writeMeta(n.snapshots.ctx)
 	}
 	p := n.partitions[group-1]
-	if p.Mode() != ModeStandalone {
+	if p.Mode() != partition.ModeStandalone {
 		return 0, nil
 	}
 	entry := command.AppendClock(command.Begin(nil))
-	err = n.SubmitAndWait(n.snapshots.ctx, Part{Partition: p, Entry: entry, Internal: true})
+	err = n.SubmitAndWait(n.snapshots.ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
 	if errors.Is(err, wal.ErrNoSpace) {
 		n.logger.Warn("the log cannot be truncated further, because the disk is full", "partition", p.Number)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -34,7 +35,7 @@ var errSplitting = wire.NewError(wire.Unavailable,
 // commitWhole commits a batch in all partitions, and repeats it after passing errors until ctx ends. This node is
 // the coordinator. body returns the part of a partition. done is called after a vote of no, and reports whether
 // the batch is no longer needed; then the id is zero.
-func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte, done func() bool) (txn.ID, error) {
+func (n *Node) commitWhole(ctx context.Context, body func(number int) []byte, done func() bool) (txn.ID, error) {
 	var pause backoff.Pause
 	for patience := firstPatience; ; {
 		id, err := n.attemptWhole(ctx, body, patience)
@@ -50,7 +51,7 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 		case done():
 			return txn.ID{}, nil
 		default:
-			err = ErrLocked
+			err = partition.ErrLocked
 		}
 		if !pause.Sleep(ctx, wholePauses) {
 			return txn.ID{}, err
@@ -59,13 +60,13 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 }
 
 func (n *Node) attemptWhole(
-	ctx context.Context, body func(partition int) []byte, patience time.Duration,
+	ctx context.Context, body func(number int) []byte, patience time.Duration,
 ) (id txn.ID, err error) {
 	select {
 	case n.transactions.WholeTurn <- struct{}{}:
 		defer func() { <-n.transactions.WholeTurn }()
 	case <-ctx.Done():
-		return id, ErrLocked
+		return id, partition.ErrLocked
 	}
 	b := coordinator.Batch{AllKeys: true, Timeout: patience, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
@@ -82,13 +83,13 @@ func (n *Node) attemptWhole(
 func (n *Node) beginBarrier(ctx context.Context) (token uint64, partitions int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	noBody := func(partition int) []byte {
-		partitions = partition + 1
+	noBody := func(number int) []byte {
+		partitions = number + 1
 		return nil
 	}
 	id, err := n.commitWhole(ctx, noBody, func() bool { return false })
-	if errors.Is(err, ErrUnknownOutcome) {
-		err = ErrNoLeader // a barrier changes nothing, so the client may ask again
+	if errors.Is(err, partition.ErrUnknownOutcome) {
+		err = partition.ErrNoLeader // a barrier changes nothing, so the client may ask again
 	}
 	return barrierToken(id), partitions, err
 }
@@ -134,9 +135,9 @@ func (n *Node) changeDatabases(ctx context.Context, c databaseChange, by *comman
 		switch {
 		case passes && time.Now().Before(deadline) && n.Ready() && pause.Sleep(ctx, wholePauses):
 		case uncertain:
-			return ErrUnknownOutcome
+			return partition.ErrUnknownOutcome
 		case err.Status == wire.NotLeader:
-			return ErrNoLeader
+			return partition.ErrNoLeader
 		default:
 			return err
 		}
@@ -148,7 +149,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	leader := n.transactions.leader(0)
 	switch {
 	case leader.IsZero():
-		return WireError(ErrNoLeader)
+		return WireError(partition.ErrNoLeader)
 	case leader == n.cluster.self:
 		return WireError(n.commitChange(ctx, c))
 	}
@@ -160,7 +161,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 		reply, err = n.cluster.network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
-		return WireError(ErrUnknownOutcome)
+		return WireError(partition.ErrUnknownOutcome)
 	}
 	if result.Status == wire.OK {
 		return nil
@@ -188,15 +189,15 @@ func (n *Node) handleChange(ctx context.Context, body []byte) ([]byte, error) {
 // commitChange commits a change on the coordinator.
 func (n *Node) commitChange(ctx context.Context, c databaseChange) error {
 	if !n.Ready() {
-		return ErrNoLeader
+		return partition.ErrNoLeader
 	}
 	op := command.AppendFlush(nil, c.A)
 	if c.Swap {
 		op = command.AppendSwap(nil, c.A, c.B)
 	}
-	body := func(partition int) []byte {
+	body := func(number int) []byte {
 		commit := command.NewCommit(command.MaxValueBytes)
-		if partition == 0 {
+		if number == 0 {
 			commit.Once(c.Session, []byte("+OK\r\n"))
 		}
 		commit.Execute(0, op, 1) // neither op depends on the time

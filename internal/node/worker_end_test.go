@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -33,8 +34,8 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 			}
 		}
 		n.loop.Do(func() {
-			st, _ := n.loop.Host().Status(GroupID(0))
-			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: GroupID(0), Raft: &raftpb.Message{
+			st, _ := n.loop.Host().Status(partition.GroupID(0))
+			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: partition.GroupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})

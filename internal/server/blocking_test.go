@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -317,7 +317,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	}
 	push()
 	c.ready()
-	p.fail(node.ErrUnknownOutcome, h.engine().partition([]byte("a")).Number)
+	p.fail(partition.ErrUnknownOutcome, h.engine().partition([]byte("a")).Number)
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("%q", got)
 	}
@@ -369,7 +369,7 @@ type busyNode struct {
 	after    atomic.Int32 // the number of writes that it accepts first
 }
 
-func (n *busyNode) Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (uint64, error) {
+func (n *busyNode) Submit(p *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
 	if n.after.Add(-1) < 0 && n.refusals.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}
@@ -504,7 +504,7 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	if got != "" {
 		t.Fatalf("%q, although the list has an element", got)
 	}
-	p.fail(node.ErrUnknownOutcome)
+	p.fail(partition.ErrUnknownOutcome)
 	p.commit(1)
 	if got := words(second.ready()); got != "*2 a 1" {
 		t.Errorf("%q, want the element", got)

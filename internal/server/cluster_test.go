@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -213,7 +213,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	c.input("GET " + here + "\r\nGET " + nowhere + "\r\nSET " + there + " v\r\nGET " + h.keyIn(4) + "\r\n")
 	p.grant(0, nil)
 	c.bring()
-	p.grant(0, node.NoLeaderError(2))
+	p.grant(0, partition.NoLeaderError(2))
 	if got, want := c.ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(there)))+down; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -244,7 +244,7 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 	if got := c.input("SET a 1\r\n"); got != "" {
 		t.Fatalf("%q before the next leader is known", got)
 	}
-	p.fail(&node.NotLeaderError{Addr: "10.0.0.2:7000"})
+	p.fail(&partition.NotLeaderError{Addr: "10.0.0.2:7000"})
 	if got, want := c.ready(), fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a"))); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -253,7 +253,7 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
-	elsewhere := &node.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
+	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a")))
 	for _, step := range []struct {
 		command string
@@ -262,9 +262,9 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	}{
 		{"SET a 1", elsewhere, moved},
 		{"DEL {a}1 {a}2", elsewhere, moved},
-		{"INCR a", node.ErrNoLeader, "-CLUSTERDOWN " + node.ErrNoLeader.Error() + "\r\n"},
-		{"MSET {a}1 1 {a}2 2", node.ErrUnknownOutcome, "-ERR " + node.ErrUnknownOutcome.Error() + "\r\n"},
-		{"GETEX a EX 5", node.ErrUnknownOutcome, "-ERR " + node.ErrUnknownOutcome.Error() + "\r\n"},
+		{"INCR a", partition.ErrNoLeader, "-CLUSTERDOWN " + partition.ErrNoLeader.Error() + "\r\n"},
+		{"MSET {a}1 1 {a}2 2", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
+		{"GETEX a EX 5", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
 	} {
 		if got := c.input(step.command + "\r\n"); got != "" {
 			t.Errorf("%s: %q before it has failed", step.command, got)
@@ -275,9 +275,9 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 		}
 	}
 	c.input("SET a 1\r\nSET a 2\r\nSET a 3\r\n")
-	p.fail(node.ErrUnknownOutcome)
+	p.fail(partition.ErrUnknownOutcome)
 	p.commit(2)
-	if got := c.ready(); got != "-ERR "+node.ErrUnknownOutcome.Error()+"\r\n+OK\r\n+OK\r\n" {
+	if got := c.ready(); got != "-ERR "+partition.ErrUnknownOutcome.Error()+"\r\n+OK\r\n+OK\r\n" {
 		t.Errorf("one of three: %q", got)
 	}
 }
@@ -310,11 +310,11 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 	h.preload("k", 3)
 	part := h.engine().partition([]byte("k")).Number
 	for what, happens := range map[string]func(){
-		"replaced": func() { p.recheck = node.ErrNotHere },
+		"replaced": func() { p.recheck = partition.ErrNotHere },
 		"gone":     func() { p.missing[part] = true },
 		"elsewhere": func() {
 			p.missing[part] = true
-			p.recheck = &node.NotLeaderError{Addr: "10.0.0.2:7000"}
+			p.recheck = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
 			p.elsewhere("10.0.0.2:7000", part)
 		},
 	} {
@@ -402,7 +402,7 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 		{"READONLY", "+OK\r\n", nil},
 		{"VEGA CONSISTENCY", "$5\r\nlocal\r\n", nil},
 		{"GET " + there, "$-1\r\n", []askedRead{{1, wire.Local, 0}}},
-		{"GET " + gone, "-CLUSTERDOWN " + node.ErrNotHere.Error() + "\r\n", []askedRead{{2, wire.Local, 0}}},
+		{"GET " + gone, "-CLUSTERDOWN " + partition.ErrNotHere.Error() + "\r\n", []askedRead{{2, wire.Local, 0}}},
 		{"SET " + there + " v", moved, nil},
 		{"VEGA CONSISTENCY bounded 250", "+OK\r\n", nil},
 		{"VEGA CONSISTENCY", "$11\r\nbounded 250\r\n", nil},
@@ -445,7 +445,7 @@ func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 		t.Errorf("with the lease: %q", got)
 	}
 	expect(t, "with the lease", n.roundTrip(lease), wire.OK, "secret")
-	p.recheck = &node.NotLeaderError{Addr: "10.0.0.2:7000"}
+	p.recheck = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
 	if got, want := c.input("GET k\r\nMGET k\r\n"), strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 2); got != want {
 		t.Errorf("without: %q", got)
 	}

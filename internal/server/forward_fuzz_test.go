@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
@@ -48,7 +48,7 @@ func (c *oneNodeCluster) Send(
 func (c *oneNodeCluster) Count(_ context.Context, db int) (int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.node.h.engine().CountKeys(db, func(*node.Partition) bool { return true }), nil
+	return c.node.h.engine().CountKeys(db, func(*partition.Partition) bool { return true }), nil
 }
 
 func (c *oneNodeCluster) CountByDatabase(context.Context) ([]wire.DatabaseCount, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -273,11 +274,11 @@ func engineOf(s *Server) testEngine { return s.shared.Engine.(testEngine) }
 func (h *harness) engine() testEngine { return engineOf(h.srv) }
 
 // present returns the partitions that exist now.
-func (e testEngine) present() []*node.Partition {
+func (e testEngine) present() []*partition.Partition {
 	return e.node.Partitions()[:e.node.Slots().Load().Len()]
 }
 
-func (e testEngine) partition(key []byte) *node.Partition {
+func (e testEngine) partition(key []byte) *partition.Partition {
 	return e.node.Partitions()[e.node.Slots().Load().Of(key)]
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -73,7 +73,7 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 			t.Errorf("%s: %+v", name, r)
 		}
 		c.ask(req)
-		p.grant(0, &node.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"})
+		p.grant(0, &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"})
 		c.bring()
 		if r := c.one(c.frames()); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
 			t.Errorf("%s, refused: %+v", name, r)
@@ -111,7 +111,7 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	if reads, _ := p.waiting(); reads != 3 || len(p.levels()) != 5 {
 		t.Fatalf("%d reads wait", reads)
 	}
-	p.grant(2, &node.NotLeaderError{Partition: 4, Addr: "10.0.0.3:7000"})
+	p.grant(2, &partition.NotLeaderError{Partition: 4, Addr: "10.0.0.3:7000"})
 	p.grant(1, nil)
 	c.bring()
 	if got := c.frames(); len(got) != 0 {
@@ -177,8 +177,8 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	put := func(key string) writeItem {
 		return writeItem{op: wire.OpPut, body: wire.AppendPut(nil, 0, key, "v", 0, 0)}
 	}
-	elsewhere := &node.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
-	for fault, want := range map[error]wire.Status{elsewhere: wire.NotLeader, node.ErrNoLeader: wire.Unavailable, node.ErrUnknownOutcome: wire.UnknownOutcome} {
+	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
+	for fault, want := range map[error]wire.Status{elsewhere: wire.NotLeader, partition.ErrNoLeader: wire.Unavailable, partition.ErrUnknownOutcome: wire.UnknownOutcome} {
 		for _, req := range []wire.Request{
 			{Op: wire.OpPut, Body: put(key).body, Flags: wire.FlagReceipt}, commandOf(0, 2, "DEL", key, "{"+key+"}2"),
 		} {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -66,7 +66,7 @@ func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
 	key := h.keyIn(0)
 	h.putOther(key)
 	for name, req := range map[string]wire.Request{"GET": {Op: wire.OpGet, Body: []byte(key)}, "SCAN": {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 100, "")}} {
-		for leave, want := range map[error]wire.Status{nil: wire.WrongType, error(&node.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}): wire.NotLeader} {
+		for leave, want := range map[error]wire.Status{nil: wire.WrongType, error(&partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}): wire.NotLeader} {
 			c.ask(req)
 			p.grant(0, leave)
 			c.bring()

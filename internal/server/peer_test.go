@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -32,9 +33,9 @@ type peer struct {
 	quiet     bool          // asked is not kept
 	atOnce    bool          // reads that must wait have leave before BeginRead returns
 	asked     []askedRead
-	reads     []node.ReadWaiter // that wait for leave
-	writes    []pendingWrite    // that wait to be committed
-	entries   [][]byte          // of all writes
+	reads     []partition.ReadWaiter // that wait for leave
+	writes    []pendingWrite         // that wait to be committed
+	entries   [][]byte               // of all writes
 	topology  wire.Topology
 	version   uint64
 	onChange  func()
@@ -49,7 +50,7 @@ type askedRead struct {
 }
 
 type pendingWrite struct {
-	parts []node.Part
+	parts []partition.Part
 	now   int64
 }
 
@@ -62,15 +63,15 @@ func (p *peer) elsewhere(addr string, partitions ...int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range partitions {
-		p.leaders[n] = &node.NotLeaderError{Partition: n, Addr: addr}
+		p.leaders[n] = &partition.NotLeaderError{Partition: n, Addr: addr}
 	}
 }
 
 // leaderless has nobody lead a partition.
-func (p *peer) leaderless(partition int) {
+func (p *peer) leaderless(number int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.leaders[partition] = node.NoLeaderError(partition)
+	p.leaders[number] = partition.NoLeaderError(number)
 }
 
 func (p *peer) Identity() (nodeID, clusterID string) {
@@ -93,24 +94,24 @@ func (p *peer) setLone(lone bool) {
 	p.lone = lone
 }
 
-func (p *peer) Leader(q *node.Partition) error {
+func (p *peer) Leader(q *partition.Partition) error {
 	if p.transferring.Load() {
-		return node.ErrTransferring
+		return partition.ErrTransferring
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.leaders[q.Number]
 }
 
-func (p *peer) Leads(q *node.Partition) bool { return p.Leader(q) == nil }
+func (p *peer) Leads(q *partition.Partition) bool { return p.Leader(q) == nil }
 
-func (p *peer) Holds(q *node.Partition) bool {
+func (p *peer) Holds(q *partition.Partition) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.missing[q.Number]
 }
 
-func (p *peer) BeginRead(q *node.Partition, level wire.Consistency, arg uint64, w node.ReadWaiter) (node.ReadGrant, error) {
+func (p *peer) BeginRead(q *partition.Partition, level wire.Consistency, arg uint64, w partition.ReadWaiter) (partition.ReadGrant, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.quiet && w != nil {
@@ -119,13 +120,13 @@ func (p *peer) BeginRead(q *node.Partition, level wire.Consistency, arg uint64, 
 	err := p.leaders[q.Number]
 	switch {
 	case level >= wire.SessionReads && !p.missing[q.Number]:
-		return node.ReadGrant{Level: level, Recheck: true}, nil
+		return partition.ReadGrant{Level: level, Recheck: true}, nil
 	case level >= wire.SessionReads && err == nil:
-		return node.ReadGrant{}, node.ErrNotHere
+		return partition.ReadGrant{}, partition.ErrNotHere
 	case err != nil:
-		return node.ReadGrant{}, err
+		return partition.ReadGrant{}, err
 	case level == wire.Lease:
-		return node.ReadGrant{Level: wire.Lease, Recheck: true}, nil
+		return partition.ReadGrant{Level: wire.Lease, Recheck: true}, nil
 	}
 	if p.atOnce {
 		w.Done()
@@ -133,10 +134,10 @@ func (p *peer) BeginRead(q *node.Partition, level wire.Consistency, arg uint64, 
 		p.reads = append(p.reads, w)
 		p.signal()
 	}
-	return node.ReadGrant{Level: wire.Linearizable, Wait: true}, nil
+	return partition.ReadGrant{Level: wire.Linearizable, Wait: true}, nil
 }
 
-func (p *peer) EndRead(*node.Partition, node.ReadGrant) error {
+func (p *peer) EndRead(*partition.Partition, partition.ReadGrant) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.recheck
@@ -149,21 +150,21 @@ func (p *peer) signal() {
 	}
 }
 
-func (p *peer) Submit(q *node.Partition, now int64, entry []byte, sink node.Waiter) (uint64, error) {
+func (p *peer) Submit(q *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
 	if p.Clustered() {
-		return p.SubmitAll(now, []node.Part{{Partition: q, Entry: entry, Sink: sink}})
+		return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
 	}
 	return p.Node.Submit(q, now, entry, sink)
 }
 
-func (p *peer) SubmitAll(now int64, parts []node.Part) (uint64, error) {
+func (p *peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
 	if p.lone {
 		p.mu.Unlock()
 		return p.Node.SubmitAll(now, parts)
 	}
 	defer p.mu.Unlock()
-	own := make([]node.Part, len(parts))
+	own := make([]partition.Part, len(parts))
 	for i, part := range parts {
 		if err := p.leaders[part.Partition.Number]; err != nil {
 			return 0, err
@@ -171,7 +172,7 @@ func (p *peer) SubmitAll(now int64, parts []node.Part) (uint64, error) {
 		if !part.Sink.Later() {
 			return 0, wal.ErrBusy
 		}
-		own[i] = node.Part{Partition: part.Partition, Entry: bytes.Clone(part.Entry), Sink: part.Sink}
+		own[i] = partition.Part{Partition: part.Partition, Entry: bytes.Clone(part.Entry), Sink: part.Sink}
 		p.entries = append(p.entries, own[i].Entry)
 	}
 	p.writes = append(p.writes, pendingWrite{own, now})
@@ -179,10 +180,10 @@ func (p *peer) SubmitAll(now int64, parts []node.Part) (uint64, error) {
 	return 0, nil
 }
 
-func (p *peer) SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (uint64, error) {
+func (p *peer) SubmitAlone(ctx context.Context, parts []partition.Part, loads []*partition.Sideload) (uint64, error) {
 	if p.Clustered() {
 		if len(parts) > 1 || !parts[0].Sink.Later() {
-			return 0, node.ErrClustered
+			return 0, partition.ErrClustered
 		}
 		return p.SubmitAll(p.Now(), parts)
 	}
@@ -190,7 +191,7 @@ func (p *peer) SubmitAlone(ctx context.Context, parts []node.Part, loads []*node
 }
 
 // atOnce is a Waiter that the inner node, which is alone, takes.
-type atOnce struct{ node.Waiter }
+type atOnce struct{ partition.Waiter }
 
 func (atOnce) Later() bool { return false }
 

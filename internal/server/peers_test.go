@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -113,7 +114,7 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 						default:
 						}
 						n, err := c.Incr(ctx, key).Result()
-						if err != nil && strings.Contains(err.Error(), node.ErrUnknownOutcome.Error()) {
+						if err != nil && strings.Contains(err.Error(), partition.ErrUnknownOutcome.Error()) {
 							if counts[w], err = c.Get(ctx, key).Int64(); err == nil || err == redis.Nil {
 								continue
 							}

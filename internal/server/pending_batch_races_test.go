@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -231,7 +232,7 @@ func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 		defer view.End()
 		(&harness{t: t}).await("the partition votes no", func() bool {
 			view.Begin()
-			err := view.Commit([]node.Part{{Partition: n.Partitions()[1]}}, true, nil)
+			err := view.Commit([]partition.Part{{Partition: n.Partitions()[1]}}, true, nil)
 			if err == nil {
 				t.Fatal("the batch is committed")
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 )
@@ -19,7 +20,7 @@ import (
 type lockedPartition struct {
 	*harness
 	node      *node.Node
-	partition *node.Partition
+	partition *partition.Partition
 	tag       string // of its keys
 	id        txn.ID
 }

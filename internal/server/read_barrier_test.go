@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -80,7 +80,7 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 		permit int
 		err    error
 		want   wire.Status
-	}{{1, nil, wire.NotFound}, {0, node.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound}, {0, nil, wire.NotFound}} {
+	}{{1, nil, wire.NotFound}, {0, partition.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound}, {0, nil, wire.NotFound}} {
 		p.grant(step.permit, step.err)
 		c.bring()
 		replies := c.frames()
@@ -167,7 +167,7 @@ func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testin
 }
 
 func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
-	elsewhere := &node.NotLeaderError{Addr: "10.0.0.2:7000"}
+	elsewhere := &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
 	for name, fail := range map[string]func(p *peer){
 		"refused": func(p *peer) { p.grant(0, elsewhere) },
 		"replaced": func(p *peer) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
@@ -34,7 +34,7 @@ func newPipedLane(t *testing.T) *pipedLane {
 	t.Cleanup(func() { // a test that fails must not leave the lane waiting
 		p.elsewhere("gone:1", 0, 1, 2, 3, 4, 5, 6, 7)
 		for _, writes := p.waiting(); writes > 0; writes-- {
-			p.fail(node.ErrUnknownOutcome)
+			p.fail(partition.ErrUnknownOutcome)
 		}
 	})
 	c := h.connect()
@@ -54,7 +54,7 @@ func (l *pipedLane) appended(n int) {
 		l.t.Errorf("%d entries are in flight, want %d", len(l.peer.writes), n)
 	}
 	part := l.peer.writes[n-1].parts[0]
-	if w, ok := part.Sink.(node.OrderedWaiter); ok {
+	if w, ok := part.Sink.(partition.OrderedWaiter); ok {
 		w.Appended(part.Partition.State().Index+uint64(n), 1)
 	}
 }

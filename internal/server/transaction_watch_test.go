@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
@@ -34,9 +34,9 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c, key := h.connect(), h.keyIn(0)
 	for fault, want := range map[error]string{
-		&node.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
-		node.ErrNoLeader:       "*-1\r\n",
-		node.ErrUnknownOutcome: "-ERR leadership was lost, and the write may or may not have taken effect\r\n",
+		&partition.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
+		partition.ErrNoLeader:                            "*-1\r\n",
+		partition.ErrUnknownOutcome:                      "-ERR leadership was lost, and the write may or may not have taken effect\r\n",
 	} {
 		c.input("WATCH " + key + "\r\nMULTI\r\nSET " + key + " 1\r\nEXEC\r\n")
 		p.fail(fault)

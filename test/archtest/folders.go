@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 		"server/session",
 
 	"server/...":     "command/...",
-	"server/local":   "cluster/nodeapi node/memory node",
+	"server/local":   "cluster/nodeapi node/memory node node/partition",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
@@ -55,7 +55,7 @@ var mayImport = map[string]string{
 	"auth/...": "command",
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
-		"changelog/... node/monoclock node/standby node request script storage/store storage/wal",
+		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -63,7 +63,10 @@ var mayImport = map[string]string{
 	"command/...": "command/... storage/store",
 
 	// Replication and storage.
-	"node":     "node/... cluster/... command changelog/... storage/...",
+	"node": "node/... cluster/... command changelog/... storage/...",
+	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
+		"cluster/statemachine cluster/txn changelog command node/memory node/monoclock node/peers node/recorder " +
+		"node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
 	"node/memory":     "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command storage/store storage/wal",
@@ -137,7 +140,7 @@ var mustNotImport = map[string]string{
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/recorder auth storage/... " +
+const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/partition node/recorder auth storage/... " +
 	"tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.

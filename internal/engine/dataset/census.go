@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -18,7 +18,7 @@ import (
 // Statistics that no write keeps up to date. They visit all keys, so they run in the background.
 
 // visitAll visits the entries of a partition that have not expired at now (unix ms), with a stripe locked.
-func (d *Dataset) visitAll(p *node.Partition, now int64, visit func(*store.Entry)) error {
+func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {
 	live := func(entry *store.Entry) {
 		if !command.Expired(entry.ExpireAt, now) && d.belongs(entry, p.Number) {
 			visit(entry)

@@ -3,7 +3,7 @@ package dataset
 import (
 	"errors"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -11,18 +11,18 @@ import (
 type Submission struct {
 	Now int64 // unix ms
 	// Parts has one log entry for each partition, in ascending order. In a cluster there is only one.
-	Parts []node.Part
+	Parts []partition.Part
 	// ChecksFirst lets a single node refuse a write whose checks do not hold, before it reaches the log.
 	// That also happens if there are several parts.
 	ChecksFirst bool
-	Sideloads   []*node.Sideload // large values that the parts take; only with ChecksFirst
+	Sideloads   []*partition.Sideload // large values that the parts take; only with ChecksFirst
 	// Applied says that the tables of a single node have the changes already: see package inplace.
 	Applied bool
 }
 
 // SortParts puts parts into the order of their partitions. They are few and large, so insertion is
 // faster than slices.SortFunc.
-func SortParts(parts []node.Part) {
+func SortParts(parts []partition.Part) {
 	for i := 1; i < len(parts); i++ {
 		part, at := parts[i], i
 		for ; at > 0 && parts[at-1].Partition.Number > part.Partition.Number; at-- {
@@ -39,7 +39,7 @@ func SortParts(parts []node.Part) {
 // results later.
 //
 // After an error nothing was written. With wal.ErrBusy the caller may try again: the log's queue is
-// full, or a partition is reserved. Other errors are node.ErrCheckFailed, and node.ErrClustered if the
+// full, or a partition is reserved. Other errors are partition.ErrCheckFailed, and partition.ErrClustered if the
 // node has joined a cluster since the write was planned.
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 	const tries = 8 // other connections fill the queue, too

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -21,7 +21,7 @@ type Dataset struct {
 	Node Node
 
 	// These are copied from the node, because calling it for each request would cost time.
-	Partitions []*node.Partition // with room for those that splits will make
+	Partitions []*partition.Partition // with room for those that splits will make
 	Slots      *atomic.Pointer[ring.Table]
 	Memory     *store.Memory
 	Limiter    *memory.Limiter
@@ -50,12 +50,12 @@ func New(ctx context.Context, n Node, env request.Environment) *Dataset {
 func (d *Dataset) NoteSwap() { d.swaps.Add(1) }
 
 // Present returns the partitions that exist now.
-func (d *Dataset) Present() []*node.Partition {
+func (d *Dataset) Present() []*partition.Partition {
 	return d.Partitions[:min(d.Slots.Load().Len(), len(d.Partitions))]
 }
 
 // Partition returns the partition of a key.
-func (d *Dataset) Partition(key []byte) *node.Partition {
+func (d *Dataset) Partition(key []byte) *partition.Partition {
 	return d.Partitions[d.Slots.Load().Of(key)]
 }
 
@@ -92,7 +92,7 @@ func (d *Dataset) MaxNativeReplyBytes() int64 {
 }
 
 // AwaitReadBarrier blocks until a linearizable read of p is permitted.
-func (d *Dataset) AwaitReadBarrier(p *node.Partition) (node.ReadGrant, error) {
+func (d *Dataset) AwaitReadBarrier(p *partition.Partition) (partition.ReadGrant, error) {
 	answer := make(readWaiter, 1)
 	grant, err := d.Node.BeginRead(p, wire.Linearizable, 0, answer)
 	if err == nil && grant.Wait {
@@ -101,9 +101,9 @@ func (d *Dataset) AwaitReadBarrier(p *node.Partition) (node.ReadGrant, error) {
 	return grant, err
 }
 
-// AwaitBatches blocks until pending batches have ended. The error is node.ErrLocked after node.MaxLockWait.
-func (d *Dataset) AwaitBatches(batches ...node.PendingBatch) error {
-	ctx, cancel := context.WithTimeout(d.Ctx, node.MaxLockWait)
+// AwaitBatches blocks until pending batches have ended. The error is partition.ErrLocked after partition.MaxLockWait.
+func (d *Dataset) AwaitBatches(batches ...partition.PendingBatch) error {
+	ctx, cancel := context.WithTimeout(d.Ctx, partition.MaxLockWait)
 	defer cancel()
 	for _, b := range batches {
 		switch {
@@ -111,14 +111,14 @@ func (d *Dataset) AwaitBatches(batches ...node.PendingBatch) error {
 		case d.Ctx.Err() != nil:
 			return ErrShuttingDown
 		default:
-			return node.LockedError(b.Locks)
+			return partition.LockedError(b.Locks)
 		}
 	}
 	return nil
 }
 
 // AwaitIndex blocks until this node's replica of p has applied an index, or until ctx ends.
-func (d *Dataset) AwaitIndex(ctx context.Context, p *node.Partition, index uint64) error {
+func (d *Dataset) AwaitIndex(ctx context.Context, p *partition.Partition, index uint64) error {
 	answer := make(readWaiter, 1)
 	grant, err := d.Node.BeginRead(p, wire.SessionReads, index, answer)
 	if err != nil || !grant.Wait {
@@ -132,7 +132,7 @@ func (d *Dataset) AwaitIndex(ctx context.Context, p *node.Partition, index uint6
 	}
 }
 
-// readWaiter implements node.ReadWaiter.
+// readWaiter implements partition.ReadWaiter.
 type readWaiter chan error
 
 func (c readWaiter) Done()            { c <- nil }

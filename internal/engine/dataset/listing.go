@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -37,7 +37,7 @@ func (d *Dataset) NewListing(clustered, fromReplicas, strict bool) *Listing {
 }
 
 // Includes reports whether the keys of p belong to the listing.
-func (l *Listing) Includes(p *node.Partition) bool {
+func (l *Listing) Includes(p *partition.Partition) bool {
 	n := l.data.Node
 	switch {
 	case !l.clustered:
@@ -47,7 +47,7 @@ func (l *Listing) Includes(p *node.Partition) bool {
 	case n.Leads(p):
 		return true
 	}
-	l.gap = l.gap || l.strict && errors.Is(n.Leader(p), node.ErrNoLeader)
+	l.gap = l.gap || l.strict && errors.Is(n.Leader(p), partition.ErrNoLeader)
 	return false
 }
 
@@ -65,7 +65,7 @@ func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(
 		next = l.data.ScanPartition(only, cursor, limit, visit)
 	}
 	if !included || !l.Includes(p) { // a replica that is removed meanwhile may have lost keys
-		l.moved = cmp.Or(l.data.Node.Leader(p), node.NoLeaderError(p.Number))
+		l.moved = cmp.Or(l.data.Node.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
 }
@@ -88,7 +88,7 @@ func (l *Listing) RandomCursor(db int) uint64 {
 	d := l.data
 	at := rand.Int64N(max(d.CountKeys(db, l.Includes), 1))
 	for _, p := range d.Present() {
-		at -= d.CountKeys(db, func(other *node.Partition) bool { return other == p && l.Includes(p) })
+		at -= d.CountKeys(db, func(other *partition.Partition) bool { return other == p && l.Includes(p) })
 		if at < 0 {
 			return cursorAt(p, rand.Uint64N(1<<offsetBits))
 		}

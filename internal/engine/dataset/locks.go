@@ -3,14 +3,14 @@ package dataset
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // KeyLocation is the location of a key: its partition, and its hash in the partition's table.
 type KeyLocation struct {
-	Partition *node.Partition
+	Partition *partition.Partition
 	Hash      uint64
 }
 
@@ -30,7 +30,7 @@ func (d *Dataset) Locate(slots *ring.Table, key []byte) KeyLocation {
 
 // LocateWithHint is Locate for a key that Prefetch may have located. home is its partition, if that is known.
 func (d *Dataset) LocateWithHint(
-	slots *ring.Table, partition *node.Partition, key []byte, hint request.Hint,
+	slots *ring.Table, partition *partition.Partition, key []byte, hint request.Hint,
 ) KeyLocation {
 	switch {
 	case hint.Valid && (partition == nil || partition.Number == int(hint.Partition)):
@@ -48,7 +48,7 @@ type StripeLocks struct {
 }
 
 type partitionLock struct {
-	partition *node.Partition
+	partition *partition.Partition
 	stripes   uint64
 }
 
@@ -70,7 +70,7 @@ func (l *StripeLocks) Add(at KeyLocation) {
 }
 
 // Only returns the partition of all stripes; nil if there are several.
-func (l *StripeLocks) Only() *node.Partition {
+func (l *StripeLocks) Only() *partition.Partition {
 	if len(l.partitions) != 1 {
 		return nil
 	}

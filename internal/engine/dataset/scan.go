@@ -2,7 +2,7 @@ package dataset
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -54,7 +54,7 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 	return cursorAt(d.Partitions[number], at>>tagBits)
 }
 
-func cursorAt(p *node.Partition, place uint64) uint64 {
+func cursorAt(p *partition.Partition, place uint64) uint64 {
 	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | place
 }
 
@@ -68,7 +68,7 @@ func (d *Dataset) cursorAfter(partition int) uint64 {
 
 // Scan is ScanPartition for all partitions for which includes returns true. An entry that exists during
 // the whole scan is visited at least once.
-func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*node.Partition) bool,
+func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*partition.Partition) bool,
 	visit func(*store.Entry),
 ) uint64 {
 	return d.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
@@ -117,7 +117,7 @@ func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 
 // CountKeys returns the number of keys of one database, or of all (database.All), in the partitions for
 // which includes returns true. It counts expired keys that are not deleted yet.
-func (d *Dataset) CountKeys(db int, includes func(*node.Partition) bool) (n int64) {
+func (d *Dataset) CountKeys(db int, includes func(*partition.Partition) bool) (n int64) {
 	if db != database.All {
 		return int64(d.countDatabases(includes)[db].Entries)
 	}
@@ -133,7 +133,7 @@ func (d *Dataset) CountKeys(db int, includes func(*node.Partition) bool) (n int6
 func (d *Dataset) Databases() []wire.DatabaseCount { return d.DatabasesIn(AllPartitions) }
 
 // DatabasesIn is Databases for the partitions for which includes returns true.
-func (d *Dataset) DatabasesIn(includes func(*node.Partition) bool) []wire.DatabaseCount {
+func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) []wire.DatabaseCount {
 	all := make([]wire.DatabaseCount, database.Count)
 	for db, n := range d.countDatabases(includes) {
 		all[db] = wire.DatabaseCount{Entries: int64(n.Entries), Expiring: int64(n.Expiring)}
@@ -142,7 +142,7 @@ func (d *Dataset) DatabasesIn(includes func(*node.Partition) bool) []wire.Databa
 }
 
 // countDatabases counts again if SWAPDB has exchanged two databases meanwhile.
-func (d *Dataset) countDatabases(includes func(*node.Partition) bool) (all [database.Count]store.Count) {
+func (d *Dataset) countDatabases(includes func(*partition.Partition) bool) (all [database.Count]store.Count) {
 	for {
 		swaps := d.swaps.Load()
 		for _, p := range d.Present() {
@@ -162,4 +162,4 @@ func (d *Dataset) countDatabases(includes func(*node.Partition) bool) (all [data
 }
 
 // AllPartitions includes every partition in a scan or a count.
-func AllPartitions(*node.Partition) bool { return true }
+func AllPartitions(*partition.Partition) bool { return true }

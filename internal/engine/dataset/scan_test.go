@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -79,8 +79,8 @@ func (singleNode) Clustered() bool { return false }
 // datasetWith returns a Dataset that can scan one table. It has room for 4,096 partitions, so its cursors
 // lose their last 7 bits.
 func datasetWith(table *store.Table) *Dataset {
-	d := &Dataset{Node: singleNode{}, Partitions: make([]*node.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
-	d.Partitions[0] = &node.Partition{Table: table}
+	d := &Dataset{Node: singleNode{}, Partitions: make([]*partition.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
+	d.Partitions[0] = &partition.Partition{Table: table}
 	d.Slots.Store(onePartition)
 	return d
 }

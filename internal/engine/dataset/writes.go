@@ -2,7 +2,7 @@ package dataset
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // Writes collects the ops of a commit for each partition that has any.
@@ -10,14 +10,14 @@ type Writes []PartitionWrites
 
 // PartitionWrites are the ops for one partition, without the header of an entry.
 type PartitionWrites struct {
-	Partition *node.Partition
+	Partition *partition.Partition
 	Ops       []byte
 	Count     int
 	now       int64 // see AddAt
 }
 
 // Of returns the ops for a partition; nil: there are none.
-func (w Writes) Of(p *node.Partition) *PartitionWrites {
+func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	for i := range w {
 		if w[i].Partition == p {
 			return &w[i]
@@ -27,7 +27,7 @@ func (w Writes) Of(p *node.Partition) *PartitionWrites {
 }
 
 // AddAt adds an op with its time in unix ms. With 0 in all calls, the ops have the time of their commit.
-func (w *Writes) AddAt(p *node.Partition, op []byte, now int64) {
+func (w *Writes) AddAt(p *partition.Partition, op []byte, now int64) {
 	to := w.Of(p)
 	if to == nil {
 		*w = append(*w, PartitionWrites{Partition: p})

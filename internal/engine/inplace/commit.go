@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -48,7 +48,7 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 
 // StoreReply makes a partition remember the reply under an idempotency key. It returns an
 // error if the request was executed before, or if there is no room. Only Commit or Rollback may follow.
-func (t *Transaction) StoreReply(sessionPartition *node.Partition, id command.Session, reply []byte) error {
+func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id command.Session, reply []byte) error {
 	in, ok := t.tryPartition(sessionPartition)
 	if !ok || !sessionPartition.MayStoreReply(id, len(reply), t.request.Now) {
 		return ErrBusy
@@ -72,7 +72,7 @@ func (t *Transaction) Commit() (position uint64, err error) {
 		}
 		if p.ops > 0 {
 			command.SetCount(p.entry, p.ops)
-			parts = append(parts, node.Part{Partition: p.partition, Entry: p.entry})
+			parts = append(parts, partition.Part{Partition: p.partition, Entry: p.entry})
 		}
 	}
 	dataset.SortParts(parts)

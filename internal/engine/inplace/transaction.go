@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -46,12 +46,12 @@ type Transaction struct {
 	effects     command.Effects // of the last Apply
 	position    uint64          // in the log, that the reads depend on
 
-	submitted []node.Part // buffer
+	submitted []partition.Part // buffer
 }
 
 // lockedPartition is a locked partition.
 type lockedPartition struct {
-	partition *node.Partition
+	partition *partition.Partition
 	index     uint64 // of its next entry, and so the version of the keys that are written
 	stripes   uint64 // that are locked, one bit for each
 	entry     []byte
@@ -109,7 +109,7 @@ func (t *Transaction) Use(key []byte, write bool) error {
 }
 
 // tryPartition returns the index of a partition in parts. It tries to lock a new one.
-func (t *Transaction) tryPartition(p *node.Partition) (in int, ok bool) {
+func (t *Transaction) tryPartition(p *partition.Partition) (in int, ok bool) {
 	if in := t.indexOf(p); in >= 0 {
 		return in, true
 	}
@@ -156,7 +156,7 @@ func (t *Transaction) want(at dataset.KeyLocation) {
 }
 
 // insertPartition inserts a part at an index. It reuses the buffer of an earlier request.
-func (t *Transaction) insertPartition(i int, p *node.Partition) {
+func (t *Transaction) insertPartition(i int, p *partition.Partition) {
 	last := len(t.locked)
 	t.locked = slices.Grow(t.locked, 1)[:last+1]
 	buffer := t.locked[last].entry
@@ -174,7 +174,7 @@ func (t *Transaction) lockPartition(i int, wait bool) bool {
 	return ok
 }
 
-func (t *Transaction) indexOf(p *node.Partition) int {
+func (t *Transaction) indexOf(p *partition.Partition) int {
 	for i := range t.locked {
 		if t.locked[i].partition == p {
 			return i

@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // reserveUsedKeys reserves the keys of the last attempt. They are in partition p, which is nil on a single node
 // and across partitions. If another job has reserved one of them, the first job takes the request back to its
 // lane and waits there. The error is errPostponed then.
-func (b *batch) reserveUsedKeys(p *node.Partition) error {
+func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
 	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(b.used)), Partition: p}
 	bytes := 0
@@ -73,7 +73,7 @@ func (b *batch) releaseKeys() {
 }
 
 // reservePartitions makes all other writes to partition p wait. On a single node p is nil, and stands for all.
-func (b *batch) reservePartitions(p *node.Partition) (err error) {
+func (b *batch) reservePartitions(p *partition.Partition) (err error) {
 	if own := b.partitions; own != nil && own.Partition == p && own.Valid() {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -230,7 +230,7 @@ func (c *clusterCommitter) lookUpSessions() (err error) {
 
 // writeEntries commits the entries of the jobs by two-phase commit.
 func (c *clusterCommitter) writeEntries() error {
-	var always []*node.Partition
+	var always []*partition.Partition
 	if c.listed {
 		always = c.runner.Partitions[:c.Slots.Len()]
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -170,9 +170,9 @@ func (c *localCommitter) refuseOverReplyBudget() (refused bool) {
 
 // submission returns the entries of the jobs, without their sinks.
 func (c *localCommitter) submission() dataset.Submission {
-	var always []*node.Partition
+	var always []*partition.Partition
 	if c.partition != nil {
-		always = []*node.Partition{c.partition} // a job that has only published has used no key
+		always = []*partition.Partition{c.partition} // a job that has only published has used no key
 	} else if c.marksFlush() {
 		always = c.runner.Present() // so the change log has the state of all partitions just before the flush
 	}
@@ -213,9 +213,9 @@ func (c *localCommitter) writeEntries() error {
 		case err == nil && c.partition != nil:
 			c.partition.CountJobs(len(c.jobs))
 			return <-outcome.done // the node always answers, even when it stops
-		case errors.Is(err, node.ErrCheckFailed):
+		case errors.Is(err, partition.ErrCheckFailed):
 			return errConflict
-		case errors.Is(err, node.ErrClustered):
+		case errors.Is(err, partition.ErrClustered):
 			return errJoinedMeanwhile
 		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
 			return err
@@ -252,7 +252,7 @@ func (c *localCommitter) confirmReads() error {
 // confirmCopies checks that the used keys still have the versions of their copies, at a moment at which this
 // node leads their partition.
 func (c *localCommitter) confirmCopies() (err error) {
-	var grant node.ReadGrant
+	var grant partition.ReadGrant
 	if c.partition != nil && (len(c.used) > 0 || c.ws.mustConfirm) {
 		grant, err = c.runner.AwaitReadBarrier(c.partition)
 		if err != nil {

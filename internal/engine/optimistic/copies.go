@@ -6,8 +6,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -36,9 +36,9 @@ type copySet struct {
 	// unwritten is the highest version of a copy that this attempt has not changed.
 	unwritten uint64
 
-	logs      dataset.Writes   // the ops for the commit
-	sideloads []*node.Sideload // large collections that the ops take from files instead of the log
-	flushed   uint16           // has a bit for each database that a job has flushed
+	logs      dataset.Writes        // the ops for the commit
+	sideloads []*partition.Sideload // large collections that the ops take from files instead of the log
+	flushed   uint16                // has a bit for each database that a job has flushed
 	// listed is set if a job has used a command about all keys. Its reply then depends on whole partitions.
 	listed  bool
 	replays bool // the only job is a VEGA REPLAY

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -69,7 +69,7 @@ func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 		if err == nil && grant.Recheck {
 			err = e.Node.EndRead(p, grant)
 		}
-		if _, moved := errors.AsType[*node.NotLeaderError](err); err != nil && !moved {
+		if _, moved := errors.AsType[*partition.NotLeaderError](err); err != nil && !moved {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -42,7 +42,7 @@ const (
 // pipeline has the batches in flight of a workspace. Only the workspace's goroutine uses it.
 type pipeline struct {
 	runner    *Runner
-	partition *node.Partition // of all batches in flight
+	partition *partition.Partition // of all batches in flight
 
 	// Batches are numbered from 0. Those from ended to proposed-1 are in flight.
 	ended, proposed uint64
@@ -67,7 +67,7 @@ type pipeline struct {
 	wantsIndex atomic.Bool
 }
 
-// inFlightBatch is a batch whose entry is proposed. It implements node.OrderedWaiter.
+// inFlightBatch is a batch whose entry is proposed. It implements partition.OrderedWaiter.
 type inFlightBatch struct {
 	pipeline *pipeline
 	jobs     []*job
@@ -85,7 +85,7 @@ type inFlightBatch struct {
 	complete atomic.Bool
 }
 
-var _ node.OrderedWaiter = (*inFlightBatch)(nil)
+var _ partition.OrderedWaiter = (*inFlightBatch)(nil)
 
 func (p *pipeline) init(e *Runner) {
 	p.runner = e
@@ -176,7 +176,7 @@ func (p *pipeline) end(f *inFlightBatch) {
 	case f.err == nil:
 		setOutcomes(f.jobs, outcomeStored)
 		e.publish(f.messages, f.position)
-	case !errors.Is(f.err, node.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
+	case !errors.Is(f.err, partition.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
 		if first { // the others have only failed with it
 			e.prepareRerun(f.jobs, f.err)
 		}
@@ -247,10 +247,10 @@ func (p *pipeline) wake() {
 	}
 }
 
-// OnlyInTerm implements node.OrderedWaiter.
+// OnlyInTerm implements partition.OrderedWaiter.
 func (f *inFlightBatch) OnlyInTerm() uint64 { return f.onlyTerm }
 
-// Appended implements node.OrderedWaiter.
+// Appended implements partition.OrderedWaiter.
 func (f *inFlightBatch) Appended(index, term uint64) {
 	if mutant.On(mutant.PredictedIndex) {
 		return
@@ -263,16 +263,16 @@ func (f *inFlightBatch) Appended(index, term uint64) {
 	}
 }
 
-// Result implements node.Waiter.
+// Result implements partition.Waiter.
 func (f *inFlightBatch) Result(i int, r *command.Result) { f.outcome[0].Result(i, r) }
 
-// Later implements node.Waiter.
+// Later implements partition.Waiter.
 func (f *inFlightBatch) Later() bool { return true }
 
-// Done implements node.Waiter.
+// Done implements partition.Waiter.
 func (f *inFlightBatch) Done() { f.Failed(f.outcome[0].err()) }
 
-// Failed implements node.Waiter.
+// Failed implements partition.Waiter.
 func (f *inFlightBatch) Failed(err error) {
 	p := f.pipeline // f may be used again as soon as it is complete
 	f.err = err

@@ -2,7 +2,7 @@ package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -22,7 +22,7 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 
 // answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
 // also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
-func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bool) {
+func (e *Runner) answerFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
 	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
 		return false
@@ -34,7 +34,7 @@ func (e *Runner) answerFrom(p *node.Partition, j *job, earlier []*job) (found bo
 
 // awaitSession waits while a transaction across partitions contains an earlier attempt of a write, or its
 // predecessor. Only after that transaction does the partition know whether the write was executed.
-func (e *Runner) awaitSession(p *node.Partition, id command.Session) error {
+func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error {
 	if l := p.Locks(); l == nil || !l.HasSession(id) {
 		return nil
 	}

@@ -2,7 +2,7 @@ package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -23,7 +23,7 @@ type source interface {
 	overMemoryLimit(keys command.KeyList) bool
 	// sessionPartition returns the partition of a cluster that will store the job's reply for retries. It
 	// returns nil as long as no key has determined that partition.
-	sessionPartition() *node.Partition
+	sessionPartition() *partition.Partition
 
 	// use makes a key available to the job: the source copies it or locks it.
 	use(key []byte, write bool) error

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -37,7 +37,7 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 }
 
 // sessionPartition implements source.
-func (s *clusterSource) sessionPartition() *node.Partition { return s.ws.job.sessionPartition }
+func (s *clusterSource) sessionPartition() *partition.Partition { return s.ws.job.sessionPartition }
 
 // endAttempt is workspace.endAttempt for an error of the View.
 func (s *clusterSource) endAttempt(err error) error {

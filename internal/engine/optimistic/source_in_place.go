@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -49,7 +49,7 @@ func (s *inPlaceSource) admit(cmd request.Command) error {
 func (s *inPlaceSource) overMemoryLimit(command.KeyList) bool { return false }
 
 // sessionPartition implements source. A single node knows all its stored replies, in whatever partition.
-func (s *inPlaceSource) sessionPartition() *node.Partition { return nil }
+func (s *inPlaceSource) sessionPartition() *partition.Partition { return nil }
 
 // use implements source.
 func (s *inPlaceSource) use(key []byte, write bool) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -20,7 +20,7 @@ type localSource struct {
 	*batch
 	// partition has all keys of the attempt. It is nil on a single node. In a cluster it is nil until a job
 	// without declared keys uses its first key.
-	partition *node.Partition
+	partition *partition.Partition
 }
 
 // admit implements source.
@@ -51,11 +51,11 @@ func (s *localSource) overMemoryLimit(keys command.KeyList) bool {
 }
 
 // sessionPartition implements source.
-func (s *localSource) sessionPartition() *node.Partition { return s.partition }
+func (s *localSource) sessionPartition() *partition.Partition { return s.partition }
 
 // pinPartition checks the partition of a key in a cluster: the first key determines it for the attempt. If
 // another node leads it, the redirection becomes the job's reply, whatever a script does with the error.
-func (s *localSource) pinPartition(p *node.Partition, slot uint16) error {
+func (s *localSource) pinPartition(p *partition.Partition, slot uint16) error {
 	switch {
 	case p == s.partition || !s.runner.Node.Clustered():
 		return nil
@@ -110,7 +110,7 @@ func (s *localSource) fetch(k *usedKey, key []byte) error {
 // to copy. Otherwise the job's commit would fail. If the wait is long, the job leaves its lane like a slow
 // script, and the other jobs go on. The job's own entry needs no such care: the leader delays it until the
 // locks are gone, and its checks decide.
-func (s *localSource) awaitUnlocked(p *node.Partition, key []byte) error {
+func (s *localSource) awaitUnlocked(p *partition.Partition, key []byte) error {
 	if l := p.Locks(); l == nil || s.partition == nil || !l.HasKey(key) {
 		return nil
 	}
@@ -126,10 +126,10 @@ func (s *localSource) awaitUnlocked(p *node.Partition, key []byte) error {
 	if pending.Wait(ctx) == nil {
 		return nil
 	}
-	// Slow jobs queue at a semaphore. If each of them then waited for node.MaxLockWait, their waits would add
+	// Slow jobs queue at a semaphore. If each of them then waited for partition.MaxLockWait, their waits would add
 	// up. So the time counts from the start of the transaction.
-	err := node.LockedError(pending.Locks)
-	if time.Since(pending.Since) < node.MaxLockWait {
+	err := partition.LockedError(pending.Locks)
+	if time.Since(pending.Since) < partition.MaxLockWait {
 		err = s.noteSlow()
 	}
 	if err == nil {
@@ -162,7 +162,7 @@ const (
 
 // sideload keeps the new value of a key out of the log, if it is a large collection on a single node.
 // Otherwise it returns nil.
-func (s *localSource) sideload(key []byte, e *store.Entry) *node.Sideload {
+func (s *localSource) sideload(key []byte, e *store.Entry) *partition.Sideload {
 	if s.partition != nil || !e.Exceeds(copyElements, copyBytes) {
 		return nil
 	}
@@ -243,7 +243,9 @@ func (s *localSource) reserveAll(cmd request.Command) error {
 func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
 
 // reaches reports whether the job can use the keys of a partition.
-func (s *localSource) reaches(p *node.Partition) bool { return s.partition == nil || p == s.partition }
+func (s *localSource) reaches(p *partition.Partition) bool {
+	return s.partition == nil || p == s.partition
+}
 
 // scan implements keyScanner.
 func (s *localSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {

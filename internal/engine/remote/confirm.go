@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -85,7 +85,7 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 }
 
 // confirm is the leader's side.
-func (s *Service) confirm(ctx context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	head := confirmHead{idle: in.Bool(), unchanged: in.Bool(), index: in.Number()}
 	var checks []command.KeyVersion
 	for in.More() {
@@ -95,7 +95,7 @@ func (s *Service) confirm(ctx context.Context, p *node.Partition, in *exchange.R
 		return err
 	}
 	// A batch that is pending now may have been acknowledged. A later one comes after the read.
-	err := awaitFinish(ctx, p, func(l *node.Locks) bool {
+	err := awaitFinish(ctx, p, func(l *partition.Locks) bool {
 		written := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return l.Writes(c.Key) })
 		return head.idle || written && !mutant.On(mutant.ValidatePastLock)
 	})
@@ -121,7 +121,7 @@ func (s *Service) confirm(ctx context.Context, p *node.Partition, in *exchange.R
 }
 
 // isCurrent reports whether a key has not changed since a replica has shown it, at the index since or later.
-func isCurrent(p *node.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
+func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
 	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(check.Key)}
 	stripe := at.Stripe()
 	stripe.Lock()

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -191,7 +191,7 @@ func (x *execution) MayContinue(steps int) bool {
 }
 
 // execute runs a slow command only once, although the exchange repeats a request that has no answer yet.
-func (s *Service) execute(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) execute(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	id := in.Number()
 	if id == 0 {
 		return s.run(p, false, in, out)
@@ -214,7 +214,7 @@ type slowCommand struct {
 	err    error
 }
 
-func (s *Service) run(p *node.Partition, slow bool, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, out *exchange.Writer) error {
 	x := &execution{copies: store.New(store.Options{Stripes: 1}), applier: command.NewApplier(s.data.Commands)}
 	defer x.copies.Close()
 	if err := x.copyKeys(p, in); err != nil {
@@ -256,12 +256,12 @@ func (s *Service) run(p *node.Partition, slow bool, in *exchange.Reader, out *ex
 }
 
 // copyKeys fills the table of copies.
-func (x *execution) copyKeys(p *node.Partition, in *exchange.Reader) error {
+func (x *execution) copyKeys(p *partition.Partition, in *exchange.Reader) error {
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		key, version := in.Bytes(), in.Number()
 		writes := readList(in)
 		if !x.copyOriginal(p, key, version) {
-			return node.ErrCheckFailed
+			return partition.ErrCheckFailed
 		}
 		for _, entry := range writes {
 			if err := x.applier.Apply(x.copies, versionBefore, entry, nil); err != nil {
@@ -281,7 +281,7 @@ func (x *execution) copyKeys(p *node.Partition, in *exchange.Reader) error {
 }
 
 // copyOriginal copies a key if it still has this version.
-func (x *execution) copyOriginal(p *node.Partition, key []byte, version uint64) bool {
+func (x *execution) copyOriginal(p *partition.Partition, key []byte, version uint64) bool {
 	var e store.Entry
 	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(key)}
 	at.Stripe().Lock()

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -134,13 +134,13 @@ func readValue(in *exchange.Reader) *fetchedValue {
 }
 
 // fetch is the leader's side.
-func (s *Service) fetch(ctx context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	maxBytes := int64(min(in.Int(), maxValueBytes))
 	var keys [][]byte
 	for in.More() {
 		keys = append(keys, in.Bytes())
 	}
-	if err := awaitFinish(ctx, p, func(l *node.Locks) bool { return slices.ContainsFunc(keys, l.Writes) }); err != nil {
+	if err := awaitFinish(ctx, p, func(l *partition.Locks) bool { return slices.ContainsFunc(keys, l.Writes) }); err != nil {
 		return err
 	}
 	out.Number(p.Complete())

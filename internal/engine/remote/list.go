@@ -5,7 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -48,7 +48,7 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 }
 
 // list is the leader's side.
-func (s *Service) list(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	cursor, limit := in.Number(), min(in.Int(), request.KeyStep)
 	if err != nil || request.CursorPartition(cursor) != p.Number {
@@ -77,7 +77,7 @@ func (v *View) CountKeys(db int) (n int64, err error) {
 }
 
 // count is the leader's side.
-func (s *Service) count(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) count(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	if err != nil {
 		return err
@@ -85,6 +85,6 @@ func (s *Service) count(_ context.Context, p *node.Partition, in *exchange.Reade
 	if !p.Splits.CountIsExact() {
 		return request.ErrBusy // the caller asks again
 	}
-	out.Number(uint64(s.data.CountKeys(db, func(other *node.Partition) bool { return other == p })))
+	out.Number(uint64(s.data.CountKeys(db, func(other *partition.Partition) bool { return other == p })))
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -181,7 +182,7 @@ type leaseRequest struct {
 }
 
 // awaitFree answers when a partition can be reserved whole.
-func (s *Service) awaitFree(p *node.Partition, answer exchange.Answer) {
+func (s *Service) awaitFree(p *partition.Partition, answer exchange.Answer) {
 	started := s.start(func() {
 		ctx, cancel := context.WithTimeout(s.data.Ctx, slowWait)
 		defer cancel()
@@ -194,7 +195,7 @@ func (s *Service) awaitFree(p *node.Partition, answer exchange.Answer) {
 }
 
 // reserve registers the lease before it returns, so that a Release behind it finds it.
-func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Reader, answer exchange.Answer) {
+func (s *Service) reserve(p *partition.Partition, from ring.NodeID, in *exchange.Reader, answer exchange.Answer) {
 	name := leaseName{in.Number(), p.Number}
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
 	r.whole = in.Bool()
@@ -249,7 +250,7 @@ func (s *Service) keepLease(ctx context.Context, name leaseName, l *lease, r *le
 // acquire reserves the keys or the partition, as far as they become free in time,
 // and waits for the earlier writes.
 func (s *Service) acquire(
-	ctx context.Context, p *node.Partition, l *lease, r *leaseRequest,
+	ctx context.Context, p *partition.Partition, l *lease, r *leaseRequest,
 ) (refused map[string]struct{}, allRefused bool, err error) {
 	wait := shortWait
 	if r.slow {
@@ -354,18 +355,18 @@ func (s *Service) SetCoordinator(id ring.NodeID) {
 
 // Prepare implements node.LeaderService. A proposed PREPARE ends its reservation: later writes to its keys
 // wait in the leader, in the order of their arrival.
-func (s *Service) Prepare(p *node.Partition, owner uint64, propose func(*node.Hold) error) error {
+func (s *Service) Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error {
 	name := leaseName{owner, p.Number}
 	s.mu.Lock()
 	l := s.leases[name]
 	s.mu.Unlock()
-	var hold *node.Hold
+	var hold *partition.Hold
 	switch {
 	case l != nil && l.isReady() && l.partition != nil && l.partition.Valid():
 		hold = l.partition.Hold
 	case owner == coordinator.Urgent:
 	case p.DelaysWrite(), owner == coordinator.Unreserved && s.reservations.HasKeysOf(p):
-		return node.ErrCheckFailed // the next attempt asks for a reservation
+		return partition.ErrCheckFailed // the next attempt asks for a reservation
 	}
 	err := propose(hold)
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -59,9 +60,9 @@ func (s *Service) start(f func()) bool {
 }
 
 // Serve implements node.LeaderService.
-func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.Answer) {
+func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer exchange.Answer) {
 	in := exchange.NewReader(r.Body)
-	var execute func(context.Context, *node.Partition, *exchange.Reader, *exchange.Writer) error
+	var execute func(context.Context, *partition.Partition, *exchange.Reader, *exchange.Writer) error
 	switch r.Kind {
 	case exchange.Reserve:
 		s.reserve(p, r.From, in, answer)
@@ -103,7 +104,7 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 }
 
 // whileReadable calls read if this node leads p, and fails if a snapshot has replaced the table meanwhile.
-func (s *Service) whileReadable(p *node.Partition, read func() error) error {
+func (s *Service) whileReadable(p *partition.Partition, read func() error) error {
 	n := s.data.Node
 	if err := n.Leader(p); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (s *Service) whileReadable(p *node.Partition, read func() error) error {
 }
 
 // awaitFinish waits for the pending batch of a replica if locks is true for it.
-func awaitFinish(ctx context.Context, p *node.Partition, locks func(*node.Locks) bool) error {
+func awaitFinish(ctx context.Context, p *partition.Partition, locks func(*partition.Locks) bool) error {
 	if p.Locks() == nil {
 		return nil
 	}

@@ -7,14 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // Lookup asks a partition about the idempotency key of a job.
 type Lookup struct {
-	Partition  *node.Partition
+	Partition  *partition.Partition
 	Session    command.Session
 	ReplyBytes int
 
@@ -28,7 +28,7 @@ func (l *Lookup) execute(data *dataset.Dataset) {
 	l.ReplyFits = !l.New || data.Node.HasRoom(l.Partition, l.Session, l.ReplyBytes)
 }
 
-func (l *Lookup) isLocked(locks *node.Locks) bool { return locks.HasSession(l.Session) }
+func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }
 
 // LookUp fills in the answers. "New" may be out of date: the partition decides when it votes.
 func (v *View) LookUp(lookups []Lookup) error {
@@ -66,7 +66,7 @@ func (v *View) LookUp(lookups []Lookup) error {
 
 // lookUpSessions is the leader's side.
 func (s *Service) lookUpSessions(
-	ctx context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer,
+	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
 	for in.More() {
 		l := Lookup{Partition: p}
@@ -111,7 +111,7 @@ func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 
 // resolveAbsenceTokens is the leader's side.
 func (s *Service) resolveAbsenceTokens(
-	_ context.Context, _ *node.Partition, in *exchange.Reader, out *exchange.Writer,
+	_ context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
 	var checks []request.Check
 	for in.More() {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -89,7 +89,7 @@ type partitionState struct {
 	reservedAt uint64 // index in the answer to Reserve
 
 	opened, local bool
-	grant         node.ReadGrant // for the local replica
+	grant         partition.ReadGrant // for the local replica
 	// since is an index that every state which the attempt has read includes. It is valid if hasRead is set.
 	since   uint64
 	hasRead bool
@@ -209,7 +209,7 @@ func (v *View) ask(
 
 // Open reports whether the attempt reads a partition from this node's replica. The replica has then
 // reached its floor. Otherwise its keys come from Copy. The error is ErrStalled.
-func (v *View) Open(p *node.Partition) (local bool, err error) {
+func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	s := v.stateOf(p.Number)
 	if s.delay != nil {
 		return false, ErrStalled
@@ -231,7 +231,7 @@ func (v *View) Open(p *node.Partition) (local bool, err error) {
 }
 
 // catchUp reports whether a replica has reached its floor in time.
-func (v *View) catchUp(p *node.Partition) bool {
+func (v *View) catchUp(p *partition.Partition) bool {
 	const lagTime = time.Second
 	r := &v.client.replicas[p.Number]
 	lowWatermark := max(r.lowWatermark.Load(), v.stateOf(p.Number).reservedAt) // other goroutines may lower r.floor
@@ -251,11 +251,11 @@ func (v *View) catchUp(p *node.Partition) bool {
 }
 
 // AwaitUnlocked waits until a local replica has applied the pending batch, if that writes a key.
-func (v *View) AwaitUnlocked(p *node.Partition, key []byte) error {
-	return v.awaitFinish(p, func(l *node.Locks) bool { return l.Writes(key) })
+func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
+	return v.awaitFinish(p, func(l *partition.Locks) bool { return l.Writes(key) })
 }
 
-func (v *View) awaitFinish(p *node.Partition, locks func(*node.Locks) bool) error {
+func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) bool) error {
 	if l := p.Locks(); l == nil || !locks(l) {
 		return nil
 	}
@@ -289,7 +289,7 @@ const voteTimeoutFactor = 4
 //
 // If indexes is not nil, Commit waits until the entries are applied, and stores their indexes there; 0: not
 // known. The error is ErrStalled, ErrValueTooLarge, or one of node.Transactions.Commit.
-func (v *View) Commit(parts []node.Part, listed bool, indexes []uint64) error {
+func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) error {
 	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
 	b.Parts = make([]coordinator.Part, len(parts))

@@ -4,14 +4,14 @@ import (
 	"math"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // A listing from such a replica would lack keys, and no check of a version would notice it.
 func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	client := &Client{replicas: make([]replica, 1)}
 	client.replicas[0].laggingUntil.Store(math.MaxInt64) // so nobody waits for it
-	empty := new(node.Partition)
+	empty := new(partition.Partition)
 	view := client.NewView(nil)
 	if !view.catchUp(empty) {
 		t.Fatal("the replica is refused without a reservation")

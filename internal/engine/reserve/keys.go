@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -37,13 +37,13 @@ type Table struct {
 	keys   []*Keys // guarded by mu; in the order of their arrival
 	// semaphores has an element in the channel of a partition while it is reserved. On a single node, the
 	// partition is nil. Guarded by mu.
-	semaphores map[*node.Partition]chan struct{}
+	semaphores map[*partition.Partition]chan struct{}
 }
 
 // New returns an empty Table. wake is called without a lock when a reservation has ended for which somebody
 // waits.
 func New(data *dataset.Dataset, wake func()) *Table {
-	t := &Table{data: data, wake: wake, semaphores: map[*node.Partition]chan struct{}{}}
+	t := &Table{data: data, wake: wake, semaphores: map[*partition.Partition]chan struct{}{}}
 	t.SetLongest(Longest)
 	return t
 }
@@ -54,8 +54,8 @@ func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 // Keys is a reservation of keys. It is granted when no earlier one has any of them. So there is no
 // deadlock, and no job is overtaken for ever.
 type Keys struct {
-	Names     map[string]struct{} // never changes after Add
-	Partition *node.Partition     // of the keys; nil on a single node, and for several partitions
+	Names     map[string]struct{}  // never changes after Add
+	Partition *partition.Partition // of the keys; nil on a single node, and for several partitions
 
 	table *Table
 	since time.Time   // when it was granted; guarded by Table.mu
@@ -126,7 +126,7 @@ func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 }
 
 // HasKeysOf reports whether keys of a partition are reserved.
-func (t *Table) HasKeysOf(partition *node.Partition) bool {
+func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 	if !t.Active() {
 		return false
 	}

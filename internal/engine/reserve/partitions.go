@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // Partitions stops all other writes: on a single node to any partition, in a cluster to one.
 type Partitions struct {
-	*node.Hold
-	Partition *node.Partition // nil on a single node
+	*partition.Hold
+	Partition *partition.Partition // nil on a single node
 
 	deadline time.Time
 	timer    atomic.Pointer[time.Timer]
@@ -26,7 +26,7 @@ type Partitions struct {
 var ErrReserved = errors.New("another job has reserved the partition")
 
 // semaphoreOf returns the channel that has an element while a partition is reserved.
-func (t *Table) semaphoreOf(partition *node.Partition) chan struct{} {
+func (t *Table) semaphoreOf(partition *partition.Partition) chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.semaphores[partition] == nil {
@@ -37,7 +37,7 @@ func (t *Table) semaphoreOf(partition *node.Partition) chan struct{} {
 
 // AwaitFree returns when no job has reserved a partition, and the other writers have had their time after
 // the last one, or when ctx ends. It reserves nothing.
-func (t *Table) AwaitFree(ctx context.Context, partition *node.Partition) {
+func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	semaphore := t.semaphoreOf(partition)
 	select {
 	case semaphore <- struct{}{}:
@@ -49,13 +49,13 @@ func (t *Table) AwaitFree(ctx context.Context, partition *node.Partition) {
 // AddPartitions returns when the tables have all earlier writes. If giveUp is closed while another job
 // has the partitions, the error is ErrReserved.
 func (t *Table) AddPartitions(
-	ctx context.Context, giveUp <-chan struct{}, partition *node.Partition,
+	ctx context.Context, giveUp <-chan struct{}, only *partition.Partition,
 ) (*Partitions, error) {
 	partitions := t.data.Present()
-	if partition != nil {
-		partitions = []*node.Partition{partition}
+	if only != nil {
+		partitions = []*partition.Partition{only}
 	}
-	semaphore := t.semaphoreOf(partition)
+	semaphore := t.semaphoreOf(only)
 	select {
 	case semaphore <- struct{}{}:
 	case <-giveUp:
@@ -68,7 +68,7 @@ func (t *Table) AddPartitions(
 		return nil, err
 	}
 	longest := time.Duration(t.longest.Load())
-	p := &Partitions{Hold: hold, Partition: partition, deadline: began.Add(longest)}
+	p := &Partitions{Hold: hold, Partition: only, deadline: began.Add(longest)}
 	p.end = sync.OnceFunc(func() {
 		if !hold.Release() {
 			<-semaphore

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -15,9 +15,9 @@ type Node interface {
 	nodeapi.State
 	nodeapi.Log
 	Limiter() *memory.Limiter
-	Partitions() []*node.Partition
-	Leads(p *node.Partition) bool
-	Holds(p *node.Partition) bool
+	Partitions() []*partition.Partition
+	Leads(p *partition.Partition) bool
+	Holds(p *partition.Partition) bool
 	Stats() stats.Facts
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	NoteFlush(command, user, client string)
@@ -54,7 +54,7 @@ type limits struct {
 
 type partitions struct {
 	node Node
-	all  []*node.Partition
+	all  []*partition.Partition
 }
 
 func (p *partitions) MaxPartitions() int            { return len(p.all) }
@@ -138,7 +138,7 @@ func (b backups) Read(
 
 // withStatus returns an error that matches err, and also the *wire.Error that a client gets for it.
 func withStatus(err error) error {
-	status, text, ok := node.StatusOf(err)
+	status, text, ok := partition.StatusOf(err)
 	if !ok {
 		return err
 	}
