@@ -111,7 +111,7 @@ type clusterParts struct {
 	worker   *worker
 	loop     *raftgroup.Loop   // runs the Raft groups
 	groups   *groups           // creates replicas
-	splitter *splitter         // executes splits of partitions
+	splitter *Splitter         // executes splits of partitions
 	remover  *remover          // deletes replicas
 	members  *membership       // this node as a member
 	admin    *admin            // requests of administrators
@@ -203,11 +203,16 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	n.limit.SetPeers(c.peers, c.meta.View, c.loop.Wake)
 	parts := clusterParts{
 		cluster: c, worker: c.worker, loop: c.loop,
-		members:  &membership{cluster: c},
-		splitter: &splitter{cluster: c, files: n.files, now: &n.now, copies: map[int]*earlyCopy{}},
-		remover:  &remover{cluster: c, files: n.files},
-		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
+		members: &membership{cluster: c},
+		remover: &remover{cluster: c, files: n.files},
+		sender:  &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}
+	parts.splitter = New(Config{
+		Partitions: c.set, Loop: c.loop, View: c.meta.View, Network: c.network, Peers: c.peers,
+		Replicas: &c.lost, Snapshots: n.files,
+		SlotsChanged: c.topology.changed, MaintainSoon: c.maintainSoon, BeforeDrop: c.o.BeforeDrop,
+		Context: c.ctx, Group: c.wg, Logger: c.logger, Fatal: c.fatal,
+	})
 	parts.receiver = &snapshotReceiver{
 		cluster:  c,
 		files:    n.files,
@@ -217,7 +222,6 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
-	parts.splitter.groups = parts.groups
 	crossings := &parts.transactions.Crossings
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, crossings}}
 	c.sharding = newSharding(c, parts.admin.status)
@@ -263,7 +267,6 @@ func (c *cluster) standaloneGroups(view *meta.State) (groups []uint32) {
 // metaChanged is called after each change of the meta state.
 func (c *cluster) metaChanged() {
 	if view := c.meta.View(); view != nil {
-		c.addSplitsFrom(view)
 		if len(view.Members) > 1 {
 			c.set.SetClustered()
 			c.sharding.beginCounting()
@@ -271,9 +274,14 @@ func (c *cluster) metaChanged() {
 	}
 	c.publishUsers()
 	c.topology.changed()
+	c.maintainSoon()
+	c.notifyController()
+}
+
+// maintainSoon makes the worker do its periodic work without the usual pause.
+func (c *cluster) maintainSoon() {
 	c.worker.maintainSoon.Store(true)
 	c.loop.Wake()
-	c.notifyController()
 }
 
 func (c *cluster) notifyController() {
@@ -289,8 +297,7 @@ func (c *cluster) groupChanged(group uint32) {
 	if group > 0 {
 		c.partitions[group-1].Raft().SetStatus(&st)
 	}
-	c.worker.maintainSoon.Store(true)
-	c.loop.Wake()
+	c.maintainSoon()
 	c.gossip.GroupChanged(&st)
 	c.loop.Host().Redirect(group)
 }
@@ -323,9 +330,10 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	if err := n.groups.restore(ctx, recovered); err != nil {
 		return err
 	}
-	n.meta.OnChange(func(*meta.State) {
-		n.seeVersionOffset(n.meta.View().VersionOffset()) // before a promoted standby takes writes
-		n.standby.Update(n.meta.View())
+	n.meta.OnChange(func(view *meta.State) {
+		n.seeVersionOffset(view.VersionOffset()) // before a promoted standby takes writes
+		n.standby.Update(view)
+		n.splitter.AddSplitsFrom(view)
 		n.cluster.metaChanged()
 	})
 	n.seeVersionOffset(n.meta.View().VersionOffset())

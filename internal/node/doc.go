@@ -33,7 +33,7 @@
 //	            in the log
 //	raft        a replica of a Raft group; the worker runs it
 //	absent      this node has no replica, or only a damaged one (damaged_replicas.go)
-//	forming     this node is making its replica from another partition, which was split (split.go)
+//	forming     this node is making its replica from another partition, which was split (package split)
 //
 // Every node starts with solo partitions. When the first other node joins, the partitions become
 // Raft groups one by one, and never change back. From then on, Clustered returns true, writes get
@@ -219,7 +219,6 @@
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
 //	participant, coordinator          transactions across partitions
-//	split*                            splits of partitions
 //	snapsend, snapreceive             snapshots between nodes
 //	snapfiles, snapshotter,           snapshots and truncation of the log
 //	truncation*, reserved_space

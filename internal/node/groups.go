@@ -22,7 +22,7 @@ type groups struct {
 	*cluster
 	files    *snapshotFiles
 	now      *monoclock.Clock
-	splitter *splitter
+	splitter *Splitter
 }
 
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.
@@ -44,7 +44,7 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 			return err
 		}
 	}
-	g.splitter.resume()
+	g.splitter.Resume()
 	return g.setUpMeta(ctx, recovered[0], state.Joined)
 }
 
@@ -89,7 +89,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
 func (g *groups) addRaft(p *partition.Partition, start raftgroup.RaftConfig) error {
-	return p.StartRaft(start, g.splitter.begin)
+	return p.StartRaft(start, g.splitter.Begin)
 }
 
 // setUpMeta restores the meta group, or creates it.
@@ -135,7 +135,7 @@ func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
 		return
 	}
 	if m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
-		g.splitter.keepVote(m)
+		g.splitter.KeepVote(m)
 		return
 	}
 	p := g.partitions[m.Group-1]

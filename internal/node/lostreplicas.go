@@ -56,6 +56,11 @@ func (l *lostReplicas) goneUpTo(group uint32) uint64 {
 	return l.gone[group]
 }
 
+// MayCreate implements split.Replicas.
+func (l *lostReplicas) MayCreate(group uint32, id uint64) bool {
+	return id > l.goneUpTo(group) && l.damagedIn(group) == nil
+}
+
 // setGone records that a replica was removed.
 func (l *lostReplicas) setGone(group uint32, id uint64) {
 	l.mu.Lock()

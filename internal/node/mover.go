@@ -46,10 +46,10 @@ func (w *worker) maintain() {
 	others := w.peerView()
 	var reports []meta.GroupReport
 	moving := false
-	for _, group := range w.groupsToMaintain(view) {
+	for _, group := range w.groupsToMaintain(view, w.n.splitter.Copying()) {
 		pl := view.Group(uint64(group))
 		if pl.From != nil {
-			w.n.splitter.maintain(int(group)-1, pl, now)
+			w.n.splitter.Maintain(int(group)-1, pl, now)
 		}
 		if group > 0 && !w.onlyRaft && w.n.partitions[group-1].IsStandalone() {
 			w.convertToRaft(w.n.partitions[group-1], pl)
@@ -84,7 +84,7 @@ func (w *worker) maintain() {
 
 // groupsToMaintain returns the groups with a replica on this node, which are few in a large cluster. It
 // returns all groups while one without a replica can need work: a split, a conversion or a damaged replica.
-func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
+func (w *worker) groupsToMaintain(view *meta.State, copying bool) (groups []uint32) {
 	n := w.n
 	if view != w.view {
 		w.view = view
@@ -97,7 +97,7 @@ func (w *worker) groupsToMaintain(view *meta.State) (groups []uint32) {
 			groups = append(groups, group)
 		}
 	}
-	if w.onlyRaft && !w.splitting && len(n.splitter.copies) == 0 && len(n.cluster.lost.damagedGroups()) == 0 {
+	if w.onlyRaft && !w.splitting && !copying && len(n.cluster.lost.damagedGroups()) == 0 {
 		w.loop.Host().Groups(add)
 		return groups
 	}

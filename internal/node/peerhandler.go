@@ -33,9 +33,6 @@ func (n *Node) registerHandlers() {
 	network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.admin.status.local))
 	network.HandleCall(peers.CallWrites, peers.ReplyJSON(n.transactions.Crossings.lastPeriod))
 	network.HandleCall(peers.CallUsage, peers.ReplyJSON(n.sharding.local))
-	network.HandleCall(peers.CallSplitReady, func(_ context.Context, b []byte) ([]byte, error) {
-		return n.splitter.handleReady(n.meta.View(), b)
-	})
 }
 
 func withoutReply(handle func(body []byte) error) peers.CallHandler {

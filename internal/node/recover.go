@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -200,3 +201,20 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 
 // recordOverhead is the approximate size of a record without its payload.
 const recordOverhead = 32
+
+// addRecoveredSplits adds the partitions that recovery has found. On a single node that was
+// recovered from the last copy of a cluster, they start in solo mode like all others.
+func (n *Node) addRecoveredSplits() error {
+	self := n.dir.Node
+	for _, p := range n.partitions {
+		for _, split := range p.Group().Splits() {
+			if _, err := n.AddSplit(split); err != nil {
+				return err
+			}
+		}
+		if p.Number >= n.dir.Partitions && p.Group().Configuration().IsAlone(self) {
+			p.SetMode(partition.ModeStandalone)
+		}
+	}
+	return nil
+}

@@ -265,3 +265,9 @@ func (f *snapshotFiles) keepDamaged(group uint32) error {
 	}
 	return f.dir.KeepDamaged(files...)
 }
+
+// Save implements split.Snapshots.
+func (f *snapshotFiles) Save(ctx context.Context, p *partition.Partition) (saved bool, err error) {
+	_, err = f.writePartition(ctx, p)
+	return f.newest(p.Number) > 0, err
+}

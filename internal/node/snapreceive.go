@@ -24,7 +24,7 @@ type snapshotReceiver struct {
 	*cluster
 	files    *snapshotFiles
 	now      *monoclock.Clock
-	splitter *splitter
+	splitter *Splitter
 	// arrived holds received snapshots that the group has accepted and that will be installed next. Only
 	// used by the worker.
 	arrived map[uint32]receivedSnapshot
@@ -218,7 +218,7 @@ func (t *snapshotReceiver) load(a receivedSnapshot) error {
 		_, err := snapshot.Load(vfs.WaitingForDescriptors(t.ctx, t.fs), a.path,
 			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
 		return err
-	}, t.addSplit)
+	}, t.splitter.AddSplit)
 	if err != nil {
 		return err
 	}

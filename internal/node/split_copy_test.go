@@ -134,7 +134,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			c.put(key, want[key])
 		}
 		for i, n := range c.nodes {
-			if n.Slots().Load().Len() > into || n.splitter.reserved.Load() > 0 {
+			if n.Slots().Load().Len() > into || n.splitter.ReservedBytes() > 0 {
 				t.Fatalf("the split has not waited on node %d", i)
 			}
 		}
@@ -144,7 +144,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		c.divided(0, into)
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
-			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.reserved.Load() == 0 })
+			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.ReservedBytes() == 0 })
 		}
 	})
 }

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -56,19 +54,6 @@ func (t *snapshotSender) offer(st *raftgroup.Status, now time.Time) {
 	}
 }
 
-// missesReplica reports whether this node should have a replica of a partition that was split off, and has
-// never begun it. On the worker.
-func (t *snapshotReceiver) missesReplica(group uint32, id uint64) bool {
-	view := t.meta.View()
-	if view == nil || group == 0 || uint64(group) > uint64(len(t.partitions)) {
-		return false
-	}
-	pl := view.Group(uint64(group))
-	mine := func(r meta.Replica) bool { return r.Node == t.self && r.ID == id }
-	return pl != nil && pl.From != nil && t.mayForm(t.partitions[group-1], id) &&
-		(pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
-}
-
 // errLoaded prevents the publication of an offered snapshot that is in the table.
 var errLoaded = errors.New("the snapshot is loaded")
 
@@ -79,10 +64,10 @@ var errLoaded = errors.New("the snapshot is loaded")
 // refuse to start. So the node writes its own first snapshot, as after a split.
 func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	if group > 0 && uint64(group) <= uint64(len(t.partitions)) {
-		t.splitter.stopCopy(int(group) - 1)
+		t.splitter.StopCopy(int(group) - 1)
 	}
 	lacks, reserved := false, false
-	if !t.loop.DoAndWait(func() { lacks = t.missesReplica(group, id) }) || !lacks {
+	if !t.loop.DoAndWait(func() { lacks = t.splitter.Misses(group, id) }) || !lacks {
 		return t.unwantedError(group, id)
 	}
 	var first snapshot.Meta
@@ -105,8 +90,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 	}
 	q := t.partitions[group-1]
 	t.files.setNewest(q.Number, 0) // load has counted the offered file
-	if !t.splitter.writeFirst(q) ||
-		!t.splitter.run(q, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
+	if !t.splitter.Adopt(q, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
 		return nodeapi.ErrClosed
 	}
 	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
@@ -119,7 +103,7 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	lacks := false
 	return t.loop.DoAndWait(func() {
-		if lacks = t.missesReplica(group, id); lacks {
+		if lacks = t.splitter.Misses(group, id); lacks {
 			t.partitions[group-1].Open()
 			t.partitions[group-1].SetMode(partition.ModeForming)
 		}

@@ -275,7 +275,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		n, parent := c.nodes[2], c.partitionOf("key")
 		c.holdEverywhere(map[string]string{"key": "value"})
 		for _, n := range c.nodes { // the split is reserved, but no node applies it
-			n.loop.DoAndWait(func() { n.partitions[parent].SplitProposedAt = time.Now().Add(time.Hour) })
+			n.loop.DoAndWait(func() { n.splitter.Postpone(parent, time.Hour) })
 		}
 		into := n.Slots().Load().Len()
 		first, last := n.Slots().Load().Range(parent)

@@ -53,8 +53,8 @@ type Partition struct {
 	Recovered RecoveredSplits
 
 	// Used by the Raft loop for splits.
-	LastLeaderAt, SplitProposedAt time.Time
-	Offers                        atomic.Int32
+	LastLeaderAt time.Time
+	Offers       atomic.Int32
 
 	writes atomic.Uint64 // requests that were proposed to this partition alone
 	reads  readCounters

@@ -23,34 +23,36 @@ import (
 const (
 	// entryOverhead is about what a table needs for an entry beside its key and value, in bytes.
 	entryOverhead = 24
-	// measureEvery is how often a split without room measures its keys again.
+	// measureEvery is how often a split that waits for memory measures its keys again.
 	measureEvery = 10 * time.Second
 )
 
-func (s *splitter) fits(bytes int64) bool {
-	limit := s.limit.Usage.Limit()
-	if limit < memory.MinLimit || mutant.On(mutant.RoomlessSplit) {
-		return true
-	}
-	return s.limit.Usage.Data()+s.reserved.Load()+bytes <= memory.Ceiling(limit)
+// ReservedBytes returns the memory that is reserved for the copies of all splits.
+func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
+
+// fits reports whether a further copy of this size stays below the ceiling.
+func (s *Splitter) fits(bytes int64) bool {
+	usage := s.c.Partitions.Limiter.Usage
+	limit := usage.Limit()
+	return limit < memory.MinLimit || mutant.On(mutant.RoomlessSplit) ||
+		usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(limit)
 }
 
-// awaitRoom reserves the memory for a copy. It returns false if ctx ends first.
-func (s *splitter) awaitRoom(ctx context.Context, c *earlyCopy) bool {
+// reserve waits for the memory for a copy, and reserves it. It returns false if ctx ends first.
+func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	defer close(c.admitted)
-	if previous := c.previous; previous != nil {
-		c.previous = nil
-		for waits := true; waits && !s.blocksRepair(c); {
-			select {
-			case <-previous.admitted:
-				waits = false
-			case <-time.After(pollAtLeast):
-			case <-ctx.Done():
-				return false
-			}
+	previous := c.previous
+	c.previous = nil // otherwise each copy would keep all earlier ones in memory
+	for previous != nil && !s.blocksRepair(c) {
+		select {
+		case <-previous.admitted:
+			previous = nil
+		case <-time.After(longPause):
+		case <-ctx.Done():
+			return false
 		}
 	}
-	need := c.parent.Table.Stats().Data // nearly always, there is room for all keys
+	need := c.parent.Table.Stats().Data // nearly always, even a copy of all keys would fit
 	var measuredAt time.Time
 	for warned := false; !s.fits(need) && !s.blocksRepair(c); {
 		if time.Since(measuredAt) >= measureEvery {
@@ -58,17 +60,17 @@ func (s *splitter) awaitRoom(ctx context.Context, c *earlyCopy) bool {
 			continue
 		}
 		if !warned {
-			s.logger.Warn("a split waits for memory; delete something or raise memory-limit",
+			s.c.Logger.Warn("a split waits for memory; delete something or raise memory-limit",
 				"partition", c.parent.Number, "bytes", need)
 			warned = true
 		}
-		if !timeutil.Sleep(ctx, pollAtLeast) {
+		if !timeutil.Sleep(ctx, longPause) {
 			return false
 		}
 	}
-	s.loop.DoAndWait(func() {
-		if c.owns {
-			c.room = need
+	s.c.Loop.DoAndWait(func() {
+		if c.ownsChild {
+			c.reservedBytes = need
 			s.reserved.Add(need)
 		}
 	})
@@ -77,8 +79,8 @@ func (s *splitter) awaitRoom(ctx context.Context, c *earlyCopy) bool {
 
 // blocksRepair reports whether a node of the partition is down or leaves. Its replica cannot be
 // replaced before the split has ended, and that is more urgent than the memory limit.
-func (s *splitter) blocksRepair(c *earlyCopy) bool {
-	view := s.meta.View()
+func (s *Splitter) blocksRepair(c *earlyCopy) bool {
+	view := s.c.View()
 	return slices.ContainsFunc(view.Placements[c.Into].Target, func(r meta.Replica) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up() || m.State != meta.Active

@@ -1,0 +1,173 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// applied is a split whose entry this node has applied. It goes through phases 3 to 5.
+type applied struct {
+	*fork.Fork
+	parent, child *partition.Partition
+	hard          raftgroup.HardState // with which the child's replica starts
+}
+
+// Begin is called when the parent has applied the entry of a split. It starts the child's replica, at once if the
+// early copy is complete, and routes the moved slots to it. On the loop, or before it runs.
+func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
+	// The child's replica has the id of the parent's replica on this node.
+	id := f.Group.Configuration().ReplicaOn(s.c.Network.Self())
+	a := &applied{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
+	a.child.Open()
+	var reserved int64
+	var vote *raftgroup.Message
+	if c := s.copies[f.Into]; c != nil {
+		reserved, vote = c.release(), c.vote
+	}
+	late := false
+	switch creates := s.mayCreate(f.Into, id); {
+	// A snapshot of the parent that is about to be installed would replace the log that the child needs.
+	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:
+		s.startAtOnce(a, vote)
+	case creates:
+		a.child.SetMode(partition.ModeForming)
+		late = true
+	case f.Filled: // this node has had the child's replica before, so the copy is of no use
+		a.child.Table.Clear()
+		f.SetDuplicateBytes(0)
+	}
+	s.AddSplit(f.Split)
+	s.c.Group.Go(func() {
+		defer s.reserved.Add(-reserved)
+		defer f.SetDuplicateBytes(0)
+		started := !late || s.startLate(a)
+		f.View.Close()
+		if started && s.awaitMajority(a) && s.dropMoved(a) == nil {
+			parent.Splits.EndSplit()
+			s.c.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
+		}
+	})
+}
+
+// startAtOnce starts the replica of a child whose table is filled, before it has a snapshot. vote is a
+// request that has arrived for it; nil: none. On the loop.
+func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
+	a.child.SetFork(a.Fork)
+	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
+	// As during a leader transfer, requests wait for the election instead of failing.
+	a.child.Raft().BeginTransfer(s.c.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
+	start := raftgroup.RaftConfig{Hard: a.hard, Parent: partition.GroupID(a.parent.Number), Campaign: a.parent.Leads()}
+	if !s.startRaft(a.child, start) {
+		return
+	}
+	s.saveLater(a.parent, a.child)
+	if vote == nil {
+		return
+	}
+	if from, ok := a.Group.Configuration().Node(vote.Raft.GetFrom()); ok {
+		s.c.Loop.Host().Receive(from, vote)
+	}
+}
+
+// startLate fills the child's table, saves it, and then starts its replica. It returns false if the node closes.
+func (s *Splitter) startLate(a *applied) bool {
+	if !a.Filled {
+		err := a.Fill(a.child.Table, func() error {
+			a.SetDuplicateBytes(a.child.Table.Stats().Data)
+			return s.c.Context.Err()
+		})
+		if err != nil {
+			if s.c.Context.Err() == nil {
+				s.c.Fatal("copy the entries of a new partition", err)
+			}
+			return false
+		}
+	}
+	a.child.SetFork(a.Fork)
+	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
+	return s.save(a.child) &&
+		s.c.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
+}
+
+// Adopt saves a child that has loaded an offered snapshot (see Misses), and starts its replica. It returns false if
+// the node closes. It must not be called on the loop.
+func (s *Splitter) Adopt(child *partition.Partition, hard raftgroup.HardState) bool {
+	return s.save(child) && s.c.Loop.Do(func() { s.startRaft(child, raftgroup.RaftConfig{Hard: hard}) })
+}
+
+// startRaft adds the child's replica to the loop. It returns false after a fatal error.
+func (s *Splitter) startRaft(child *partition.Partition, start raftgroup.RaftConfig) bool {
+	err := child.StartRaft(start, s.Begin)
+	if err != nil {
+		s.c.Fatal("begin a new partition", err)
+	}
+	return err == nil
+}
+
+// saveLater writes the first snapshot of a child that is running. The parent keeps its log until then.
+func (s *Splitter) saveLater(parent, child *partition.Partition) {
+	parent.Splits.AddUnsaved(1)
+	s.c.Group.Go(func() {
+		if s.save(child) {
+			parent.Splits.AddUnsaved(-1)
+		}
+	})
+}
+
+// save waits until a child has a snapshot, or is removed. It returns false if the node closes.
+func (s *Splitter) save(child *partition.Partition) bool {
+	for {
+		saved, err := s.c.Snapshots.Save(s.c.Context, child)
+		if err == nil && saved || child.Mode() == partition.ModeAbsent {
+			return true
+		}
+		pause := longPause // the child is being replaced, or is split itself
+		if err != nil && s.c.Context.Err() == nil {
+			s.c.Logger.Error("cannot write the first snapshot of a new partition; it is tried again",
+				"partition", child.Number, "err", err)
+			pause = retryAfter
+		}
+		if !timeutil.Sleep(s.c.Context, pause) {
+			return false
+		}
+	}
+}
+
+// awaitMajority waits until a majority of the replicas has begun the child. It returns false if the node closes.
+//
+// The proof is any committed entry after the split's index. The removal of this node's replica is such an entry.
+func (s *Splitter) awaitMajority(a *applied) bool {
+	for a.child.Raft().Applied() <= a.First.Index && a.child.Mode() != partition.ModeAbsent {
+		if !timeutil.Sleep(s.c.Context, shortPause) {
+			return false
+		}
+	}
+	return true
+}
+
+// dropMoved deletes the moved keys from the parent's table. An error means that the node closes.
+func (s *Splitter) dropMoved(a *applied) error {
+	if s.c.BeforeDrop != nil {
+		s.c.BeforeDrop(s.c.Context)
+	}
+	duty := snapshot.NewDutyCycle(time.Now)
+	bytes, keys := float64(a.DuplicateBytes()), float64(max(a.child.Table.Len(), 1))
+	dropped := 0.0
+	moved := func(key []byte) bool {
+		if ring.Slot(key) < a.At {
+			return false
+		}
+		dropped++
+		return true
+	}
+	return a.parent.Splits.DropMoved(a.parent.Table, moved, func() error {
+		a.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
+		return duty.Rest(s.c.Context)
+	})
+}
