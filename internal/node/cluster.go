@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -111,7 +112,7 @@ type clusterParts struct {
 	worker   *worker
 	loop     *raftgroup.Loop   // runs the Raft groups
 	groups   *groups           // creates replicas
-	splitter *Splitter         // executes splits of partitions
+	splitter *split.Splitter   // executes splits of partitions
 	remover  *remover          // deletes replicas
 	members  *membership       // this node as a member
 	admin    *admin            // requests of administrators
@@ -207,7 +208,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		remover: &remover{cluster: c, files: n.files},
 		sender:  &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}
-	parts.splitter = New(Config{
+	parts.splitter = split.New(split.Config{
 		Partitions: c.set, Loop: c.loop, View: c.meta.View, Network: c.network, Peers: c.peers,
 		Replicas: &c.lost, Snapshots: n.files,
 		SlotsChanged: c.topology.changed, MaintainSoon: c.maintainSoon, BeforeDrop: c.o.BeforeDrop,

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 )
 
 // groups creates this node's replicas of Raft groups: after recovery, when a cluster begins, and
@@ -22,7 +23,7 @@ type groups struct {
 	*cluster
 	files    *snapshotFiles
 	now      *monoclock.Clock
-	splitter *Splitter
+	splitter *split.Splitter
 }
 
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -24,7 +25,7 @@ type snapshotReceiver struct {
 	*cluster
 	files    *snapshotFiles
 	now      *monoclock.Clock
-	splitter *Splitter
+	splitter *split.Splitter
 	// arrived holds received snapshots that the group has accepted and that will be installed next. Only
 	// used by the worker.
 	arrived map[uint32]receivedSnapshot

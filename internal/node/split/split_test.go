@@ -1,0 +1,216 @@
+package split
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+const keys = 400
+
+// fixture is a Raft group with one voter and 400 keys, whose split in the middle is reserved. It runs on the clock
+// of package synctest. It is the splitter's Replicas and Snapshots, and the loop's Supervisor.
+type fixture struct {
+	*Splitter
+	t             *testing.T
+	set           *partition.Set
+	parent, child *partition.Partition
+	view          *meta.State
+	diskFull      atomic.Bool
+}
+
+func newFixture(t *testing.T) *fixture {
+	self := ring.NodeID{1}
+	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self}, 1, 1)}
+	f.view.Placements = append(f.view.Placements,
+		meta.Placement{Target: f.view.Placements[0].Target, From: &meta.SplitFrom{At: ring.Slots / 2}})
+	view := func() *meta.State { return f.view }
+	fatal := func(doing string, err error) { t.Errorf("%s: %v", doing, err) }
+	states := peers.NewStates()
+	f.set = partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
+		Founding: 1, MaxPartitions: 2, QueueBytes: 64 << 20,
+		Leaders: peers.NewLeaders(self, 3), Peers: states, Own: new(peers.Own), View: view, Fatal: fatal,
+	})
+	f.parent, f.child = f.set.Partitions()[0], f.set.Partitions()[1]
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	f.set.SetLoop(loop)
+	f.set.Limiter.SetPeers(states, view, loop.Wake)
+	f.set.SetReady(true)
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", OnDurable: loop.Durable}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var group sync.WaitGroup
+	f.Splitter = New(Config{
+		Partitions: f.set, Loop: loop, View: view, Peers: states, Replicas: f, Snapshots: f,
+		Network:      peers.NewNetwork(meta.Describe{ID: self}, nil, states, nil, nil),
+		SlotsChanged: func() {}, MaintainSoon: func() {},
+		Context: t.Context(), Group: &group, Logger: slog.New(slog.DiscardHandler), Fatal: fatal,
+	})
+	f.parent.Group().SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: self, Role: raftgroup.Voter}))
+	if err := f.parent.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: 1}}, f.Begin); err != nil {
+		t.Fatal(err)
+	}
+	group.Go(func() { loop.Run(t.Context().Done(), raftgroup.Environment{Log: log, Supervisor: supervisor{f}}) })
+	t.Cleanup(func() {
+		group.Wait()
+		log.Close()
+		f.set.CloseTables()
+	})
+	time.Sleep(time.Second)
+	f.putAll(f.set.Partition, 4000)
+	return f
+}
+
+func (f *fixture) MayCreate(uint32, uint64) bool { return true }
+
+func (f *fixture) Save(context.Context, *partition.Partition) (saved bool, err error) {
+	if f.diskFull.Load() {
+		return false, wal.ErrNoSpace
+	}
+	return true, nil
+}
+
+type supervisor struct{ f *fixture }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Refusal(uint32) error            { return raftgroup.ErrNotLeader }
+func (supervisor) Maintain()                       {}
+
+func (s supervisor) Changed(group uint32) {
+	st, _ := s.f.c.Loop.Host().Status(group)
+	s.f.all[group-1].Raft().SetStatus(&st)
+}
+
+// step calls Maintain, and lets three seconds pass. The first step copies, and the second one splits.
+func (f *fixture) step() {
+	f.c.Loop.DoAndWait(func() { f.Maintain(1, &f.view.Placements[1], time.Now()) })
+	time.Sleep(3 * time.Second)
+}
+
+func key(i int) []byte { return fmt.Append(nil, "key-", i) }
+
+func (f *fixture) put(p *partition.Partition, key []byte, bytes int) error {
+	entry := command.AppendPut(command.Begin(nil), key, []byte(strings.Repeat("v", bytes)), command.PutOp{})
+	return f.set.Writer.SubmitAndWait(f.t.Context(), partition.Part{Partition: p, Entry: entry})
+}
+
+func (f *fixture) putAll(route func(key []byte) *partition.Partition, bytes int) {
+	f.t.Helper()
+	for i := range keys {
+		if err := f.put(route(key(i)), key(i), bytes); err != nil {
+			f.t.Fatalf("%s: %v", key(i), err)
+		}
+	}
+}
+
+// expectDivided checks that each key is only in the table of its slot, with a value of this size.
+func (f *fixture) expectDivided(bytes int) {
+	f.t.Helper()
+	if f.parent.Splits.Splitting() || f.child.Table.Len() == 0 || f.parent.Table.Len()+f.child.Table.Len() != keys {
+		f.t.Fatalf("the parent has %d keys, and the child %d", f.parent.Table.Len(), f.child.Table.Len())
+	}
+	for i := range keys {
+		if got := f.set.Partition(key(i)).Table.ValueBytes(key(i)); int(got) != bytes {
+			f.t.Fatalf("%s has %d bytes, want %d", key(i), got, bytes)
+		}
+	}
+}
+
+func TestSplitter_ChildInheritsTheWritesDuringTheCopyAndTakesTheLaterOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.step()
+		if f.child.Table.Len() == 0 || len(f.set.Present()) != 1 {
+			t.Fatalf("after the copy: %d keys in the child, %d partitions", f.child.Table.Len(), len(f.set.Present()))
+		}
+		f.putAll(f.set.Partition, 10)
+		f.step()
+		f.expectDivided(10)
+		for i := range keys {
+			if f.set.Partition(key(i)) == f.child && !errors.Is(f.put(f.parent, key(i), 1), partition.ErrNoLeader) {
+				t.Fatalf("the parent has not refused a write to %s, which has moved", key(i))
+			}
+		}
+		f.putAll(f.set.Partition, 20)
+		f.expectDivided(20)
+	})
+}
+
+func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.StopCopy(1)
+		f.diskFull.Store(true)
+		f.step()
+		if f.child.Mode() != partition.ModeForming {
+			t.Fatalf("a child without a snapshot is in mode %d", f.child.Mode())
+		}
+		f.diskFull.Store(false)
+		f.step()
+		f.expectDivided(4000)
+	})
+}
+
+func TestSplitter_ParentKeepsItsLogUntilTheChildIsSaved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.diskFull.Store(true)
+		f.step()
+		f.step()
+		f.putAll(f.set.Partition, 10)
+		if !f.parent.Splits.LogNeeded() || !f.child.Leads() {
+			t.Fatal("the child must serve its keys, and depend on the parent's log")
+		}
+		f.diskFull.Store(false)
+		f.step()
+		if f.parent.Splits.LogNeeded() {
+			t.Error("the parent keeps its log for a child with a snapshot")
+		}
+	})
+}
+
+func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		usage := f.set.Limiter.Usage
+		usage.SetLimit(usage.Data()) // a quarter more is allowed, but half of the keys move
+		f.step()
+		f.step()
+		f.parent.Locked(func(g *statemachine.Group) {
+			if g.HasSplit(1) || f.child.Table.Len() > 0 {
+				t.Error("the split has not waited")
+			}
+		})
+		usage.SetLimit(0)
+		f.step()
+		f.step()
+		f.expectDivided(4000)
+		if f.ReservedBytes() != 0 {
+			t.Errorf("%d bytes are still reserved", f.ReservedBytes())
+		}
+	})
+}
