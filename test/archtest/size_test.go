@@ -27,7 +27,7 @@ var ceilings = map[string]int{
 	"internal/changelog": 7_400,
 	"internal/cluster":   105_270,
 	"internal/command":   42_220,
-	"internal/engine":    93_030,
+	"internal/engine":    93_090,
 	"internal/node":      120_130,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,

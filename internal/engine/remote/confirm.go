@@ -24,12 +24,16 @@ type confirmHead struct {
 	idle      bool   // first wait until no batch is pending
 	unchanged bool   // the partition must have no entry after index
 	index     uint64 // the absent keys were absent at this index, or at a later one
+	// lastSlot is where the sender believes the partition to end. It counts only with unchanged. A sender that
+	// has not heard of a split has not listed the keys of the new partition.
+	lastSlot int
 }
 
 func (h confirmHead) encode() (out exchange.Writer) {
 	out.Bool(h.idle)
 	out.Bool(h.unchanged)
 	out.Number(h.index)
+	out.Int(h.lastSlot)
 	return out
 }
 
@@ -42,7 +46,9 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 	}
 	requests, keys := map[int]exchange.Writer{}, map[int][]string{}
 	for partition := 0; listed && partition < v.Slots.Len(); partition++ {
-		requests[partition] = confirmHead{unchanged: true, index: v.stateOf(partition).reservedAt}.encode()
+		_, last := v.Slots.Range(partition)
+		head := confirmHead{unchanged: true, index: v.stateOf(partition).reservedAt, lastSlot: int(last)}
+		requests[partition] = head.encode()
 	}
 	for _, r := range reads {
 		out := requests[r.Partition]
@@ -86,7 +92,7 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 
 // confirm is the leader's side.
 func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
-	head := confirmHead{idle: in.Bool(), unchanged: in.Bool(), index: in.Number()}
+	head := confirmHead{idle: in.Bool(), unchanged: in.Bool(), index: in.Number(), lastSlot: in.Int()}
 	var checks []command.KeyVersion
 	for in.More() {
 		checks = append(checks, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
@@ -114,8 +120,10 @@ func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *excha
 	// A split removes its keys from the table only after the slots have changed.
 	slots := s.data.Slots.Load()
 	moved := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return slots.Of(c.Key) != p.Number })
+	_, last := slots.Range(p.Number)
 	out.Number(p.Complete())
-	out.Bool(moved || head.unchanged && s.data.Node.Applied(p) != head.index)
+	changedSinceListing := s.data.Node.Applied(p) != head.index || int(last) != head.lastSlot
+	out.Bool(moved || head.unchanged && changedSinceListing)
 	*out = append(*out, changed...)
 	return nil
 }
