@@ -44,7 +44,7 @@ type ClusterOptions struct {
 	LargeFrom       int           // members from which the cluster is large (relay.go); 0: 13
 	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
 	SecretCreated   bool          // Secret was created at this start, so no other node can have it
-	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crossing.Period
+	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period
 	TLS             *tls.Config
 	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
 	// Archiver uploads the history; nil: the node refuses the setting archive.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -23,7 +23,7 @@ import (
 type Crossings struct {
 	t                *Transactions
 	across, attempts atomic.Uint64
-	meter            crossing.Meter
+	meter            crosspartition.Meter
 }
 
 // CountAttempt counts the requests of a batch, whatever its outcome.
@@ -58,7 +58,7 @@ func (c *Crossings) totals() wire.TransactionCounts {
 // local returns this node's part of the status. Followers do not report pending batches, because one that
 // is cut off would do so for ever.
 func (c *Crossings) local() *wire.TransactionStatus {
-	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crossing.Minute), CrossPartition: c.meter.Top()}
+	s := &wire.TransactionStatus{Recent: c.meter.Recent(c.totals(), crosspartition.Minute), CrossPartition: c.meter.Top()}
 	if view := c.t.n.meta.View(); view != nil {
 		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
@@ -100,7 +100,7 @@ func mergeTransactions(view *meta.State, reports map[ring.NodeID]nodeReport) *wi
 			addPending(s, b)
 		}
 	}
-	s.CrossPartition = crossing.Merge(s.CrossPartition)
+	s.CrossPartition = crosspartition.Merge(s.CrossPartition)
 	return s
 }
 
@@ -111,12 +111,12 @@ func (c *Crossings) lastPeriod() wire.TransactionCounts { return c.meter.Recent(
 // setting "leaders auto". They are stored in the meta group, so only their timers begin again with a new leader.
 func (c *Crossings) run(stop <-chan struct{}) {
 	cluster := c.t.n.cluster
-	var policy crossing.Policy
-	for range timeutil.Ticks(stop, crossing.Period) {
+	var policy crosspartition.Policy
+	for range timeutil.Ticks(stop, crosspartition.Period) {
 		c.meter.EndPeriod(c.totals())
 		view := cluster.meta.View()
 		if leader, _ := cluster.leaders.Get(0); leader != cluster.self || view == nil {
-			policy = crossing.Policy{}
+			policy = crosspartition.Policy{}
 			continue
 		}
 		was, gather := view.Setting(metagroup.SettingLeadersTogether) != "", false
@@ -124,7 +124,7 @@ func (c *Crossings) run(stop <-chan struct{}) {
 			counts := c.ofCluster(view)
 			gather = policy.Observe(was, counts.Across, counts.Within)
 		} else {
-			policy = crossing.Policy{}
+			policy = crosspartition.Policy{}
 		}
 		if gather != was {
 			c.storeDecision(gather)

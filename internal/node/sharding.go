@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
@@ -36,7 +36,7 @@ type Sharding struct {
 
 	period  time.Duration
 	began   time.Time
-	borders *crossing.Borders
+	borders *crosspartition.Borders
 	// countingSince is the time after began at which the first request could be counted; 0: not yet.
 	countingSince atomic.Int64
 
@@ -48,10 +48,10 @@ type Sharding struct {
 func newSharding(c *cluster, status *statusCollector) *Sharding {
 	period := c.o.SplitPeriod
 	if period == 0 {
-		period = crossing.Period
+		period = crosspartition.Period
 	}
 	return &Sharding{
-		cluster: c, status: status, period: period, began: time.Now(), borders: crossing.NewBorders(period),
+		cluster: c, status: status, period: period, began: time.Now(), borders: crosspartition.NewBorders(period),
 		wake: make(chan struct{}, 1),
 	}
 }
@@ -60,7 +60,7 @@ func newSharding(c *cluster, status *statusCollector) *Sharding {
 func (n *Node) Sharding() *Sharding { return n.sharding }
 
 // NoteRequest counts a request within one partition that a sampler has chosen. A nil Sharding counts none.
-func (s *Sharding) NoteRequest(sampler *crossing.Sampler, span crossing.Span, weight int) {
+func (s *Sharding) NoteRequest(sampler *crosspartition.Sampler, span crosspartition.Span, weight int) {
 	if s != nil {
 		s.borders.Note(time.Since(s.began), sampler, span, weight)
 	}

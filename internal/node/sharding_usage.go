@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -46,7 +46,7 @@ func (s *Sharding) local() *usageReport {
 		r.Room = memory.Ceiling(limit) - s.limit.Usage.Data()
 	}
 	now, since := time.Since(s.began), time.Duration(s.countingSince.Load())
-	recent, minute := s.borders.Window(now, 1), s.borders.Window(now, crossing.Minute)
+	recent, minute := s.borders.Window(now, 1), s.borders.Window(now, crosspartition.Minute)
 	slots := s.set.Slots().Load()
 	for i, p := range s.partitions[:slots.Len()] {
 		first, last := slots.Range(i)
@@ -66,7 +66,7 @@ func (s *Sharding) local() *usageReport {
 	return r
 }
 
-func requestsIn(w crossing.Window, slots *ring.Table, partition int) meta.Requests {
+func requestsIn(w crosspartition.Window, slots *ring.Table, partition int) meta.Requests {
 	first, last := slots.Range(partition)
 	var r meta.Requests
 	r.All, r.Upper, r.CrossPartition = w.Within(first, slots.Middle(partition), last)

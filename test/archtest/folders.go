@@ -54,7 +54,7 @@ var mayImport = map[string]string{
 	// The middle: from a request to the log. Data types do not import each other.
 	"auth/...": "command",
 	"request":  "auth cluster/ring command script storage/store",
-	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
+	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",

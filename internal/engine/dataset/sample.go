@@ -1,7 +1,7 @@
 package dataset
 
 import (
-	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -9,9 +9,9 @@ import (
 // Sample reports some of one goroutine's requests within partitions to the statistics that decide about
 // automatic splits. The zero value is ready.
 type Sample struct {
-	sampler crossing.Sampler
-	chosen  bool          // the present request is reported
-	span    crossing.Span // of its keys
+	sampler crosspartition.Sampler
+	chosen  bool                // the present request is reported
+	span    crosspartition.Span // of its keys
 }
 
 // Begin is called for each request, and reports whether it is chosen. Only those that count can be.
@@ -42,10 +42,10 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 		}
 		keys++
 	}
-	weight := crossing.Weight(keys)
+	weight := crosspartition.Weight(keys)
 	if bundled {
 		weight = keys
 	}
 	d.Node.Sharding().NoteRequest(&s.sampler, s.span, weight)
-	s.chosen, s.span = false, crossing.Span{}
+	s.chosen, s.span = false, crosspartition.Span{}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
-	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
@@ -273,11 +273,11 @@ func (c *clusterCommitter) countCommit(err error) {
 // describe returns the kind of a job across partitions for the statistics, by the keys that it has really used.
 func (j *job) describe() wire.CrossPartitionRequest {
 	var keys []string
-	for _, stored := range j.used[:min(len(j.used), crossing.MaxKeys)] {
+	for _, stored := range j.used[:min(len(j.used), crosspartition.MaxKeys)] {
 		_, key := database.Split([]byte(stored))
 		keys = append(keys, string(key))
 	}
-	return crossing.Describe(dataset.NameOf(&j.request.Request), keys)
+	return crosspartition.Describe(dataset.NameOf(&j.request.Request), keys)
 }
 
 // reads returns the used keys with their versions, for the second step of a read.

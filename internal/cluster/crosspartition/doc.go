@@ -1,4 +1,4 @@
-// Package crossing measures the writes that cross partitions, and the requests that would cross a new border.
+// Package crosspartition measures the writes that cross partitions, and the requests that would cross a new border.
 //
 //   - [Meter] counts the writes of one node in the last minute, and finds the scripts and key patterns
 //     that cross most. [Describe] suggests a hash tag for their keys.
@@ -8,4 +8,4 @@
 //
 // The package has no goroutines and no clock: its user calls Meter.EndPeriod and Policy.Observe once in
 // each [Period]. Its results are estimates. No promise about data depends on them.
-package crossing
+package crosspartition
