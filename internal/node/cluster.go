@@ -102,7 +102,7 @@ type cluster struct {
 	ctx            context.Context // ends with Close
 	cancel         context.CancelFunc
 	mover          *reconfig.Mover // only used by the worker
-	sharding       *Sharding
+	splitMeter     *SplitMeter
 }
 
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
@@ -120,7 +120,7 @@ type clusterParts struct {
 	receiver *snapshotReceiver // snapshots from other nodes
 
 	transactions *Transactions // across partitions
-	sharding     *Sharding     // automatic splits
+	splitMeter   *SplitMeter   // automatic splits
 }
 
 // frameMessages is the first byte of a frame with Raft messages.
@@ -223,10 +223,11 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
-	crossings := &parts.transactions.Crossings
-	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, crossings}}
-	c.sharding = newSharding(c, parts.admin.status)
-	parts.sharding = c.sharding
+	meters := Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}
+	parts.transactions.Meter = NewTransactionMeter(meters, parts.transactions.Coordinator.Stats)
+	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, parts.transactions.Meter}}
+	c.splitMeter = NewSplitMeter(meters, c.o.SplitPeriod)
+	parts.splitMeter = c.splitMeter
 	return parts
 }
 
@@ -270,7 +271,7 @@ func (c *cluster) metaChanged() {
 	if view := c.meta.View(); view != nil {
 		if len(view.Members) > 1 {
 			c.set.SetClustered()
-			c.sharding.beginCounting()
+			c.splitMeter.BeginCounting()
 		}
 	}
 	c.publishUsers()
@@ -341,7 +342,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.standby.Update(n.meta.View())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	if n.Clustered() {
-		n.sharding.beginCounting()
+		n.splitMeter.BeginCounting()
 	}
 	n.cluster.loadedMs = n.cluster.peers.NowMs()
 	n.wg.Go(n.worker.run)
@@ -354,8 +355,8 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	}
 	n.wg.Go(func() { n.members.run(n.stop) })
 	n.wg.Go(func() { n.transactions.Coordinator.Run(n.cluster.ctx) })
-	n.wg.Go(func() { n.transactions.Crossings.run(n.stop) })
-	n.wg.Go(func() { n.sharding.run(n.stop) })
+	n.wg.Go(func() { n.transactions.Meter.Run(n.cluster.ctx, n.logger) })
+	n.wg.Go(func() { n.splitMeter.Run(n.cluster.ctx, n.cluster.notifyController) })
 	n.wg.Go(func() { (&controller{n.cluster}).run(n.stop) })
 	return nil
 }

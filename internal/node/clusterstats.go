@@ -29,7 +29,7 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 		Clustered:  c.set.Clustered(),
 		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.updateContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
-		Raft: c.loop.Stats(), Peers: c.network.Stats(), Transactions: c.transactionStats(),
+		Raft: c.loop.Stats(), Peers: c.network.Stats(), Transactions: c.transactions.Stats(),
 	}
 	s.Partitions.Total = c.set.Slots().Load().Len()
 	s.Raft.LogMemoryBytes = c.loop.LogBytes()
@@ -149,23 +149,6 @@ func possibleReplicas(view *meta.State) int {
 		}
 	}
 	return min(view.Replicas, max(active, 1))
-}
-
-func (c *statusCollector) transactionStats() stats.Transactions {
-	status := c.crossings.local()
-	t := stats.Transactions{
-		Totals:          c.crossings.totals(),
-		LeadersTogether: status.LeadersTogether,
-		Pending:         len(status.Pending),
-		CrossPartition:  map[string]uint64{},
-	}
-	if len(status.Pending) > 0 {
-		t.OldestSeconds = float64(status.Pending[0].AgeMs) / 1000
-	}
-	for _, crossing := range status.CrossPartition {
-		t.CrossPartition[crossing.Request] += crossing.Writes
-	}
-	return t
 }
 
 // nodeName returns a node's id as shown to people, or "" for the zero id.

@@ -73,7 +73,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		}
 		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
 		v.MaxMoves, _ = strconv.Atoi(metagroup.Setting(view, metagroup.SettingMaxMoves))
-		v.Splits, v.Usage = metagroup.SplitRules(view), c.sharding.take(view)
+		v.Splits, v.Usage = metagroup.SplitRules(view), c.splitMeter.Take(view)
 		v.LeadersTogether = metagroup.LeadersTogether(view)
 		if grace, err := time.ParseDuration(metagroup.Setting(view, metagroup.SettingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
@@ -81,7 +81,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		plan := meta.Plan(view, &v)
 		if plan.WantsUsage && askedAt != view.Epoch { // otherwise it comes with the next period
 			askedAt = view.Epoch
-			c.sharding.notify()
+			c.splitMeter.Wake()
 		}
 		if op := c.raiseVersion(view); op != nil {
 			plan.Commands = append(plan.Commands, op)

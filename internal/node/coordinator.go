@@ -30,7 +30,7 @@ type LeaderService interface {
 type Transactions struct {
 	Coordinator *coordinator.Coordinator
 	Exchange    *exchange.Exchange
-	Crossings   Crossings
+	Meter       *TransactionMeter
 	// WholeTurn has an element while a job of this node reserves whole partitions for long, or a batch
 	// locks all of them. Side by side, each would get some partitions and wait for the others.
 	WholeTurn chan struct{}
@@ -44,7 +44,6 @@ func (n *Node) Transactions() *Transactions { return n.transactions }
 
 func newTransactions(n *Node, boot uint64) *Transactions {
 	t := &Transactions{n: n, WholeTurn: make(chan struct{}, 1)}
-	t.Crossings.t = t
 	t.Exchange = exchange.New(exchange.Options{
 		Self:        n.dir.Node,
 		FirstNumber: boot >> 8,

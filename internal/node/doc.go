@@ -120,7 +120,7 @@
 //	              apply, a new goroutine becomes the worker (package watchdog)
 //	membership    announces this node's address, and broadcasts the groups that it leads
 //	controller    on the leader of the meta group: executes what meta.Plan proposes
-//	sharding      on that leader: collects the sizes and requests of partitions for the controller
+//	split meter   on that leader: collects the sizes and requests of partitions for the controller
 //
 // The last four exist only with Options.Cluster. There are also short-lived goroutines: one for
 // each split, for each snapshot that is sent (two at a time) or installed, for each replica that is

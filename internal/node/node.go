@@ -385,3 +385,23 @@ var le = binary.LittleEndian
 
 // Persistent reports whether the node stores its data on disk.
 func (n *Node) Persistent() bool { return n.dir != nil }
+
+const (
+	// severalPartitions is the default for a node that needs several and cannot split.
+	severalPartitions = 16
+	// onePartitionCPUs is the most CPUs for which the lock of one partition is enough.
+	onePartitionCPUs = 8
+)
+
+// defaultPartitions returns the number of partitions with which a new node or cluster begins: one, because
+// that is fastest, unless it cannot split when it needs more. See docs/decisions/0069.
+func (o *Options) defaultPartitions() int {
+	hasPeers := o.Cluster != nil && o.Cluster.PeerAddr != ""
+	if hasPeers && o.Cluster.Replicas == 1 || !hasPeers && o.CPUs > onePartitionCPUs {
+		return severalPartitions
+	}
+	return 1
+}
+
+// SplitMeter returns nil if the node can have no peers.
+func (n *Node) SplitMeter() *SplitMeter { return n.splitMeter }

@@ -31,8 +31,6 @@ func (n *Node) registerHandlers() {
 	network.HandleCall(peers.CallForget, withoutReply(n.handleForget))
 
 	network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.admin.status.local))
-	network.HandleCall(peers.CallWrites, peers.ReplyJSON(n.transactions.Crossings.lastPeriod))
-	network.HandleCall(peers.CallUsage, peers.ReplyJSON(n.sharding.local))
 }
 
 func withoutReply(handle func(body []byte) error) peers.CallHandler {

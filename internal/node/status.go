@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"sync/atomic"
 	"time"
 
@@ -22,11 +21,11 @@ import (
 // statistics of this node.
 type statusCollector struct {
 	*cluster
-	sender     *snapshotSender
-	receiver   *snapshotReceiver
-	clockJumps *atomic.Uint64 // of the node
-	standby    *standby.State
-	crossings  *Crossings
+	sender       *snapshotSender
+	receiver     *snapshotReceiver
+	clockJumps   *atomic.Uint64 // of the node
+	standby      *standby.State
+	transactions *TransactionMeter
 }
 
 // nodeReport is a node's part of a cluster status.
@@ -36,7 +35,7 @@ type nodeReport struct {
 	Sends      []sendReport           `json:"sends,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
-	Usage        *usageReport              `json:"usage,omitempty"`
+	Usage        *UsageReport              `json:"usage,omitempty"`
 	History      []changelog.Span          `json:"history,omitempty"`
 	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
 	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
@@ -53,10 +52,10 @@ type sendReport struct {
 
 // local returns this node's part of a cluster status.
 func (c *statusCollector) local() nodeReport {
-	r := nodeReport{Sends: c.sender.reports(), Transactions: c.crossings.local()}
+	r := nodeReport{Sends: c.sender.reports(), Transactions: c.transactions.Report()}
 	if view := c.meta.View(); view != nil {
 		if rules := metagroup.SplitRules(view); rules.Auto || rules.PerNode > 0 {
-			r.Usage = c.sharding.local()
+			r.Usage = c.splitMeter.Report()
 		}
 	}
 	r.History = c.recorder.Load().Spans()
@@ -153,7 +152,7 @@ func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 // collect combines the reports of all nodes.
 func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	view := c.meta.View()
-	reports := c.fetchReports(ctx, view)
+	reports := peers.AskAll(ctx, c.network, peers.CallStatus, c.local())
 	s := &wire.ClusterStatus{
 		TimeMs:       time.Now().UnixMilli(),
 		ClusterID:    c.dir.Cluster.String(),
@@ -228,10 +227,13 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	for _, m := range meta.Moves(view) {
 		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], reports))
 	}
-	s.Transactions = mergeTransactions(view, reports)
+	var transactions []*wire.TransactionStatus
+	usage := map[ring.NodeID]*UsageReport{}
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
-	for _, r := range reports {
+	for id, r := range reports {
+		transactions = append(transactions, r.Transactions)
+		usage[id] = r.Usage
 		spans = append(spans, r.History...)
 		holds = append(holds, r.Holds...)
 	}
@@ -240,7 +242,8 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	s.Standby = c.standby.Status(c.now())
 	s.MovesWaiting = meta.Waiting(view)
 	s.TargetsChange = !meta.KeepsTargets(view, metagroup.LeadersTogether(view))
-	s.Splits = splitStatus(view, reports)
+	s.Splits = SplitStatus(view, usage)
+	s.Transactions = MergeTransactions(view, transactions)
 	return s
 }
 
@@ -351,18 +354,6 @@ func memberState(m *meta.Member, replicas int, answers bool) string {
 		return wire.NodeJoining
 	}
 	return wire.NodeActive
-}
-
-// fetchReports requests the reports of all reachable nodes in parallel.
-func (c *statusCollector) fetchReports(ctx context.Context, view *meta.State) map[ring.NodeID]nodeReport {
-	reports := map[ring.NodeID]nodeReport{c.self: c.local()}
-	for id, reply := range c.network.CallAll(ctx, peers.CallStatus, nil) {
-		var r nodeReport
-		if json.Unmarshal(reply, &r) == nil {
-			reports[id] = r
-		}
-	}
-	return reports
 }
 
 // AskPeers passes a request to [ClusterOptions.Report] of all other nodes, and returns their replies.

@@ -328,8 +328,8 @@ func clustered(t testing.TB, o harnessOptions) (*harness, *peer) {
 	return newHarness(t, o), o.peer
 }
 
-// Sharding returns nil, so the engine reports every request.
-func (p *peer) Sharding() *node.Sharding {
+// SplitMeter returns nil, so the engine reports every request.
+func (p *peer) SplitMeter() *node.SplitMeter {
 	p.samples.Add(1)
 	return nil
 }

@@ -65,7 +65,7 @@ var mayImport = map[string]string{
 	// Replication and storage.
 	"node": "node/... cluster/... command changelog/... storage/...",
 	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
-		"cluster/statemachine cluster/txn changelog command node/memory node/monoclock node/peers node/recorder " +
+		"cluster/statemachine cluster/txn changelog command node/memory node/traffic node/monoclock node/peers node/recorder " +
 		"node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
@@ -73,6 +73,8 @@ var mayImport = map[string]string{
 	"node/split": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/memory " +
 		"node/partition node/peers node/split/fork storage/snapshot storage/store",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
+	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
+		"node/metagroup node/partition node/peers storage/store",
 
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 

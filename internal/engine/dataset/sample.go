@@ -46,6 +46,6 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	if bundled {
 		weight = keys
 	}
-	d.Node.Sharding().NoteRequest(&s.sampler, s.span, weight)
+	d.Node.SplitMeter().NoteRequest(&s.sampler, s.span, weight)
 	s.chosen, s.span = false, crosspartition.Span{}
 }

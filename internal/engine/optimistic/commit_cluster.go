@@ -263,7 +263,7 @@ var localErrors = map[wire.Status]error{
 
 // countCommit adds a two-phase commit of the jobs, which has returned err, to the node's statistics.
 func (c *clusterCommitter) countCommit(err error) {
-	counters := &c.runner.Node.Transactions().Crossings
+	counters := c.runner.Node.Transactions().Meter
 	counters.CountAttempt(len(c.jobs))
 	if err == nil && len(c.jobs) > 0 {
 		counters.CountCommit(len(c.jobs), func(i int) wire.CrossPartitionRequest { return c.jobs[i].describe() })

@@ -188,6 +188,18 @@ func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring
 	return replies
 }
 
+// AskAll is CallAll for a call that ReplyJSON answers. The result also has own, as the answer of this node.
+func AskAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
+	answers := map[ring.NodeID]T{n.Self(): own}
+	for id, reply := range n.CallAll(ctx, kind, nil) {
+		var answer T
+		if json.Unmarshal(reply, &answer) == nil {
+			answers[id] = answer
+		}
+	}
+	return answers
+}
+
 // AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
 // client can then call a new function, or log in as a new user, at each of them. It gives up after
 // CatchUpTimeout: a node that does not answer cannot lead a partition for long either.

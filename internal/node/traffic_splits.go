@@ -1,0 +1,158 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Config has what the meters depend on.
+type Config struct {
+	Partitions *partition.Set
+	Meta       *metagroup.Replica
+	Leaders    *peers.Leaders
+	Network    *peers.Network
+}
+
+// SplitMeter measures the partitions of a node for automatic splits.
+type SplitMeter struct {
+	c       Config
+	period  time.Duration
+	began   time.Time
+	borders *crosspartition.Borders
+	// countingSince is the time after began at which the first request could be counted; 0: not yet.
+	countingSince atomic.Int64
+
+	// usage has the newest measurements of all nodes until the controller takes them.
+	usage atomic.Pointer[clusterUsage]
+	wake  chan struct{}
+}
+
+// clusterUsage is the usage of the partitions by their numbers, at a time when the cluster had so many.
+type clusterUsage struct {
+	partitions int
+	of         map[int]*meta.Usage
+}
+
+// NewSplitMeter returns a meter that answers peers.CallUsage from now on. A period of 0 means crosspartition.Period.
+func NewSplitMeter(c Config, period time.Duration) *SplitMeter {
+	period = cmp.Or(period, crosspartition.Period)
+	m := &SplitMeter{
+		c: c, period: period, began: time.Now(), borders: crosspartition.NewBorders(period), wake: make(chan struct{}, 1),
+	}
+	c.Network.HandleCall(peers.CallUsage, peers.ReplyJSON(m.Report))
+	return m
+}
+
+// NoteRequest counts a request within one partition that a sampler has chosen. A nil meter counts none.
+func (m *SplitMeter) NoteRequest(sampler *crosspartition.Sampler, span crosspartition.Span, weight int) {
+	if m != nil {
+		m.borders.Note(time.Since(m.began), sampler, span, weight)
+	}
+}
+
+// BeginCounting records that NoteRequest is called from now on, because the node is in a cluster.
+func (m *SplitMeter) BeginCounting() {
+	m.countingSince.CompareAndSwap(0, max(1, int64(time.Since(m.began))))
+}
+
+// Wake makes Run collect the usage without waiting for the end of the period.
+func (m *SplitMeter) Wake() { timeutil.Signal(m.wake) }
+
+// Run collects the reports of all nodes once in each period, while this node leads the meta group. It calls
+// collected when Take has a new result, and returns when ctx ends.
+func (m *SplitMeter) Run(ctx context.Context, collected func()) {
+	tick := time.NewTicker(m.period)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-m.wake:
+		}
+		view := m.c.Meta.View()
+		if view != nil && m.c.Leaders.IsSelf(0) && meta.MaySplit(view, metagroup.SplitRules(view)) {
+			reports := peers.AskAll(ctx, m.c.Network, peers.CallUsage, m.Report())
+			m.usage.Store(&clusterUsage{len(view.Placements), mergeUsage(view, reports)})
+			collected()
+		}
+	}
+}
+
+// Take returns the newest usage once, so that no split depends on old measurements. It may be nil.
+func (m *SplitMeter) Take(view *meta.State) map[int]*meta.Usage {
+	if u := m.usage.Swap(nil); u != nil && u.partitions == len(view.Placements) {
+		return u.of
+	}
+	return nil
+}
+
+// Report returns the measurements of this node.
+func (m *SplitMeter) Report() *UsageReport {
+	r := &UsageReport{FreeBytes: math.MaxInt64}
+	if usage := m.c.Partitions.Limiter.Usage; usage.Limit() > 0 {
+		r.FreeBytes = memory.Ceiling(usage.Limit()) - usage.Data()
+	}
+	now, since := time.Since(m.began), time.Duration(m.countingSince.Load())
+	recent, minute := m.borders.Window(now, 1), m.borders.Window(now, crosspartition.Minute)
+	slots := m.c.Partitions.Slots().Load()
+	for i, p := range m.c.Partitions.Partitions()[:slots.Len()] {
+		first, last := slots.Range(i)
+		if first > last {
+			continue
+		}
+		u := partitionUsage{First: first, Last: last, Leads: p.Leads() && !p.Stalled()}
+		u.Recent, u.Minute = requestsIn(recent, slots, i), requestsIn(minute, slots, i)
+		if u.Leads {
+			u.Observed = since != 0 && now-since >= m.period
+			u.Bytes, u.Slots = sampleKeys(p.Table, first, last)
+		}
+		if u.Leads || u.Minute.All > 0 {
+			r.Partitions = append(r.Partitions, u)
+		}
+	}
+	return r
+}
+
+func requestsIn(w crosspartition.Window, slots *ring.Table, number int) (r meta.Requests) {
+	first, last := slots.Range(number)
+	r.All, r.Upper, r.CrossPartition = w.Within(first, slots.Middle(number), last)
+	r.PerSecond = r.All * 1000 / max(1, w.Length.Milliseconds())
+	return r
+}
+
+// sampledKeys is about the number of keys that show how a partition's data are spread over its slots.
+const sampledKeys = 64
+
+// sampleKeys estimates the size of the keys from slot first to last, and returns the slots of some. The order of a
+// table has nothing to do with slots, so its first keys are a random sample. Just after a split, the table still
+// has keys of other slots.
+func sampleKeys(t *store.Table, first, last uint16) (bytes int64, slots []uint16) {
+	const maxCalls = 64 // for a table that is nearly empty
+	seen, cursor := 0, uint64(0)
+	for range maxCalls {
+		cursor = t.Scan(cursor, sampledKeys-seen, func(e *store.Entry) {
+			seen++
+			if slot := ring.Slot(e.Key); slot >= first && slot <= last {
+				slots = append(slots, slot)
+			}
+		})
+		if cursor == 0 || seen >= sampledKeys {
+			break
+		}
+	}
+	return t.Bytes() * int64(len(slots)) / int64(max(seen, 1)), slots
+}

@@ -1,0 +1,173 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// TransactionMeter counts the writes that cross partitions on this node.
+type TransactionMeter struct {
+	c                Config
+	batches          func() coordinator.Stats
+	across, attempts atomic.Uint64
+	meter            crosspartition.Meter
+}
+
+// NewTransactionMeter returns a meter that answers peers.CallWrites from now on. batches returns the counters of
+// this node's coordinator.
+func NewTransactionMeter(c Config, batches func() coordinator.Stats) *TransactionMeter {
+	m := &TransactionMeter{c: c, batches: batches}
+	c.Network.HandleCall(peers.CallWrites, peers.ReplyJSON(m.lastPeriod))
+	return m
+}
+
+// CountAttempt counts the requests of a batch, whatever its outcome.
+func (m *TransactionMeter) CountAttempt(requests int) { m.attempts.Add(uint64(requests)) }
+
+// CountCommit counts the requests of a committed batch. Only one of them is described, because that takes
+// time: describe gets its position in the batch.
+func (m *TransactionMeter) CountCommit(requests int, describe func(sample int) wire.CrossPartitionRequest) {
+	// The multiplication scatters the samples, so that they do not follow a rhythm of the clients.
+	total := m.across.Add(uint64(requests))
+	sample := describe(int((total * 0x9e3779b97f4a7c15 >> 32) % uint64(requests)))
+	sample.Writes = uint64(requests)
+	m.meter.Note(sample)
+}
+
+// totals returns the counters since the start of the node.
+func (m *TransactionMeter) totals() wire.TransactionCounts {
+	batches := m.batches()
+	counts := wire.TransactionCounts{
+		Across: m.across.Load(), Attempts: m.attempts.Load(),
+		Committed: batches.Committed, Aborted: batches.Aborted, Unknown: batches.Unknown, Recovered: batches.Recovered,
+	}
+	for _, p := range m.c.Partitions.Present() {
+		own := p.Counters()
+		counts.Within += own.Writes
+		counts.Locks += own.Batches
+		counts.LockedMicros += own.LockedMicros
+	}
+	return counts
+}
+
+// lastPeriod returns the counts of the last complete period and of the present one.
+func (m *TransactionMeter) lastPeriod() wire.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
+
+// Report returns this node's part of the cluster's status. Only leaders report pending batches, because a
+// follower that is cut off would do so for ever.
+func (m *TransactionMeter) Report() *wire.TransactionStatus {
+	s := &wire.TransactionStatus{Recent: m.meter.Recent(m.totals(), crosspartition.Minute), CrossPartition: m.meter.Top()}
+	if view := m.c.Meta.View(); view != nil {
+		s.LeadersTogether = metagroup.LeadersTogether(view)
+	}
+	for _, p := range m.c.Partitions.Present() {
+		if b := p.Pending(); b.Locks != nil && p.Raft().Leads() {
+			addPending(s, wire.PendingStatus{
+				ID: b.ID.String(), AgeMs: time.Since(b.Since).Milliseconds(),
+				Participants: b.Participants, Locked: []int{p.Number},
+			})
+		}
+	}
+	return s
+}
+
+// Stats returns this node's statistics.
+func (m *TransactionMeter) Stats() stats.Transactions {
+	report := m.Report()
+	t := stats.Transactions{
+		Totals:          m.totals(),
+		LeadersTogether: report.LeadersTogether,
+		Pending:         len(report.Pending),
+		CrossPartition:  map[string]uint64{},
+	}
+	if len(report.Pending) > 0 {
+		t.OldestSeconds = float64(report.Pending[0].AgeMs) / 1000
+	}
+	for _, kind := range report.CrossPartition {
+		t.CrossPartition[kind.Request] += kind.Writes
+	}
+	return t
+}
+
+// addPending adds a batch, or further partitions of a batch that s has. The oldest batch comes first.
+func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
+	if i := slices.IndexFunc(s.Pending, func(have wire.PendingStatus) bool { return have.ID == b.ID }); i >= 0 {
+		have := &s.Pending[i]
+		have.AgeMs = max(have.AgeMs, b.AgeMs)
+		have.Locked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Locked, b.Locked))))
+	} else {
+		s.Pending = append(s.Pending, b)
+	}
+	slices.SortFunc(s.Pending, func(a, b wire.PendingStatus) int {
+		return cmp.Or(cmp.Compare(b.AgeMs, a.AgeMs), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+// MergeTransactions adds up the results of Report on several nodes. It skips nil.
+func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wire.TransactionStatus {
+	s := &wire.TransactionStatus{LeadersTogether: metagroup.LeadersTogether(view)}
+	for _, r := range reports {
+		if r == nil {
+			continue
+		}
+		s.Recent.Add(r.Recent)
+		s.CrossPartition = append(s.CrossPartition, r.CrossPartition...)
+		for _, b := range r.Pending {
+			addPending(s, b)
+		}
+	}
+	s.CrossPartition = crosspartition.Merge(s.CrossPartition)
+	return s
+}
+
+// Run ends the periods of the meter until ctx ends. On the leader of the meta group, it also decides about the
+// setting "leaders auto". The decision is stored in the meta group, so only its timers begin again with a new leader.
+func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
+	var policy crosspartition.Policy
+	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {
+		m.meter.EndPeriod(m.totals())
+		view := m.c.Meta.View()
+		if view == nil || !m.c.Leaders.IsSelf(0) {
+			policy = crosspartition.Policy{}
+			continue
+		}
+		was, together := view.Setting(metagroup.SettingLeadersTogether) != "", false
+		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
+			var sum wire.TransactionCounts
+			for _, counts := range peers.AskAll(ctx, m.c.Network, peers.CallWrites, m.lastPeriod()) {
+				sum.Add(counts)
+			}
+			together = policy.Observe(was, sum.Across, sum.Within)
+		} else {
+			policy = crosspartition.Policy{}
+		}
+		if together != was && m.storeDecision(ctx, together) == nil {
+			logger.Info("the setting leaders auto has a new result", "together", together)
+		}
+	}
+}
+
+// storeDecision tries once. After a failure, the next period has the same result.
+func (m *TransactionMeter) storeDecision(ctx context.Context, together bool) error {
+	op := &meta.SetSetting{Key: metagroup.SettingLeadersTogether}
+	if together {
+		op.Value = "yes"
+	}
+	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	defer cancel()
+	_, err := m.c.Meta.Propose(ctx, op)
+	return err
+}

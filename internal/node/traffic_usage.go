@@ -1,0 +1,82 @@
+package node
+
+import (
+	"math"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// UsageReport is what one node has measured. It is the answer to peers.CallUsage.
+type UsageReport struct {
+	FreeBytes  int64            `json:"room"` // see meta.Usage
+	Partitions []partitionUsage `json:"partitions"`
+}
+
+// partitionUsage has the requests that a node has executed in a range of slots. Only the leader adds the
+// size and the sample of keys.
+type partitionUsage struct {
+	First uint16 `json:"first"`
+	Last  uint16 `json:"last"`
+	Leads bool   `json:"leads,omitempty"`
+	meta.Usage
+}
+
+// mergeUsage returns the usage of the partitions whose leader and other replicas have reported. It counts
+// the requests of all nodes, because leaders change and followers can read.
+func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
+	slots := view.Slots()
+	sums, led := make([]meta.Usage, slots.Len()), make([]bool, slots.Len())
+	for _, member := range view.Members {
+		r := reports[member.ID]
+		if r == nil {
+			continue
+		}
+		for _, u := range r.Partitions {
+			p := slots.OfSlot(u.First)
+			if first, last := slots.Range(p); u.First != first || u.Last != last {
+				continue // only one of the two nodes knows of a split
+			}
+			sums[p].Recent.Add(u.Recent)
+			sums[p].Minute.Add(u.Minute)
+			if u.Leads {
+				led[p] = true
+				sums[p].Bytes, sums[p].Slots = u.Bytes, u.Slots
+				sums[p].Observed = u.Observed
+			}
+		}
+	}
+	usage := map[int]*meta.Usage{}
+	for p := range sums {
+		replicas := view.Placements[p].Actual
+		if !led[p] || slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
+			continue
+		}
+		sums[p].FreeBytes = math.MaxInt64
+		for _, r := range replicas {
+			sums[p].FreeBytes = min(sums[p].FreeBytes, reports[r.Node].FreeBytes)
+		}
+		usage[p] = &sums[p]
+	}
+	return usage
+}
+
+// SplitStatus describes the splits that are due, and those that something prevents.
+func SplitStatus(view *meta.State, reports map[ring.NodeID]*UsageReport) wire.SplitStatus {
+	rules := metagroup.SplitRules(view)
+	s := wire.SplitStatus{Auto: rules.Auto}
+	for p, v := range meta.JudgeSplits(view, rules, mergeUsage(view, reports)) {
+		switch {
+		case v.Obstacle == meta.RequestsCross:
+			s.Crossed = append(s.Crossed, p)
+		case v.Obstacle == meta.NoMemory:
+			s.NoMemory = append(s.NoMemory, p)
+		case v.Due():
+			s.Waiting++
+		}
+	}
+	return s
+}
