@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/split"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -102,7 +103,7 @@ type cluster struct {
 	ctx            context.Context // ends with Close
 	cancel         context.CancelFunc
 	mover          *reconfig.Mover // only used by the worker
-	splitMeter     *SplitMeter
+	splitMeter     *traffic.SplitMeter
 }
 
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
@@ -119,8 +120,8 @@ type clusterParts struct {
 	sender   *snapshotSender   // snapshots to other nodes
 	receiver *snapshotReceiver // snapshots from other nodes
 
-	transactions *Transactions // across partitions
-	splitMeter   *SplitMeter   // automatic splits
+	transactions *Transactions       // across partitions
+	splitMeter   *traffic.SplitMeter // automatic splits
 }
 
 // frameMessages is the first byte of a frame with Raft messages.
@@ -223,10 +224,10 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
-	meters := Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}
-	parts.transactions.Meter = NewTransactionMeter(meters, parts.transactions.Coordinator.Stats)
+	meters := traffic.Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}
+	parts.transactions.Meter = traffic.NewTransactionMeter(meters, parts.transactions.Coordinator.Stats)
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, parts.transactions.Meter}}
-	c.splitMeter = NewSplitMeter(meters, c.o.SplitPeriod)
+	c.splitMeter = traffic.NewSplitMeter(meters, c.o.SplitPeriod)
 	parts.splitMeter = c.splitMeter
 	return parts
 }

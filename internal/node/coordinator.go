@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -30,7 +31,7 @@ type LeaderService interface {
 type Transactions struct {
 	Coordinator *coordinator.Coordinator
 	Exchange    *exchange.Exchange
-	Meter       *TransactionMeter
+	Meter       *traffic.TransactionMeter
 	// WholeTurn has an element while a job of this node reserves whole partitions for long, or a batch
 	// locks all of them. Side by side, each would get some partitions and wait for the others.
 	WholeTurn chan struct{}

@@ -28,6 +28,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -404,4 +405,4 @@ func (o *Options) defaultPartitions() int {
 }
 
 // SplitMeter returns nil if the node can have no peers.
-func (n *Node) SplitMeter() *SplitMeter { return n.splitMeter }
+func (n *Node) SplitMeter() *traffic.SplitMeter { return n.splitMeter }

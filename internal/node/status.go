@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -25,7 +26,7 @@ type statusCollector struct {
 	receiver     *snapshotReceiver
 	clockJumps   *atomic.Uint64 // of the node
 	standby      *standby.State
-	transactions *TransactionMeter
+	transactions *traffic.TransactionMeter
 }
 
 // nodeReport is a node's part of a cluster status.
@@ -35,7 +36,7 @@ type nodeReport struct {
 	Sends      []sendReport           `json:"sends,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
-	Usage        *UsageReport              `json:"usage,omitempty"`
+	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
 	History      []changelog.Span          `json:"history,omitempty"`
 	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
 	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
@@ -228,7 +229,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], reports))
 	}
 	var transactions []*wire.TransactionStatus
-	usage := map[ring.NodeID]*UsageReport{}
+	usage := map[ring.NodeID]*traffic.UsageReport{}
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
 	for id, r := range reports {
@@ -242,8 +243,8 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	s.Standby = c.standby.Status(c.now())
 	s.MovesWaiting = meta.Waiting(view)
 	s.TargetsChange = !meta.KeepsTargets(view, metagroup.LeadersTogether(view))
-	s.Splits = SplitStatus(view, usage)
-	s.Transactions = MergeTransactions(view, transactions)
+	s.Splits = traffic.SplitStatus(view, usage)
+	s.Transactions = traffic.MergeTransactions(view, transactions)
 	return s
 }
 

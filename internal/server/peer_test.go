@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -329,7 +330,7 @@ func clustered(t testing.TB, o harnessOptions) (*harness, *peer) {
 }
 
 // SplitMeter returns nil, so the engine reports every request.
-func (p *peer) SplitMeter() *node.SplitMeter {
+func (p *peer) SplitMeter() *traffic.SplitMeter {
 	p.samples.Add(1)
 	return nil
 }

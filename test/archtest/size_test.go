@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_270,
 	"internal/command":   42_220,
 	"internal/engine":    93_090,
-	"internal/node":      120_130,
+	"internal/node":      120_100,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,
 	"internal/retry":     2_450,
@@ -41,7 +41,7 @@ var ceilings = map[string]int{
 	"packaging":          10,
 	"scripts":            940,
 	"sim":                74_870,
-	"test":               14_900,
+	"test":               14_910,
 	"testkit":            31_700,
 	"vegadbtest":         500,
 }

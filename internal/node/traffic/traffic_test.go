@@ -1,0 +1,69 @@
+package traffic
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+var first, second = ring.NodeID{1}, ring.NodeID{2}
+
+// twoNodes returns a cluster with one partition that has a replica on both nodes.
+func twoNodes() *meta.State {
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: first}, 1, 2)
+	view.Members = append(view.Members, meta.Member{ID: second})
+	view.Placements[0].Actual = []meta.Replica{{Node: first, ID: 1}, {Node: second, ID: 2}}
+	return view
+}
+
+func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
+	report := func(free int64, last uint16, leads bool) *UsageReport {
+		u := partitionUsage{Last: last, Leads: leads}
+		u.Minute.All, u.Bytes = 10, free
+		return &UsageReport{FreeBytes: free, Partitions: []partitionUsage{u}}
+	}
+	const all, half = ring.Slots - 1, ring.Slots/2 - 1
+	u := mergeUsage(twoNodes(), map[ring.NodeID]*UsageReport{first: report(900, all, true), second: report(500, all, false)})[0]
+	if u == nil || u.Minute.All != 20 || u.Bytes != 900 || u.FreeBytes != 500 {
+		t.Errorf("want the requests of both, the leader's size and the least free memory: %+v", u)
+	}
+	for name, reports := range map[string]map[ring.NodeID]*UsageReport{
+		"a follower is missing":       {first: report(900, all, true)},
+		"no node leads":               {first: report(900, all, false), second: report(500, all, false)},
+		"the leader knows of a split": {first: report(900, half, true), second: report(500, all, false)},
+	} {
+		if usage := mergeUsage(twoNodes(), reports); len(usage) > 0 {
+			t.Errorf("%s: %+v", name, usage[0])
+		}
+	}
+}
+
+func TestSampleKeys_LeavesOutTheKeysThatHaveMoved(t *testing.T) {
+	table := store.New(store.Options{})
+	defer table.Close()
+	for i := range 2000 {
+		if err := table.Load(&store.Entry{Key: fmt.Append(nil, "key", i), Version: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	bytes, slots := sampleKeys(table, 0, ring.Slots/2-1)
+	if bytes <= 0 || bytes >= table.Bytes() || slices.Max(slots) >= ring.Slots/2 {
+		t.Errorf("%d of %d bytes, slots %v", bytes, table.Bytes(), slots)
+	}
+}
+
+func TestMergeTransactions_ListsEachPendingBatchOnceAndTheOldestFirst(t *testing.T) {
+	s := MergeTransactions(twoNodes(), []*wire.TransactionStatus{
+		{Pending: []wire.PendingStatus{{ID: "new", AgeMs: 5, Locked: []int{2}}, {ID: "old", AgeMs: 4, Locked: []int{3}}}},
+		nil,
+		{Pending: []wire.PendingStatus{{ID: "old", AgeMs: 9, Locked: []int{1}}}},
+	})
+	if len(s.Pending) != 2 || s.Pending[0].AgeMs != 9 || !slices.Equal(s.Pending[0].Locked, []int{1, 3}) {
+		t.Errorf("%+v", s.Pending)
+	}
+}
