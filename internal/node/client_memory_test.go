@@ -9,8 +9,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -66,7 +66,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			}
 		}
 		suite.Eventually(t, "all nodes know that one is full", func() bool {
-			return c.nodes[1].cluster.peers.AnyHasFlag(memory.RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(memory.RepliesFull)
+			return c.nodes[1].cluster.peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(peers.RepliesFull)
 		})
 		used := small.Used()
 		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))

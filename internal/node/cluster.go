@@ -202,7 +202,6 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		Network: c.network, Loop: c.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: c.o.LargeFrom,
 		Standalone: c.standaloneGroups, LeadersChanged: n.topology.changed, PeerOverMemory: n.limit.Evictor.Wake,
 	})
-	n.limit.SetPeers(c.peers, c.meta.View, c.loop.Wake)
 	parts := clusterParts{
 		cluster: c, worker: c.worker, loop: c.loop,
 		members: &membership{cluster: c},

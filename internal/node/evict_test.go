@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -100,7 +100,7 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		c.stop(2)
 		for _, n := range c.nodes[:2] {
 			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.Silent(c.ids[2]) })
-			n.cluster.peers.SetNewerFlags(c.ids[2], math.MaxUint64, memory.OverMemory)
+			n.cluster.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
 			n.limit.Evictor.SetEviction("allkeys-random")
 			n.limit.Evictor.Wake()
 		}

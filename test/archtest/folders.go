@@ -69,7 +69,7 @@ var mayImport = map[string]string{
 		"node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
-	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command storage/store storage/wal",
+	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/peers storage/store storage/wal",
 	"node/split": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/memory " +
 		"node/partition node/peers node/split/fork storage/snapshot storage/store",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",

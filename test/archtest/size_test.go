@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_270,
 	"internal/command":   42_220,
 	"internal/engine":    93_090,
-	"internal/node":      120_100,
+	"internal/node":      120_000,
 	"internal/protocol":  42_110,
 	"internal/request":   12_500,
 	"internal/retry":     2_450,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -52,7 +53,7 @@ func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission 
 func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	limit := a.limiter.Usage.Limit()
 	return limit >= MinLimit &&
-		(entries > 1 || a.limiter.Strained() || int64(len(first)) > slack(limit) || !a.commands.Plain(first))
+		(entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > slack(limit) || !a.commands.Plain(first))
 }
 
 // Estimate adds to sum what an entry would add to the table of a standalone partition.
@@ -70,7 +71,7 @@ const smallEntry = 16 << 10
 // and ErrLimit if it is refused. Otherwise the caller passes the result to Reserve.
 func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservation, err error) {
 	l := a.limiter
-	if l.peers.AnyHasFlag(OverMemory|Strained) && a.commands.Grows(entry) {
+	if l.peers.AnyHasFlag(peers.OverMemory|peers.Strained) && a.commands.Grows(entry) {
 		if err := l.admitToFollowers(a.group.Replicas(), a.commands.IsCommit(entry)); err != nil {
 			return r, err
 		}

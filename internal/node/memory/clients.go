@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // The limit of each kind of memory is buffer-limit divided by these numbers.
@@ -28,7 +29,7 @@ type clientBytes [len(statemachine.Kept{})]atomic.Int64
 // and the changes of watched keys. It is charged to buffer-limit, on leaders and on followers.
 type ClientBudget struct {
 	buffers  atomic.Pointer[budget.Budget] // nil: nothing is counted or limited
-	peers    Peers                         // nil: the node cannot have peers
+	peers    *peers.States
 	bytes    clientBytes
 	acks     recentAcks
 	replicas atomic.Int64 // number of partitions with a replica on this node
@@ -81,13 +82,10 @@ func (c *ClientBudget) full() bool {
 	return b != nil && c.freeForLarge(b.Limit(), true) <= 0
 }
 
-// anyPeerFull reports whether another node cannot store more large replies.
-func (c *ClientBudget) anyPeerFull() bool { return c.peers != nil && c.peers.AnyHasFlag(RepliesFull) }
-
 // scarce reports whether half of the memory for large replies is used, or another node has none left.
 func (c *ClientBudget) scarce() bool {
 	b := c.buffers.Load()
-	return c.anyPeerFull() || b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load()
+	return c.peers.AnyHasFlag(peers.RepliesFull) || b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load()
 }
 
 // ClientAccount is the memory that one replica keeps for clients. A follower cannot refuse an entry, so
@@ -166,11 +164,11 @@ func (a *ClientAccount) withFairShare(kind int, free int64) int64 {
 
 // followerFull reports whether another node with a replica of the partition cannot store more large replies.
 func (a *ClientAccount) followerFull() bool {
-	if !a.node.anyPeerFull() {
+	if !a.node.peers.AnyHasFlag(peers.RepliesFull) {
 		return false
 	}
 	for _, other := range a.group.Replicas() {
-		if a.node.peers.Flags(other.Node)&RepliesFull != 0 && !a.node.peers.Silent(other.Node) {
+		if a.node.peers.HasFlag(other.Node, peers.RepliesFull) && !a.node.peers.Silent(other.Node) {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@
 //	ClientAccount  one partition's share of that budget
 //
 // The package knows no partitions and no log. [New] gets the data through the interfaces [Tables] and
-// [Partitions], and [Limiter.SetPeers] adds the other nodes of a cluster.
+// [Partitions], and the state of the other nodes from package peers.
 //
 // # The memory limit
 //

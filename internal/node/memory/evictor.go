@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -49,8 +50,8 @@ type Source struct {
 type Evictor struct {
 	usage      *store.Memory
 	partitions Partitions
-	peers      Peers              // nil: the node cannot have peers
-	view       func() *meta.State // see Limiter.SetPeers
+	peers      *peers.States
+	view       func() *meta.State // the state of the meta group, or nil
 
 	policy  atomic.Pointer[evictionPolicy] // nil: noeviction
 	wake    chan struct{}
@@ -85,12 +86,6 @@ const (
 	giveUpAfter = 300
 )
 
-func newEvictor(usage *store.Memory, partitions Partitions) *Evictor {
-	return &Evictor{
-		usage: usage, partitions: partitions, wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
-	}
-}
-
 // SetEviction sets which keys may be deleted when the memory limit is reached, by the name that
 // Redis has for the policy, such as allkeys-lru.
 func (e *Evictor) SetEviction(name string) {
@@ -117,7 +112,7 @@ func (e *Evictor) Wake() { timeutil.Signal(e.wake) }
 
 // Needed reports whether keys should be evicted, because this node or another one has too little memory.
 func (e *Evictor) Needed() bool {
-	return e.enabled() && (e.ownShortage() > 0 || e.peers != nil && e.peers.AnyHasFlag(OverMemory))
+	return e.enabled() && (e.ownShortage() > 0 || e.peers.AnyHasFlag(peers.OverMemory))
 }
 
 func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
@@ -227,7 +222,7 @@ func (e *Evictor) round() bool {
 // peerTarget is the data that the partitions of a peer above its limit may have.
 type peerTarget struct {
 	bytes int64
-	setAt int64 // Peers.NowMs
+	setAt int64 // peers.States.NowMs
 }
 
 // lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
@@ -240,7 +235,7 @@ const lowerTargetAfterMs = 200
 // only after a while, and only if it has heard from the peer since. A dead node needs no memory.
 func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
 	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
-	if e.peers == nil || stalled || slices.ContainsFunc(all, func(s Source) bool { return s.Splitting }) {
+	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.Splitting }) {
 		clear(e.targets)
 		return nil, 0
 	}
@@ -248,7 +243,7 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 	for i := 0; view != nil && i < len(view.Members); i++ {
 		id := view.Members[i].ID
 		flags := e.peers.Flags(id)
-		if flags&OverMemory == 0 || e.peers.Silent(id) {
+		if flags&peers.OverMemory == 0 || e.peers.Silent(id) {
 			delete(e.targets, id)
 			continue
 		}

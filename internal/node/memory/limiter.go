@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -44,6 +46,8 @@ type Limiter struct {
 	Usage   *store.Memory // the limit, and the size of the data
 	Evictor *Evictor
 	Clients *ClientBudget
+	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags at once. It may be nil.
+	OnChange func()
 
 	tables    Tables
 	tableFull atomic.Bool   // a table has used up its addresses; see store.Table.Full
@@ -52,17 +56,22 @@ type Limiter struct {
 	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
 	proposed, computed, scripts atomic.Int64
 
-	// Set by SetPeers; nil: the node cannot have peers.
-	peers    Peers
-	view     func() *meta.State
-	announce func()
+	peers *peers.States
+	view  func() *meta.State
 
 	raisedAt atomic.Pointer[time.Time] // when the limit was raised; nil: its last change has lowered it
 }
 
-// New returns the Limiter of a node without peers, which evicts nothing until SetEviction is called.
-func New(usage *store.Memory, tables Tables, partitions Partitions) *Limiter {
-	return &Limiter{Usage: usage, Evictor: newEvictor(usage, partitions), Clients: new(ClientBudget), tables: tables}
+// New returns a Limiter that evicts nothing until SetEviction is called. others has the flags of the other nodes,
+// and view returns the state of the meta group, or nil.
+func New(usage *store.Memory, tables Tables, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
+	evictor := &Evictor{
+		usage: usage, partitions: parts, peers: others, view: view,
+		wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
+	}
+	return &Limiter{
+		Usage: usage, Evictor: evictor, Clients: &ClientBudget{peers: others}, tables: tables, peers: others, view: view,
+	}
 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
@@ -108,9 +117,9 @@ func (l *Limiter) RefusesReplay() bool {
 	return (l.tableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())) && l.Refuses()
 }
 
-// Strained reports whether writes that add data must wait for the evictor or for the tables' upkeep.
+// UnderPressure reports whether writes that add data must wait for the evictor or for the tables' upkeep.
 // The callers of Full evict keys themselves, but only for a bounded time.
-func (l *Limiter) Strained() bool {
+func (l *Limiter) UnderPressure() bool {
 	limit := l.Usage.Limit()
 	return limit >= MinLimit && (l.Usage.UnderPressure() || l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
 }
@@ -123,7 +132,7 @@ func (l *Limiter) Admit(growth command.Growth) error {
 		return nil
 	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
 		return nil
-	case l.Strained():
+	case l.UnderPressure():
 		return wal.ErrBusy
 	case !l.fits(growth.Least):
 		return ErrLimit

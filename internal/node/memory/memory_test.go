@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -28,18 +29,14 @@ type fakeNode struct {
 	table   *store.Table
 	version uint64
 	standby bool
-
-	followerFlags  uint16
-	followerSilent bool
 }
 
 func newFakeNode(t *testing.T, limit int64) *fakeNode {
 	usage := store.NewMemory(limit)
 	n := &fakeNode{table: store.New(store.Options{Memory: usage})}
 	t.Cleanup(n.table.Close)
-	n.Limiter = New(usage, n, n)
 	view := &meta.State{Members: []meta.Member{{ID: follower.Node}}}
-	n.SetPeers(fakePeers{n}, func() *meta.State { return view }, func() {})
+	n.Limiter = New(usage, n, n, peers.NewStates(), func() *meta.State { return view })
 	n.Clients.Tick(1, 1)
 	return n
 }
@@ -94,13 +91,11 @@ func (n *fakeNode) count(prefix string, keys int) (found int) {
 	return found
 }
 
-type fakePeers struct{ n *fakeNode }
-
-func (p fakePeers) Flags(ring.NodeID) uint16     { return p.n.followerFlags }
-func (p fakePeers) AnyHasFlag(flags uint16) bool { return p.n.followerFlags&flags != 0 }
-func (p fakePeers) Silent(ring.NodeID) bool      { return p.n.followerSilent }
-func (p fakePeers) LastHeard(ring.NodeID) int64  { return 1 }
-func (p fakePeers) NowMs() int64                 { return 1 }
+// followerReports makes the follower's flags arrive.
+func (n *fakeNode) followerReports(flags uint16) {
+	n.peers.Connected(follower.Node, 1)
+	n.peers.SetNewerFlags(follower.Node, 0, flags)
+}
 
 func putEntry(timestamp int64, valueBytes int) []byte {
 	entry := command.AppendPut(command.Begin(nil), []byte("k"), make([]byte, valueBytes), command.PutOp{})
@@ -163,19 +158,22 @@ func TestEvictor_TakesOldKeysFirstAndNoProtectedOnes(t *testing.T) {
 }
 
 func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
-	n := newFakeNode(t, 0)
-	n.Evictor.SetEviction("allkeys-random")
-	n.fill("key", testLimit)
-	n.followerFlags, n.followerSilent = OverMemory|largestStep<<stepShift, true
-	if n.Evictor.round() {
-		t.Fatal("keys were evicted for a dead node")
-	}
-	n.followerSilent = false
-	for n.Evictor.round() { // the follower is never heard again, so its flag stays
-	}
-	if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
-		t.Errorf("%d %% of the data are left, want three quarters", percent)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, 0)
+		n.Evictor.SetEviction("allkeys-random")
+		n.fill("key", testLimit)
+		n.followerReports(peers.OverMemory | largestStep<<peers.StepShift)
+		time.Sleep(peers.SilentMs * time.Millisecond)
+		if n.Evictor.round() {
+			t.Fatal("keys were evicted for a dead node")
+		}
+		n.peers.Connected(follower.Node, 1)
+		for n.Evictor.round() { // the follower is never heard again, so its flag stays
+		}
+		if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
+			t.Errorf("%d %% of the data are left, want three quarters", percent)
+		}
+	})
 }
 
 func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T) {
@@ -212,9 +210,9 @@ func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 				t.Errorf("%s: %v, want %v", when, err, want)
 			}
 		}
-		n.followerFlags = Strained
+		n.followerReports(peers.Strained)
 		expect("the follower lags behind", wal.ErrBusy)
-		n.followerFlags = OverMemory
+		n.followerReports(peers.OverMemory)
 		expect("the follower is full", ErrLimit)
 		n.SetMemoryLimit(2 * testLimit)
 		expect("its flags may be outdated", nil)
@@ -224,20 +222,22 @@ func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 }
 
 func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
-	n := newFakeNode(t, 0)
-	buffers := budget.New(func() int64 { return 1 << 20 })
-	n.Clients.ChargeTo(buffers)
-	a, oldest := n.Clients.NewAccount(n), command.Session{Seq: 1}
-	if large := a.Budget(oldest).Large; large < 256<<10 {
-		t.Errorf("an empty account admits %d bytes", large)
-	}
-	a.Update(statemachine.Kept{statemachine.KeptLarge: 256 << 10})
-	if buffers.Used() != 256<<10 || n.Flags() != RepliesFull || !a.MustReclaim() {
-		t.Errorf("a full account: %d bytes charged, flags %b, %+v", buffers.Used(), n.Flags(), a.Budget(oldest))
-	}
-	a.Update(statemachine.Kept{})
-	n.followerFlags = RepliesFull
-	if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
-		t.Errorf("a full follower: %d bytes charged, %+v", buffers.Used(), a.Budget(oldest))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, 0)
+		buffers := budget.New(func() int64 { return 1 << 20 })
+		n.Clients.ChargeTo(buffers)
+		a, oldest := n.Clients.NewAccount(n), command.Session{Seq: 1}
+		if large := a.Budget(oldest).Large; large < 256<<10 {
+			t.Errorf("an empty account admits %d bytes", large)
+		}
+		a.Update(statemachine.Kept{statemachine.KeptLarge: 256 << 10})
+		if buffers.Used() != 256<<10 || n.Flags() != peers.RepliesFull || !a.MustReclaim() {
+			t.Errorf("a full account: %d bytes charged, flags %b, %+v", buffers.Used(), n.Flags(), a.Budget(oldest))
+		}
+		a.Update(statemachine.Kept{})
+		n.followerReports(peers.RepliesFull)
+		if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
+			t.Errorf("a full follower: %d bytes charged, %+v", buffers.Used(), a.Budget(oldest))
+		}
+	})
 }

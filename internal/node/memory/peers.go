@@ -4,24 +4,15 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-)
-
-// The flags with which a node reports the state of its memory to its peers.
-const (
-	OverMemory  = 4      // it has reached its memory limit
-	Strained    = 8      // writes should wait for its memory
-	RepliesFull = 1 << 8 // it cannot store more large replies
 )
 
 // A node above its limit asks the leaders to evict a step: 2^n / stepsPerData of the data that they share
 // with it. Bits 4 to 7 of its flags are n.
 const (
 	stepsPerData = 128
-	stepShift    = 4
 	largestStep  = 5 // n for a quarter
 
 	// n also shows how full the node is.
@@ -30,36 +21,15 @@ const (
 )
 
 // stepOf returns n from the flags of a peer.
-func stepOf(flags uint16) byte { return min(byte(flags)>>stepShift, largestStep) }
-
-// Peers is what a node has last heard from the other nodes.
-type Peers interface {
-	// Flags returns the last result of Limiter.Flags on a node.
-	Flags(node ring.NodeID) uint16
-	// AnyHasFlag reports whether any node has one of the flags. Each write calls it, so it takes no lock.
-	AnyHasFlag(flags uint16) bool
-	// Silent reports whether a node has not been heard for some seconds.
-	Silent(node ring.NodeID) bool
-	// LastHeard returns the time of the last message from a node, on the monotonic clock of NowMs.
-	LastHeard(node ring.NodeID) int64
-	NowMs() int64
-}
-
-// SetPeers makes the limiter respect the limits of other nodes. Call it before any other method. view
-// returns the state of the meta group, or nil. announce makes the node broadcast Flags without delay.
-func (l *Limiter) SetPeers(peers Peers, view func() *meta.State, announce func()) {
-	l.peers, l.view, l.announce = peers, view, announce
-	l.Evictor.peers, l.Evictor.view = peers, view
-	l.Clients.peers = peers
-}
+func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, largestStep) }
 
 // Flags returns the state of this node's memory, which the node broadcasts to its peers.
 func (l *Limiter) Flags() (flags uint16) {
 	if l.Usage.UnderPressure() || farOver(l.Usage) && l.Evictor.enabled() {
-		flags = Strained
+		flags = peers.Strained
 	}
 	if l.Clients.full() {
-		flags |= RepliesFull
+		flags |= peers.RepliesFull
 	}
 	if !l.over() {
 		return flags
@@ -67,7 +37,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	data := max(l.Usage.Data(), 1)
 	steps := max((data-l.Usage.Limit())*stepsPerData/data/4, 1) // a quarter of the excess
 	n := bits.Len64(uint64(steps)) - 1
-	return flags | OverMemory | uint16(n)<<stepShift
+	return flags | peers.OverMemory | uint16(n)<<peers.StepShift
 }
 
 // SetMemoryLimit changes the memory limit, in bytes; 0: none.
@@ -79,8 +49,8 @@ func (l *Limiter) SetMemoryLimit(bytes int64) {
 	} else if bytes != before {
 		l.raisedAt.Store(nil) // a peer that is full at a higher limit is also full at a lower one
 	}
-	if l.peers != nil {
-		l.announce()
+	if l.OnChange != nil {
+		l.OnChange()
 	}
 }
 
@@ -97,7 +67,7 @@ func (l *Limiter) flagsOutdated() bool {
 // PlacementFull reports whether another node with a replica of a partition has reported that its
 // memory is full. A node without a replica can then refuse a write before the leader does.
 func (l *Limiter) PlacementFull(partition int) bool {
-	if l.peers == nil || !l.peers.AnyHasFlag(OverMemory) || l.flagsOutdated() || l.Evictor.enabled() {
+	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.enabled() {
 		return false
 	}
 	view := l.view()
@@ -105,7 +75,7 @@ func (l *Limiter) PlacementFull(partition int) bool {
 		return false
 	}
 	for _, r := range view.Placements[partition].Target {
-		if l.peers.Flags(r.Node)&OverMemory != 0 && !l.peers.Silent(r.Node) {
+		if l.peers.HasFlag(r.Node, peers.OverMemory) && !l.peers.Silent(r.Node) {
 			return true
 		}
 	}
@@ -114,7 +84,7 @@ func (l *Limiter) PlacementFull(partition int) bool {
 
 // FollowersRefuse is Refuses for the other replicas of a partition that this node leads.
 func (l *Limiter) FollowersRefuse(group Group) bool {
-	return l.peers.AnyHasFlag(OverMemory) && l.admitToFollowers(group.Replicas(), false) == ErrLimit
+	return l.peers.AnyHasFlag(peers.OverMemory) && l.admitToFollowers(group.Replicas(), false) == ErrLimit
 }
 
 // admitToFollowers returns ErrLimit or wal.ErrBusy if some of the replicas cannot take more data.
@@ -127,7 +97,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 	evicts := l.Evictor.freesMemory()
 	for _, other := range replicas {
 		flags, silent := l.peers.Flags(other.Node), l.peers.Silent(other.Node)
-		full := flags&OverMemory != 0 && !evicts
+		full := flags&peers.OverMemory != 0 && !evicts
 		switch {
 		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage
 		case full && (!checked || stepOf(flags) >= overfullStep && !l.belowMinimum()):
@@ -135,7 +105,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 			return ErrLimit
 		case silent:
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
-		case flags&Strained != 0, evicts && stepOf(flags) >= laggingStep:
+		case flags&peers.Strained != 0, evicts && stepOf(flags) >= laggingStep:
 			err = wal.ErrBusy
 		}
 	}

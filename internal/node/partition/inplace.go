@@ -26,7 +26,7 @@ func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok 
 		return 0, false
 	}
 	if p.Mode() != ModeStandalone || !w.set.Ready() || w.set.c.Own.AddressClaimed() || p.hold != nil || w.set.c.Standby.On() ||
-		p.group.LogTime().Ahead(now) || w.set.Limiter.Strained() || p.needsTimeline() {
+		p.group.LogTime().Ahead(now) || w.set.Limiter.UnderPressure() || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
 	}

@@ -91,7 +91,7 @@ func NewSet(c Config) *Set {
 	s := &Set{c: c, Log: &Log{policy: c.Policy, fatal: c.Fatal}, unused: store.New(store.Options{Stripes: 1})}
 	s.Writer = &Writer{set: s, standalone: standaloneWriter{s, s.Log}}
 	s.Reader = &Reader{s}
-	s.Limiter = memory.New(c.Memory, s, s)
+	s.Limiter = memory.New(c.Memory, s, s, c.Peers, c.View)
 	s.Limiter.Clients.Tick(c.Founding, c.Founding)
 	s.slots.Store(ring.Even(c.Founding))
 	s.unused.Close()
@@ -112,7 +112,10 @@ func NewSet(c Config) *Set {
 }
 
 // SetLoop sets the loop that runs the Raft groups. Call it before other goroutines use s.
-func (s *Set) SetLoop(loop *raftgroup.Loop) { s.raftLoop = loop }
+func (s *Set) SetLoop(loop *raftgroup.Loop) {
+	s.raftLoop = loop
+	s.Limiter.OnChange = loop.Wake
+}
 
 // SetRecorder makes the partitions record their changes. Call it before the first entry is applied.
 func (s *Set) SetRecorder(r *recorder.Recorder) { s.changeLog = r }

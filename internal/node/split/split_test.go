@@ -57,7 +57,6 @@ func newFixture(t *testing.T) *fixture {
 	f.parent, f.child = f.set.Partitions()[0], f.set.Partitions()[1]
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	f.set.SetLoop(loop)
-	f.set.Limiter.SetPeers(states, view, loop.Wake)
 	f.set.SetReady(true)
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", OnDurable: loop.Durable}, nil)
 	if err != nil {
