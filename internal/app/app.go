@@ -139,7 +139,7 @@ func (n *Node) open() (err error) {
 	if !n.cfg.InMemory {
 		n.users.Attach(n.node.UserStore())
 	}
-	n.archived.Node = n.node
+	n.archived = archivedNode{n.node, &node.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
@@ -298,7 +298,7 @@ func (n *Node) Reload() error {
 func (n *Node) Settings() *config.Server { return n.live.Current() }
 
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.
-func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshot(ctx) }
+func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Snapshot(ctx) }
 
 // ClusterStatus asks all nodes for their state; see node.Node.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {

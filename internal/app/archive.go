@@ -6,7 +6,9 @@ import (
 	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
@@ -26,13 +28,16 @@ type archiver interface {
 	Counts() archive.Counts
 }
 
-// archivedNode is an archive.Node. Its field is set when the node is open.
-type archivedNode struct{ *node.Node }
+// archivedNode is an archive.Node. Its fields are set when the node is open.
+type archivedNode struct {
+	*node.Node
+	*node.ArchiveSource
+}
 
 func (n *archivedNode) OpenBase(
 	ctx context.Context, partition int, atLeast uint64,
 ) (archive.Base, snapshot.File, error) {
-	b, err := n.Node.OpenBase(ctx, partition, atLeast)
+	b, err := n.OpenNewest(ctx, partition, atLeast)
 	base := archive.Base{BaseSnapshot: b.BaseSnapshot, Needs: b.Needs, Raft: b.Info.Raft, Bytes: b.Info.Bytes, Entries: b.Info.Entries}
 	return base, b.File, err
 }
@@ -40,6 +45,25 @@ func (n *archivedNode) OpenBase(
 func (n *archivedNode) Process() archive.Process {
 	timeline, addr, boots := n.Node.Process()
 	return archive.Process{Timeline: timeline, Addr: addr, Boots: boots}
+}
+
+// DumpFunctions returns the revision of the function libraries. dump encodes them as FUNCTION DUMP does, or
+// returns nil if there are none.
+func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error) {
+	libraries, err := n.Libraries(ctx)
+	if libraries == nil {
+		libraries = new(meta.Libraries)
+	}
+	return libraries.Revision, func() []byte {
+		var sources [][]byte
+		for _, l := range libraries.All {
+			sources = append(sources, l.Code)
+		}
+		if sources == nil {
+			return nil
+		}
+		return rdb.DumpLibraries(sources)
+	}, err
 }
 
 // newArchiver returns nil for a node without a disk. A simulated node needs a simulated store.

@@ -87,3 +87,14 @@ func Reach(partitions int, spans []Span) (since int64, lacking []int) {
 	}
 	return since, lacking
 }
+
+// NewestSpans returns the last span of each partition.
+func NewestSpans(spans []Span) map[int]Span {
+	newest := map[int]Span{}
+	for _, span := range spans {
+		if span.Last >= newest[span.Partition].Last {
+			newest[span.Partition] = span
+		}
+	}
+	return newest
+}

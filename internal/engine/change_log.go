@@ -110,7 +110,7 @@ func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 	}
 	page, err := h.page()
 	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 })
-	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.engine.Node.TooOld(page.Records[first].Time) {
+	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.engine.Node.ChangeLog().TooOld(page.Records[first].Time) {
 		err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
 	}
 	if err == nil && h.flags&wire.HistoryEvents != 0 {

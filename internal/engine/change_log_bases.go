@@ -24,9 +24,9 @@ var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base"
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
 		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
-		h.engine.Node.HoldHistory(hold, h.WaitMs&wire.HoldBegin != 0)
+		h.engine.Node.ChangeLog().Recorder().Hold(hold, h.WaitMs&wire.HoldBegin != 0)
 	}
-	all, err := h.engine.Node.HistoryInventory()
+	all, err := h.engine.Node.ChangeLog().Inventory()
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
-	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
+	data, size, err := h.engine.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase
 	}

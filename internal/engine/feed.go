@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -165,7 +165,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 }
 
 // reply encodes changes with the versions that clients see.
-func (f *feedReader) reply(changes *node.Changes) ([]byte, error) {
+func (f *feedReader) reply(changes *statemachine.Changes) ([]byte, error) {
 	changes.Next.Index = f.offset.Version(changes.Next.Index)
 	reply := wire.AppendWatchReply(nil, changes.Next, nil)
 	for _, body := range changes.Bodies {
@@ -196,16 +196,16 @@ func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
 
 // changes returns the changes after the place. A new leader may not have applied the entry that began
 // the feed yet. So a refusal has to wait until it has applied everything that is committed.
-func (f *feedReader) changes() (node.Changes, error) {
+func (f *feedReader) changes() (statemachine.Changes, error) {
 	e := f.engine
-	changes, ok := e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	changes, ok := e.Node.ChangeLog().Watched(f.partition, f.key, f.prefix, f.from, feedPageBytes)
 	if ok && f.checkTimeline() == nil {
 		return changes, nil
 	}
 	if _, err := e.AwaitReadBarrier(f.partition); err != nil {
 		return changes, err
 	}
-	changes, ok = e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	changes, ok = e.Node.ChangeLog().Watched(f.partition, f.key, f.prefix, f.from, feedPageBytes)
 	switch forked := f.checkTimeline(); {
 	case forked != nil:
 		return changes, wire.NewError(wire.OtherTimeline, forked.Error())

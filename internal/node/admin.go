@@ -39,7 +39,7 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, ErrNotClustered
 	}
 	if r.Op == wire.AdminStandby {
-		return n.adminStandby(ctx, &r)
+		return n.switchover.Execute(ctx, &r)
 	}
 	return n.admin.execute(ctx, &r)
 }
@@ -249,3 +249,25 @@ func (a *admin) handleTransfer(body []byte) error {
 
 // pinLeaderFor is how long a partition stays with a leader that an operator has chosen.
 const pinLeaderFor = time.Minute
+
+// Archiver uploads the node's history.
+type Archiver interface {
+	// Claim returns an error unless the cluster can use a place as its archive.
+	Claim(ctx context.Context, place string) error
+	// Status does not block; nil: the cluster has no archive.
+	Status() *wire.ArchiveStatus
+}
+
+// claimArchive prepares the place of a request that sets the archive. It does nothing for other requests.
+func (a *admin) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
+	if r.Key != metagroup.SettingArchive || r.Value == "" {
+		return nil
+	}
+	if a.o.Archiver == nil {
+		return wire.NewError(wire.Unsupported, "archive: this node cannot keep one")
+	}
+	if err := a.o.Archiver.Claim(ctx, r.Value); err != nil {
+		return wire.NewError(wire.InvalidArgument, "archive: "+err.Error())
+	}
+	return nil
+}

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -23,7 +21,7 @@ func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 	t.Helper()
 	var all []byte
 	for buf := make([]byte, 777); ; {
-		got, read, err := n.ReadBackup(t.Context(), info.Token, info.Partition, int64(len(all)), buf)
+		got, read, err := n.backups.Read(t.Context(), info.Token, info.Partition, int64(len(all)), buf)
 		if err != nil || got != info {
 			t.Fatalf("%+v, want %+v: %v", got, info, err)
 		}
@@ -62,16 +60,16 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 
 // beginBackupOf begins a backup of a single node, and keeps only the file of p open.
 func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.BackupInfo, err error) {
-	token, partitions, err := n.BeginBackup(t.Context(), 0)
+	token, partitions, err := n.backups.Begin(t.Context(), 0)
 	if err != nil {
 		return info, err
 	}
 	for other := range partitions {
 		if other != p.Number {
-			n.EndBackup(token, other)
+			n.backups.End(token, other)
 		}
 	}
-	info, _, err = n.ReadBackup(t.Context(), token, p.Number, 0, nil)
+	info, _, err = n.backups.Read(t.Context(), token, p.Number, 0, nil)
 	return info, err
 }
 
@@ -91,7 +89,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 		for k, v := range entries {
 			all[k] = v
 		}
-		n.EndBackup(info.Token, info.Partition)
+		n.backups.End(info.Token, info.Partition)
 	}
 	return all
 }
@@ -110,8 +108,8 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 			if got := canonical(backUp(t, n)); got != canonical(model) {
 				t.Errorf("got\n%s\nwant\n%s", got, canonical(model))
 			}
-			if n.OpenBackups() != 0 {
-				t.Errorf("%d are open", n.OpenBackups())
+			if n.backups.Len() != 0 {
+				t.Errorf("%d are open", n.backups.Len())
 			}
 		})
 	}
@@ -152,7 +150,7 @@ func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, entries := entriesOf(t, readAll(t, n, info))
-		n.EndBackup(info.Token, info.Partition)
+		n.backups.End(info.Token, info.Partition)
 		if a, b := entries["{t}a"], entries["{t}b"]; a < least || b < least || b > a {
 			t.Errorf("a is %s, b is %s, %s was acknowledged", a, b, least)
 		}
@@ -206,75 +204,6 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 	}
 }
 
-func TestBackup_OpenBackupsAreBounded(t *testing.T) {
-	o := smallOptions(vfs.NewMem(), wal.Always)
-	var ahead atomic.Int64 // of the clock
-	o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	n := open(t, o)
-	defer n.Close()
-	var infos []nodeapi.BackupInfo
-	for range maxBackups {
-		info, err := beginBackupOf(t, n, n.partitions[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		infos = append(infos, info)
-	}
-	if _, err := beginBackupOf(t, n, n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
-		t.Errorf("one too many: %v", err)
-	}
-	n.EndBackup(infos[0].Token, infos[0].Partition)
-	n.EndBackup(infos[0].Token, infos[0].Partition) // again: no harm
-	if _, _, err := n.ReadBackup(t.Context(), infos[0].Token, infos[0].Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
-		t.Errorf("read after the end: %v", err)
-	}
-	if _, err := beginBackupOf(t, n, n.partitions[2]); err != nil {
-		t.Error(err)
-	}
-	// Readers that seem to have gone make room, the one that is idle for longest first.
-	ahead.Store(int64(backupIdle + time.Second))
-	if _, _, err := n.ReadBackup(t.Context(), infos[1].Token, infos[1].Partition, 0, make([]byte, 1)); err != nil {
-		t.Error(err)
-	}
-	for range maxBackups - 1 {
-		if _, err := beginBackupOf(t, n, n.partitions[2]); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := beginBackupOf(t, n, n.partitions[2]); !errors.Is(err, ErrBackupBusy) {
-		t.Errorf("one too many: %v", err)
-	}
-	if _, _, err := n.ReadBackup(t.Context(), infos[1].Token, infos[1].Partition, 0, make([]byte, 1)); err != nil {
-		t.Errorf("the one that was read: %v", err)
-	}
-}
-
-func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
-	n := open(t, Options{Commands: types.Table(), Partitions: 4})
-	defer n.Close()
-	now := time.Now()
-	bs := &n.backups.open
-	info, err := beginBackupOf(t, n, n.partitions[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	bs.Expire(now.Add(backupTimeout / 2))
-	b := bs.Acquire(info.Token) // being read
-	bs.Expire(now.Add(10 * backupTimeout))
-	if b == nil || n.OpenBackups() != 1 {
-		t.Fatal("let go too early")
-	}
-	bs.Release(b, now.Add(10*backupTimeout))
-	bs.Expire(now.Add(10*backupTimeout + backupTimeout/2))
-	if n.OpenBackups() != 1 {
-		t.Fatal("let go too early after a read")
-	}
-	bs.Expire(now.Add(12 * backupTimeout))
-	if _, _, err := n.ReadBackup(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
-		t.Errorf("%v", err)
-	}
-}
-
 func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	info, err := beginBackupOf(t, n, n.partitions[0])
@@ -284,7 +213,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := n.ReadBackup(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
+	if _, _, err := n.backups.Read(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, nodeapi.ErrBackupGone) {
 		t.Errorf("read: %v", err)
 	}
 	if _, err := beginBackupOf(t, n, n.partitions[0]); !errors.Is(err, nodeapi.ErrClosed) {
@@ -292,7 +221,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	}
 }
 
-// ErrBackupGone makes a resumed backup begin again. The disk's error would stop it for ever.
+// nodeapi.ErrBackupGone makes a resumed backup begin again. The disk's error would stop it for ever.
 func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -300,13 +229,13 @@ func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	mustPut(t, n, "key", "value")
 	disk.SetLimit(1)
 	defer disk.SetLimit(1 << 30)
-	token, _, err := n.BeginBackup(t.Context(), 0)
+	token, _, err := n.backups.Begin(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, wantGone := range []bool{false, true} {
-		_, _, err := n.ReadBackup(t.Context(), token, n.Partition([]byte("key")).Number, 0, nil)
-		if err == nil || errors.Is(err, ErrBackupGone) != wantGone {
+		_, _, err := n.backups.Read(t.Context(), token, n.Partition([]byte("key")).Number, 0, nil)
+		if err == nil || errors.Is(err, nodeapi.ErrBackupGone) != wantGone {
 			t.Fatalf("%v, want that the backup is gone: %v", err, wantGone)
 		}
 	}

@@ -4,8 +4,5 @@ import "github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 
 // Errors that front ends use, too. Package nodeapi documents them.
 var (
-	ErrNotClustered  = nodeapi.ErrNotClustered
-	ErrNotPersistent = nodeapi.ErrNotPersistent
-	ErrBackupBusy    = nodeapi.ErrBackupBusy
-	ErrBackupGone    = nodeapi.ErrBackupGone
+	ErrNotClustered = nodeapi.ErrNotClustered
 )

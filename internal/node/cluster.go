@@ -111,14 +111,16 @@ type cluster struct {
 type clusterParts struct {
 	cluster  *cluster // shared by the other parts
 	worker   *worker
-	loop     *raftgroup.Loop   // runs the Raft groups
-	groups   *groups           // creates replicas
-	splitter *split.Splitter   // executes splits of partitions
-	remover  *remover          // deletes replicas
-	members  *membership       // this node as a member
-	admin    *admin            // requests of administrators
-	sender   *snapshotSender   // snapshots to other nodes
-	receiver *snapshotReceiver // snapshots from other nodes
+	loop     *raftgroup.Loop // runs the Raft groups
+	groups   *groups         // creates replicas
+	splitter *split.Splitter // executes splits of partitions
+	remover  *remover        // deletes replicas
+	members  *membership     // this node as a member
+	admin    *admin          // requests of administrators
+	sender   *Sender         // snapshots to other nodes
+	receiver *Receiver       // snapshots from other nodes
+
+	switchover *Switch // between standby and primary
 
 	transactions *Transactions       // across partitions
 	splitMeter   *traffic.SplitMeter // automatic splits
@@ -206,7 +208,6 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		cluster: c, worker: c.worker, loop: c.loop,
 		members: &membership{cluster: c},
 		remover: &remover{cluster: c, files: n.files},
-		sender:  &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}
 	parts.splitter = split.New(split.Config{
 		Partitions: c.set, Loop: c.loop, View: c.meta.View, Network: c.network, Peers: c.peers,
@@ -214,18 +215,19 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		SlotsChanged: c.topology.changed, MaintainSoon: c.maintainSoon, BeforeDrop: c.o.BeforeDrop,
 		Context: c.ctx, Group: c.wg, Logger: c.logger, Fatal: c.fatal,
 	})
-	parts.receiver = &snapshotReceiver{
-		cluster:  c,
-		files:    n.files,
-		now:      &n.now,
-		splitter: parts.splitter,
-		arrived:  make(map[uint32]receivedSnapshot),
-	}
+	parts.sender = NewSender(n.files, SenderOptions{
+		Loop: c.loop, Transport: c.network, Peers: n.peers, Context: n.ctx, Go: n.wg.Go,
+	})
+	parts.receiver = NewReceiver(n.files, ReceiverOptions{
+		Loop: c.loop, Splitter: parts.splitter, Clock: &n.now, Installed: c.groupChanged,
+		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
+	})
+	parts.switchover = &Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: c.network}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	meters := traffic.Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}
 	parts.transactions.Meter = traffic.NewTransactionMeter(meters, parts.transactions.Coordinator.Stats)
-	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, parts.transactions.Meter}}
+	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, n.changeLog, &n.sweeper.clockJumps, &n.standby, parts.transactions.Meter}}
 	c.splitMeter = traffic.NewSplitMeter(meters, c.o.SplitPeriod)
 	parts.splitMeter = c.splitMeter
 	return parts

@@ -35,8 +35,8 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 	s.Raft.LogMemoryBytes = c.loop.LogBytes()
 	s.Raft.Busy, _ = c.set.Writer.Refused()
 	s.Snapshots.Damaged = len(c.lost.damagedGroups())
-	c.sender.addStats(&s.Snapshots)
-	c.receiver.addStats(&s.Snapshots)
+	c.sender.AddStats(&s.Snapshots)
+	c.receiver.AddStats(&s.Snapshots)
 	s.Snapshots.Dropped, s.Snapshots.Replaced = c.lost.dropped.Load(), c.lost.replaced.Load()
 	s.Reads.ByLevel = map[string]uint64{}
 	for _, p := range c.set.Present() {
@@ -107,7 +107,7 @@ func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.To
 	for _, m := range meta.Moves(view) {
 		move := stats.Move{Partition: m.Partition, From: nodeName(m.From), To: nodeName(m.To), Step: string(m.Step)}
 		if m.Step == meta.Copying {
-			move.SentBytes, move.TotalBytes = c.sender.progressOf(partition.GroupID(m.Partition), m.To)
+			move.SentBytes, move.TotalBytes = c.sender.ProgressOf(partition.GroupID(m.Partition), m.To)
 		}
 		s.Moves = append(s.Moves, move)
 	}

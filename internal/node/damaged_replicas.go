@@ -47,7 +47,7 @@ type damagedReplica struct {
 // that their groups have removed.
 type remover struct {
 	*cluster
-	files    *snapshotFiles
+	files    *Store
 	badFiles int // number of damaged files that must be moved to damaged/; used by Load
 }
 
@@ -223,7 +223,7 @@ func (r *remover) recordGone(ctx context.Context, p *partition.Partition, damage
 }
 
 func (r *remover) dropDamaged(_ context.Context, p *partition.Partition, _ *damagedReplica) error {
-	return r.files.drop(p)
+	return r.files.Drop(p)
 }
 
 // dropAgainAfter is the pause before another attempt to delete a replica's data, after a disk error.
@@ -235,7 +235,7 @@ func (r *remover) remove(p *partition.Partition) {
 		return // the next start completes this
 	}
 	for {
-		err := r.files.drop(p)
+		err := r.files.Drop(p)
 		if err == nil {
 			break
 		}

@@ -15,8 +15,6 @@
 // Node is the API, and connects parts with one job each. A part refers to its own data, not to the Node:
 //
 //	soloWriter                     writes to partitions without other replicas
-//	snapshotFiles                  the snapshots on disk. snapshotter decides when to write them, and when to
-//	                               truncate the log; backups gives them to clients
 //	restorer                       data from snapshots and log, at the start
 //	clusterParts                   everything that deals with other nodes. All of its parts share cluster: the
 //	                               connections, the state of peers, and the state of the meta group
@@ -138,25 +136,14 @@
 // All other goroutines put requests into the worker's inbox (propose, read, frame, do), or wait for
 // it (doAndWait). Comments of functions that run on the worker say "On the worker."
 //
-// # Snapshots between nodes
-//
-// If a replica is too far behind the leader's log, the leader sends it a snapshot (snapshotSender): an existing
-// one, or a temporary new one. snapshotReceiver receives the file, checks it, and puts it in place,
-// unless the replica was removed or is already newer. When the group has accepted the snapshot,
-// install loads it into the table. In the meantime, the partition cannot be read (readable), and no
-// snapshot of it can be written (replacing).
-//
 // # Order of locks
 //
-//	snapshotState.writing → snapshotState.publishing → Partition.mu
-//	snapshotState.writing → snapshotState.publishing → snapshotFiles.truncating
 //	memory.Evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	Partition.mu → the log's locks
 //	Partition.mu, Partition.proposing → worker.mu
 //	Partition.mu, Partition.proposing → leaders.mu
-//	Partition.mu → pendingBatch.mu, backups.adding
-//	metaReplica.snapshotting → metaReplica.mu
+//	Partition.mu → pendingBatch.mu
 //	topology.mu → leaders.mu
 //	relayer.receiving → leaders.mu, peerStates.mu
 //
@@ -188,9 +175,6 @@
 //     monoclock).
 //   - Every queue has a limit in bytes: the log's queue, the entries in the memory of the worker's
 //     groups (ErrBusy beyond), and the worker's inbox of frames from peers.
-//   - The invariants of truncation.go for snapshots and the log.
-//   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the
-//     log always fit together.
 //   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
 //     (recover_check.go). Otherwise it could serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the replica is not loaded.
@@ -219,13 +203,7 @@
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
 //	participant, coordinator          transactions across partitions
-//	snapsend, snapreceive             snapshots between nodes
-//	snapfiles, snapshotter,           snapshots and truncation of the log
-//	truncation*, reserved_space
-//	backup*, openbackups              files for backups
-//	erase                             removal of deleted values from the files
 //	versions                          the offset between log indexes and the versions that clients see
-//	history                           the history of committed changes
 //	sweeper                           expiry
 //	keyspace, wholebatch              operations on all keys
 //	admin, status, *stats             requests of administrators; status and metrics

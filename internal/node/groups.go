@@ -21,7 +21,7 @@ import (
 // when a group first contacts this node.
 type groups struct {
 	*cluster
-	files    *snapshotFiles
+	files    *Store
 	now      *monoclock.Clock
 	splitter *split.Splitter
 }
@@ -34,7 +34,7 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 		Clustered:     g.dir.Clustered(),
 		View:          g.meta.View(),
 		Founding:      g.dir.Partitions,
-		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
+		Damaged:       func(group uint32) bool { return g.lost.IsDamaged(group) },
 		Configuration: func(group uint32) *raftgroup.Configuration { return g.partitions[group-1].Group().Configuration() },
 	}
 	if err := state.CheckGroups(recovered); err != nil {
@@ -79,7 +79,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		if p.Number >= g.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
 			return nil // the partition does not exist yet, at least on this node
 		}
-		if err := g.files.drop(p); err != nil {
+		if err := g.files.Drop(p); err != nil {
 			return err
 		}
 		p.SetMode(partition.ModeAbsent)
@@ -121,7 +121,7 @@ func (g *groups) beginCluster(ctx context.Context) error {
 		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
 	}
 	g.meta.Bootstrap(state, raftgroup.Alone(g.self))
-	if err := g.files.writeMeta(ctx); err != nil {
+	if err := g.files.WriteMeta(ctx); err != nil {
 		return fmt.Errorf("begin the cluster's state: %w", err)
 	}
 	return nil
@@ -142,7 +142,7 @@ func (g *groups) createOnFirstMessage(m *raftgroup.Message) {
 	p := g.partitions[m.Group-1]
 	pl := view.Group(uint64(m.Group))
 	gone := g.lost.goneUpTo(m.Group)
-	if pl == nil || p.Mode() != partition.ModeAbsent || g.lost.damagedIn(m.Group) != nil ||
+	if pl == nil || p.Mode() != partition.ModeAbsent || g.lost.IsDamaged(m.Group) ||
 		!reconfig.ShouldCreate(pl, g.self, to, gone) {
 		return
 	}

@@ -76,7 +76,7 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 			return nil, errors.Join(err, fmt.Errorf("%s exists: name a new directory, or remove it", path))
 		}
 	}
-	if err := n.files.writeLastCopy(ctx, unfinished, report); err != nil {
+	if err := n.writeLastCopy(ctx, unfinished, report); err != nil {
 		return nil, err
 	}
 	return report, errors.Join(o.FS.Rename(unfinished, to), o.FS.SyncDir(filepath.Dir(filepath.Clean(to))))
@@ -226,42 +226,43 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 }
 
 // writeLastCopy writes the recovered data into a new data directory.
-func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *LastCopy) (err error) {
-	old, fs := f.dir, f.opts.FS
+func (n *Node) writeLastCopy(ctx context.Context, to string, report *LastCopy) (err error) {
+	old, fs := n.dir, n.opts.FS
 	dir, err := datadir.Open(fs, to, datadir.Want{
 		Partitions: old.Partitions,
 		Former:     old.Cluster,
-		Rand:       f.opts.Rand,
-		Now:        f.opts.Clock,
+		Rand:       n.opts.Rand,
+		Now:        n.opts.Clock,
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	f.dir, f.fs = dir, fs
-	f.log, err = wal.Open(wal.Options{
-		FS: fs, Dir: dir.LogDir(), Clock: f.opts.Clock, Logger: f.opts.Logger,
+	log, err := wal.Open(wal.Options{
+		FS: fs, Dir: dir.LogDir(), Clock: n.opts.Clock, Logger: n.opts.Logger,
 		OnDurable: func(uint64) {}, OnFatal: func(error) {}, // Close returns the error
 	}, func(wal.Record) error { return nil })
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.log.Close()) }()
+	defer func() { err = errors.Join(err, log.Close()) }()
 	if err := dir.MarkInUse(); err != nil {
 		return err
 	}
+	n.dir, n.fs = dir, fs
+	n.makeStorageParts() // for the new directory
+	n.files.Begin(log, nil, 0)
 	self := raftgroup.Alone(dir.Node)
-	for _, p := range f.partitions[:report.Partitions] {
+	for _, p := range n.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // without a snapshot it would not begin
-			p.SetGroup(statemachine.NewGroup(f.opts.Commands, partition.GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
+			p.SetGroup(statemachine.NewGroup(n.opts.Commands, partition.GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
 		}
 		p.Group().SetConfiguration(self)
-		f.setNewest(p.Number, 0)
-		if _, err := f.writePartition(ctx, p); err != nil {
+		if _, err := n.files.Write(ctx, p); err != nil {
 			return err
 		}
 	}
-	if err := f.bootstrapMeta(ctx, old.Node, self, report.splitOff); err != nil {
+	if err := n.restorer.bootstrapMeta(ctx, n.files, old.Node, self, report.splitOff); err != nil {
 		return err
 	}
 	report.NewNode, report.NewCluster = dir.Node.String(), dir.Cluster.String()
@@ -270,10 +271,10 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 
 // bootstrapMeta writes the state of the new cluster: this node is its only member, and settings and
 // users are the old ones.
-func (f *snapshotFiles) bootstrapMeta(
-	ctx context.Context, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
+func (r *restorer) bootstrapMeta(
+	ctx context.Context, files *Store, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
 ) error {
-	old := f.meta.View()
+	old := r.meta.View()
 	if old == nil {
 		return nil // the first start creates the state
 	}
@@ -286,17 +287,16 @@ func (f *snapshotFiles) bootstrapMeta(
 	if member.ID.IsZero() {
 		return nil
 	}
-	member.ID = f.dir.Node
-	state := meta.Bootstrap(f.dir.Cluster, member, f.dir.Partitions+len(splitOff), old.Replicas)
+	member.ID = r.dir.Node
+	state := meta.Bootstrap(r.dir.Cluster, member, r.dir.Partitions+len(splitOff), old.Replicas)
 	for i, from := range splitOff {
-		state.Placements[f.dir.Partitions+i].From = from
+		state.Placements[r.dir.Partitions+i].From = from
 	}
 	state.Settings = old.Settings
 	state.UsersDoc, state.UsersRevision = old.UsersDoc, old.UsersRevision
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
 	}
-	f.meta.Bootstrap(state, self)
-	f.meta.SnapshotIndex.Store(0)
-	return f.writeMeta(ctx)
+	r.meta.Bootstrap(state, self)
+	return files.WriteMeta(ctx)
 }

@@ -91,7 +91,7 @@ func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 		if err := n.Load(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("load: %v", err)
 		}
-		if err := n.Snapshot(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, ErrNotPersistent) {
+		if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, nodeapi.ErrNotPersistent) {
 			t.Errorf("snapshot: %v", err)
 		}
 		if err := n.Sync(t.Context()); dir != "" && !errors.Is(err, nodeapi.ErrClosed) {
@@ -119,7 +119,7 @@ func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
 		if _, err := submit(n, "key", "value"); !errors.Is(err, wal.ErrClosed) {
 			t.Errorf("%v: a write before Load: %v", policy, err)
 		}
-		done, err := n.StartSnapshot()
+		done, err := n.snapshots.Start()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,22 +147,22 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	running, err := n.StartSnapshot()
+	running, err := n.snapshots.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-writing
-	queued, err := n.StartSnapshot()
+	queued, err := n.snapshots.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !n.SnapshotStatus().Running {
+	if !n.snapshots.Status().Running {
 		t.Error("the status does not say that it runs")
 	}
 	fill(t, n, rng, 20, model) // writes go on meanwhile
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
-	<-n.snapshots.ctx.Done()
+	<-n.ctx.Done()
 	close(release)
 	if err := <-closed; err != nil {
 		t.Errorf("close: %v", err)
@@ -172,7 +172,7 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 			t.Errorf("who waited for the snapshot is told %v", err)
 		}
 	}
-	if st := n.SnapshotStatus(); st.Running || st.Failed != 0 {
+	if st := n.snapshots.Status(); st.Running || st.Failed != 0 {
 		t.Errorf("status %+v", st)
 	}
 	holds(t, disk, wal.Always, canonical(model))

@@ -68,9 +68,9 @@ func (l *lostReplicas) setGone(group uint32, id uint64) {
 	l.gone[group] = max(l.gone[group], id)
 }
 
-// records returns the log records about these replicas that must survive a truncation of the log. runs reports
+// Records returns the log records about these replicas that must survive a truncation of the log. runs reports
 // whether the node runs a replica of a group, which has records of its own.
-func (l *lostReplicas) records(runs func(group uint32) bool) (recs []wal.Record) {
+func (l *lostReplicas) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for group, damaged := range l.damaged {
@@ -88,3 +88,6 @@ func (l *lostReplicas) records(runs func(group uint32) bool) (recs []wal.Record)
 	}
 	return recs
 }
+
+// IsDamaged reports whether a group's replica is in quarantine.
+func (l *lostReplicas) IsDamaged(group uint32) bool { return l.damagedIn(group) != nil }

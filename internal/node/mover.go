@@ -57,7 +57,7 @@ func (w *worker) maintain() {
 		}
 		st, here := w.loop.Host().Status(group)
 		if here && pl.From != nil {
-			w.n.sender.offer(&st, now)
+			w.n.sender.Offer(&st, now)
 		}
 		switch {
 		case !here:
@@ -257,7 +257,7 @@ func (w *worker) convertToRaft(p *partition.Partition, pl *meta.Placement) {
 		return
 	}
 	n.SetClustered()
-	if n.files.sideloaded.Unwritten() {
+	if n.sideloaded.Unwritten() {
 		return // recovery still needs this partition's log for another one; try again later
 	}
 	pos := p.BeginConversion()

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -140,9 +141,11 @@ type Node struct {
 	soloJobs  soloJobs
 	topology  topology
 
-	files     *snapshotFiles
-	snapshots snapshotter
-	backups   backups
+	files      *Store
+	snapshots  *Scheduler
+	sideloaded *sideload.Files
+	backups    *Manager
+	changeLog  *Log
 
 	restorer  restorer
 	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
@@ -151,6 +154,8 @@ type Node struct {
 	lifecycle lifecycle
 
 	clock     alignedClock
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
 	stop      chan struct{}
 	wg        sync.WaitGroup
 	closeOnce sync.Once
@@ -175,11 +180,18 @@ func Open(o Options) (*Node, error) {
 	if err := n.openCluster(); err != nil {
 		return nil, errors.Join(err, n.dir.Close())
 	}
+	rounds := SchedulerOptions{LogBytes: n.opts.SnapshotLogBytes, History: n.opts.History}
+	if c := n.cluster; c != nil {
+		rounds.Cluster = &ClusterParts{Loop: c.loop, Network: c.network, Lost: &c.lost}
+	}
+	n.snapshots = NewScheduler(n.files, rounds)
 	return n, nil
 }
 
 func newNode(o Options) *Node {
+	ctx, cancel := context.WithCancel(context.Background())
 	return &Node{
+		ctx: ctx, cancel: cancel,
 		disk: disk{fs: o.FS}, opts: o, logger: o.Logger,
 		memory:    store.NewMemory(o.MemoryLimit),
 		startedAt: o.Clock(),
@@ -203,7 +215,7 @@ func (n *Node) makeParts() {
 	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
 	n.meta = metagroup.New(n.opts.Rand, n.now.Now)
 	n.topology.number.Store(1)
-	sideloaded := sideload.New()
+	n.sideloaded = sideload.New()
 	n.Set = partition.NewSet(partition.Config{
 		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
 		Founding: n.opts.Partitions, MaxPartitions: room,
@@ -211,8 +223,10 @@ func (n *Node) makeParts() {
 		Policy: n.opts.Durability, MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes: n.opts.LogQueueBytes, KeepBytes: n.opts.keepTotal(), SharedBytes: n.opts.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
-		Sideloads: sideloaded, CheckSpace: n.snapshots.checkSpace,
-		AtBarrier: n.backups.atBarrier, Fatal: n.fatal,
+		Sideloads: n.sideloaded, Fatal: n.fatal,
+		// These parts are created later, because they need the partitions.
+		CheckSpace: func(ctx context.Context, values []*sideload.Value) error { return n.files.CheckSpace(ctx, values) },
+		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
 	})
 	n.Writer, n.Reader, n.Log = n.Set.Writer, n.Set.Reader, n.Set.Log
 	n.partitions, n.limit = n.Partitions(), n.Set.Limiter
@@ -224,19 +238,33 @@ func (n *Node) makeParts() {
 		meta:       n.meta,
 		progress:   &n.progress,
 	}
-	n.files = &snapshotFiles{
-		disk:       &n.disk,
-		opts:       &n.opts,
-		partitions: n.partitions,
-		meta:       n.meta,
-		states:     make([]snapshotState, len(n.partitions)),
-		pacer:      snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
-		sideloaded: sideloaded,
-	}
+	n.makeStorageParts()
 	n.restorer.files = n.files
-	n.snapshots.init(n)
+	n.restorer.opts = &n.opts
+}
+
+// makeStorageParts creates the parts that write the data of the partitions to files.
+func (n *Node) makeStorageParts() {
+	o := &n.opts
+	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
+	n.files = NewStore(StoreOptions{
+		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
+		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
+	})
+	var disk Disk
+	if n.dir != nil {
+		disk = n.files
+	}
 	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
-	n.backups = backups{files: n.files, clusterID: cluster, ctx: n.snapshots.ctx}
+	n.backups = NewManager(ManagerOptions{
+		Partitions: n.Set, Barrier: n.beginBarrier, Disk: disk, Pacer: pacer,
+		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
+	})
+	n.changeLog = NewLog(LogOptions{
+		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
+		VersionOffset: n.VersionOffset, Logger: n.logger,
+	})
 }
 
 func withDefaults(o Options) Options {
@@ -339,8 +367,8 @@ func (n *Node) close() error {
 	n.lifecycle.close()
 	n.SetReady(false)
 	close(n.stop)
-	n.snapshots.cancel()
-	n.backups.open.Close()
+	n.cancel()
+	n.backups.Close()
 	var errs []error
 	if n.cluster != nil {
 		n.cluster.cancel()
@@ -350,9 +378,9 @@ func (n *Node) close() error {
 		errs = append(errs, n.log.Close())
 	}
 	n.wg.Wait()
-	n.snapshots.close()
-	n.files.sideloaded.Close()
-	if r := n.recorder.Load(); r != nil {
+	n.snapshots.Close()
+	n.sideloaded.Close()
+	if r := n.changeLog.Recorder(); r != nil {
 		r.Close()
 	}
 	n.CloseTables()
@@ -406,3 +434,25 @@ func (o *Options) defaultPartitions() int {
 
 // SplitMeter returns nil if the node can have no peers.
 func (n *Node) SplitMeter() *traffic.SplitMeter { return n.splitMeter }
+
+// Snapshots returns the part that writes snapshots and truncates the log.
+func (n *Node) Snapshots() *Scheduler { return n.snapshots }
+
+// Backups returns the part that serves backups.
+func (n *Node) Backups() *Manager { return n.backups }
+
+// ChangeLog returns the part that serves the change log.
+func (n *Node) ChangeLog() *Log { return n.changeLog }
+
+// Process describes this run of the node for the archive: see archive.Process.
+func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
+	self := n.cluster.network.Describe()
+	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
+}
+
+// disk is a node's storage.
+type disk struct {
+	fs  vfs.FS
+	dir *datadir.Dir // nil: nothing is stored on disk
+	log *wal.Log     // nil: nothing is stored on disk; set by Load
+}

@@ -102,7 +102,8 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		prepared := c.leader(1).Now()
 		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
-		base, err := c.leader(1).OpenBase(t.Context(), 1, c.leader(1).partitions[1].State().Index)
+		source := ArchiveSource{Log: c.leader(1).changeLog}
+		base, err := source.OpenNewest(t.Context(), 1, c.leader(1).partitions[1].State().Index)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,9 +26,8 @@ func (n *Node) registerHandlers() {
 	network.HandleFrame(peers.FrameExchange, n.transactions.Exchange.Receive)
 	network.HandleCall(peers.CallChangeDatabases, n.handleChange)
 
-	network.HandleSnapshots(n.receiver.receive)
-	network.HandleCall(peers.CallStandby, n.handleStandby)
-	network.HandleCall(peers.CallForget, withoutReply(n.handleForget))
+	network.HandleSnapshots(n.receiver.Receive)
+	network.HandleCall(peers.CallStandby, n.switchover.Handle)
 
 	network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.admin.status.local))
 }

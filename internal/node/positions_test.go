@@ -40,7 +40,7 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		if _, err := submit(n, "key", "new"); err != nil {
 			t.Fatal(err)
 		}
-		done, err := n.StartSnapshot()
+		done, err := n.snapshots.Start()
 		if err != nil {
 			t.Fatal(err)
 		}

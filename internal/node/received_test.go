@@ -67,7 +67,7 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 }
 
 func (s sending) to(ctx context.Context, n *Node) error {
-	return n.receiver.receive(ctx, n.cluster.self, s.header, int64(len(s.file)), bytes.NewReader(s.file))
+	return n.receiver.Receive(ctx, n.cluster.self, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
 // follower is a node that has a replica of p and does not lead it.
@@ -242,7 +242,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				return nil
 			})
 			if own {
-				if _, err := n.files.writePartition(t.Context(), p); err != nil {
+				if _, err := n.files.Write(t.Context(), p); err != nil {
 					t.Fatal(err)
 				}
 			} else if err := s.to(t.Context(), n); err == nil {
@@ -272,7 +272,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, hook := c.follower(0)
-		if _, err := n.files.writePartition(t.Context(), p); err != nil { // so that there is something to remove
+		if _, err := n.files.Write(t.Context(), p); err != nil { // so that there is something to remove
 			t.Fatal(err)
 		}
 		var failures atomic.Int32
@@ -306,7 +306,7 @@ func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) 
 			var writers sync.WaitGroup
 			for range 4 {
 				writers.Go(func() {
-					if err := n.files.writeMeta(t.Context()); err != nil {
+					if err := n.files.WriteMeta(t.Context()); err != nil {
 						t.Errorf("round %d: %v", round, err)
 					}
 				})

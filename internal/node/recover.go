@@ -80,8 +80,8 @@ func (n *Node) start() {
 		n.loop.Do(n.cluster.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
 	}
 	if n.dir != nil {
-		n.wg.Go(func() { n.snapshots.run(n.stop) })
-		n.wg.Go(n.snapshots.writeSideloaded)
+		n.wg.Go(func() { n.snapshots.Run(n.ctx) })
+		n.wg.Go(func() { n.files.WriteSideloaded(n.ctx) })
 	}
 }
 
@@ -101,14 +101,21 @@ func (n *Node) load(ctx context.Context) error {
 		}
 	}
 	n.progress.begin("log")
-	if err := n.openHistory(); err != nil {
+	if err := n.changeLog.Open(); err != nil {
 		return err
 	}
 	if err := n.replayLog(ctx, loaded); err != nil {
 		return err
 	}
-	if err := n.endHistoryRecovery(); err != nil {
+	err = n.changeLog.EndRecovery(n.log, func(group uint32) bool {
+		_, raft := n.recovered[group].Raft()
+		return raft
+	})
+	if err != nil {
 		return err
+	}
+	if r := n.changeLog.Recorder(); r != nil {
+		n.wg.Go(func() { r.Run(n.ctx) })
 	}
 	for _, p := range n.partitions {
 		if stamp := p.Group().State().Stamp; stamp != 0 { // most partitions do not exist
@@ -133,7 +140,7 @@ func (n *Node) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.snapshots.truncator.Truncate(); err != nil { // the node can still work, for example if the disk is full
+	if err := n.snapshots.Truncate(n.ctx); err != nil { // the node can still work, for example if the disk is full
 		n.logger.Warn("the log is not shortened", "err", err)
 	}
 	return nil
@@ -142,8 +149,7 @@ func (n *Node) load(ctx context.Context) error {
 func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	groups := n.restorer.recovering(loaded)
 	n.recovered = groups
-	n.snapshots.openSideloaded()
-	r := newReplayer(groups, n.partitions, n.files.sideloaded, runtime.GOMAXPROCS(0))
+	r := newReplayer(groups, n.partitions, n.sideloaded, runtime.GOMAXPROCS(0))
 	var applied int64
 	log, err := wal.Open(wal.Options{
 		FS:             n.fs,
@@ -152,9 +158,9 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes:     n.opts.LogQueueBytes,
 		ReserveBytes:   raftgroup.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
-		SpareBytes:     n.snapshots.reservedBytes,
-		OnNoSpace:      n.snapshots.requestRound,
-		FreeDiskSpace:  n.recorder.Load().FreeSpace,
+		SpareBytes:     n.files.ReservedBytesAt,
+		OnNoSpace:      n.files.RequestRound,
+		FreeDiskSpace:  n.changeLog.Recorder().FreeSpace,
 		Policy:         n.opts.Durability,
 		Replicated:     n.Clustered,
 		Clock:          n.opts.Clock,
@@ -195,8 +201,8 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	}
 	n.log = log
 	n.Log.Attach(log)
-	n.snapshots.truncator.Begin(log, applied) // the part of the log that no snapshot includes counts as growth
-	return n.files.sideloaded.Clean()
+	n.files.Begin(log, n.changeLog.Recorder(), applied) // the part of the log that no snapshot includes counts as growth
+	return n.sideloaded.Clean()
 }
 
 // recordOverhead is the approximate size of a record without its payload.

@@ -67,7 +67,7 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 		all.Go(func() {
 			defer func() { <-writers }()
 			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
-			errs[i] = r.files.writeImported(ctx, p, &loaded[partition.GroupID(i)])
+			errs[i] = r.files.WriteImported(ctx, p, &loaded[partition.GroupID(i)])
 		})
 	}
 	all.Wait()

@@ -51,7 +51,7 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 		}
 		m.model(model)
 	}
-	if n.SnapshotStatus().Written == 0 {
+	if n.snapshots.Status().Written == 0 {
 		t.Error("no snapshot was written: the disk is too large to prove anything")
 	}
 	closeNode(t, n)
@@ -127,7 +127,7 @@ func TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 			c.put(key, want[key]) // again and again, for a minute at most
 		}
 		for i, n := range c.nodes {
-			if n.SnapshotStatus().Written == 0 {
+			if n.snapshots.Status().Written == 0 {
 				t.Errorf("node %d has written no snapshot: its disk is too large to prove anything", i)
 			}
 		}
@@ -142,15 +142,19 @@ func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
 		mustPut(t, n, fmt.Sprint("key-", i), strings.Repeat("x", 1000))
 	}
 	appended := int64(n.log.Stats().RecordBytes)
-	before := n.snapshots.reservedBytes(appended)
+	before := n.files.ReservedBytesAt(appended)
 	if before < 2*min(appended, n.memory.Used()) {
 		t.Errorf("%d bytes are left free for two snapshots of %d", before, appended)
 	}
 	snapshotNow(t, n)
 	mustPut(t, n, "key-0", "x")
 	snapshotNow(t, n)
-	after := n.snapshots.reservedBytes(int64(n.log.Stats().RecordBytes))
-	if all := n.files.sizes.all.Load(); after > all/2+64<<10 || all == 0 {
+	after := n.files.ReservedBytesAt(int64(n.log.Stats().RecordBytes))
+	var all int64
+	for _, path := range files(t, n.fs, "snapshots", ".snap") {
+		all += int64(len(readFile(t, n.fs, path)))
+	}
+	if after > all/2+64<<10 || all == 0 {
 		t.Errorf("%d bytes are left free when snapshots of %d bytes are there already", after, all)
 	}
 	closeNode(t, n)

@@ -18,11 +18,12 @@ import (
 // snapshots, then from the records of the log.
 type restorer struct {
 	*disk
+	opts       *Options
 	logger     *slog.Logger
 	partitions []*partition.Partition
 	meta       *metagroup.Replica
 	progress   *loadProgress
-	files      *snapshotFiles
+	files      *Store
 }
 
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
@@ -52,6 +53,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			if err := r.meta.Restore(state, l.Meta.State); err != nil {
 				return nil, fmt.Errorf("%s: %w", l.Path, err)
 			}
+			r.files.SetNewest(0, l.Meta.Index)
 			continue
 		}
 		p := r.partitions[l.Group-1]
@@ -59,7 +61,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		l.Meta.Group = l.Group // also if there is no snapshot
-		g, err := partition.RestoreGroup(r.files.opts.Commands, l.Meta)
+		g, err := partition.RestoreGroup(r.opts.Commands, l.Meta)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
@@ -67,7 +69,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		if r.dir.Joined.IsZero() && len(p.Group().Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
 			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
-		r.files.setNewest(p.Number, l.Meta.Index)
+		r.files.SetNewest(l.Group, l.Meta.Index)
 	}
 	return loaded, nil
 }
@@ -104,7 +106,7 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 		p := r.partitions[group-1]
 		groups[i].Apply, groups[i].Reset = p.Replay, func() {
 			p.Reset()
-			r.files.setNewest(p.Number, 0)
+			r.files.SetNewest(group, 0)
 		}
 	}
 	return groups

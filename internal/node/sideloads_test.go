@@ -127,8 +127,8 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 		case 0:
 			growList(t, n, p, step)
 		case 1:
-			if _, err = n.files.writePartition(t.Context(), n.partitions[p]); err == nil {
-				err = n.snapshots.truncator.Truncate()
+			if _, err = n.files.Write(t.Context(), n.partitions[p]); err == nil {
+				err = n.snapshots.Truncate(n.ctx)
 			}
 		default:
 			err = moveList(t, n, p, (p+1+rng.IntN(3))%4, rng.IntN(4) > 0)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -71,7 +70,7 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		var changes atomic.Int64
 		o := smallOptions(vfs.Inject(disk, func(op vfs.Op) error {
 			if op.Kind.Changes() && (strings.Contains(op.Name, "snapshots") || strings.Contains(op.Name, "FLOORS")) {
-				changes.Add(1)
+				Add(1)
 			}
 			return nil
 		}), wal.Always)
@@ -82,11 +81,11 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		for range 2 * keep {
 			snapshotNow(t, n)
 		}
-		settled, records := changes.Load(), n.log.Stats().Records
+		settled, records := Load(), n.log.Stats().Records
 		for range 3 {
 			snapshotNow(t, n)
 		}
-		if got := changes.Load() - settled; got != 0 || n.log.Stats().Records != records {
+		if got := Load() - settled; got != 0 || n.log.Stats().Records != records {
 			t.Errorf("keeping %d: idle rounds make %d changes and %d records", keep, got, n.log.Stats().Records-records)
 		}
 		if st := n.log.Stats(); st.LiveBytes > 2*o.LogSegmentBytes {
@@ -130,7 +129,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 	}
 	grown := func(when string, want bool) {
 		t.Helper()
-		if got := n.snapshots.truncator.HasGrown(n.memory.Used()); got != want {
+		if got := n.snapshots.LogHasGrown(); got != want {
 			t.Errorf("%s: a snapshot is asked for: %v, want %v", when, got, want)
 		}
 	}
@@ -148,7 +147,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	if err := n.Snapshot(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+	if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	grown("after a snapshot that failed", true)
@@ -206,26 +205,22 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	o := smallOptions(disk, wal.Always)
 	o.SnapshotRate = 1 // a round takes hours
 	n := open(t, o)
-	if n.CancelSnapshot() {
+	if n.snapshots.Cancel() {
 		t.Error("there was a snapshot to cancel")
 	}
 	model := fill(t, n, rand.New(rand.NewPCG(1, 2)), 100, map[string]string{})
-	done, err := n.StartSnapshot()
+	done, err := n.snapshots.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for running := false; !running; runtime.Gosched() {
-		n.snapshots.mu.Lock()
-		running = n.snapshots.status.Running
-		n.snapshots.mu.Unlock()
-	}
-	if !n.CancelSnapshot() {
+	suite.Eventually(t, "a file is being written", func() bool { return len(files(t, disk, "snapshots", ".tmp")) > 0 })
+	if !n.snapshots.Cancel() {
 		t.Fatal("no snapshot was running")
 	}
-	if err := <-done; err != ErrSnapshotCancelled {
+	if err := <-done; err != ErrCancelled {
 		t.Errorf("result: %v", err)
 	}
-	if status := n.SnapshotStatus(); status.Running || status.Failed > 0 {
+	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {
 		t.Errorf("%+v", status)
 	}
 	closeNode(t, n)

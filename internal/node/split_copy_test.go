@@ -84,7 +84,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.settled(3)
 		c.putMany(want, "before-", 30, "new")
 		for _, n := range c.nodes {
-			if _, err := n.files.writePartition(t.Context(), n.partitions[0]); err != nil {
+			if _, err := n.files.Write(t.Context(), n.partitions[0]); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -153,15 +153,17 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "a backup is read", func() bool {
-		token, partitions, err := c.leader(0).BeginBackup(c.t.Context(), 0)
+		token, partitions, err := c.leader(0).backups.Begin(c.t.Context(), 0)
 		if err != nil {
 			return false
 		}
 		all = map[string]string{}
 		for p := range partitions {
 			n := c.leader(p)
-			defer n.backups.open.End(token)
-			info, _, err := n.ReadBackup(c.t.Context(), token, p, 0, nil)
+			for other := range partitions {
+				defer n.backups.End(token, other)
+			}
+			info, _, err := n.backups.Read(c.t.Context(), token, p, 0, nil)
 			if err != nil {
 				return false // the leader has changed
 			}

@@ -283,7 +283,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into
 		})
-		m, img := n.files.imageOf(n.partitions[parent], partition.NoSnapshot)
+		m, img := n.partitions[parent].Capture(partition.NoSnapshot)
+		m.Cluster, m.Partitions = n.dir.Cluster, uint32(n.dir.Partitions)
 		m.Group = partition.GroupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
 		size := written.Bytes
@@ -292,7 +293,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			t.Fatal(err)
 		}
 		defer offered.Close()
-		conf, err := configurationOf(m.Group, m)
+		g, err := partition.RestoreGroup(nil, m)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -306,7 +307,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			}
 			return nil
 		})
-		if err := n.receiver.adopt(t.Context(), m.Group, conf.ReplicaOn(n.cluster.self), size, offered); err != nil {
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, g.Configuration().ReplicaOn(n.cluster.self), size, offered); err != nil {
 			t.Fatal(err)
 		}
 		c.disks[2] = <-left

@@ -24,7 +24,7 @@ func (n *Node) Stats() stats.Facts {
 			UsedBytes: n.memory.Data(), LimitBytes: n.memory.Limit(), RefusedWrites: n.limit.Refused(),
 		},
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
-		Snapshot: n.SnapshotStatus(),
+		Snapshot: n.snapshots.Status(),
 		Cluster:  n.ClusterStats(),
 	}
 	st := &f.Node
@@ -49,7 +49,7 @@ func (n *Node) Stats() stats.Facts {
 			st.Replicated++
 		}
 	}
-	f.ChangeLog = n.historyStats()
+	f.ChangeLog = n.changeLog.Stats()
 	st.Unusable = n.unusableNets(f.ChangeLog)
 	st.Watched, st.WatchBytes = n.watchStats()
 	if n.log != nil {

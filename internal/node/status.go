@@ -1,7 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +25,9 @@ import (
 // statistics of this node.
 type statusCollector struct {
 	*cluster
-	sender       *snapshotSender
-	receiver     *snapshotReceiver
+	sender       *Sender
+	receiver     *Receiver
+	changeLog    *Log
 	clockJumps   *atomic.Uint64 // of the node
 	standby      *standby.State
 	transactions *traffic.TransactionMeter
@@ -33,7 +37,7 @@ type statusCollector struct {
 type nodeReport struct {
 	Node       wire.NodeStatus        `json:"node"`
 	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
-	Sends      []sendReport           `json:"sends,omitempty"`
+	Sends      []SendReport           `json:"sends,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
@@ -42,25 +46,16 @@ type nodeReport struct {
 	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
 }
 
-// sendReport describes a snapshot that the node is sending.
-type sendReport struct {
-	Partition int         `json:"partition"`
-	To        ring.NodeID `json:"to"`
-	Sent      int64       `json:"sent"` // bytes of the file
-	Total     int64       `json:"total"`
-	TookMs    int64       `json:"took_ms"`
-}
-
 // local returns this node's part of a cluster status.
 func (c *statusCollector) local() nodeReport {
-	r := nodeReport{Sends: c.sender.reports(), Transactions: c.transactions.Report()}
+	r := nodeReport{Sends: c.sender.Reports(), Transactions: c.transactions.Report()}
 	if view := c.meta.View(); view != nil {
 		if rules := metagroup.SplitRules(view); rules.Auto || rules.PerNode > 0 {
 			r.Usage = c.splitMeter.Report()
 		}
 	}
-	r.History = c.recorder.Load().Spans()
-	r.Holds = c.recorder.Load().Holds()
+	r.History = c.changeLog.Recorder().Spans()
+	r.Holds = c.changeLog.Recorder().Holds()
 	if c.o.Archiver != nil {
 		r.Archive = c.o.Archiver.Status()
 	}
@@ -276,7 +271,7 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeI
 		for _, r := range reports {
 			for _, at := range r.Sends {
 				if at.Partition == m.Partition && at.To == m.To {
-					at.fill(&s)
+					fillMove(&at, &s)
 				}
 			}
 		}
@@ -298,8 +293,8 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeI
 	return s
 }
 
-// fill adds the progress of sending the snapshot.
-func (r *sendReport) fill(s *wire.MoveStatus) {
+// fillMove adds the progress of sending the snapshot.
+func fillMove(r *SendReport, s *wire.MoveStatus) {
 	s.BytesDone = share(s.BytesTotal, r.Sent, r.Total)
 	s.BytesPerSecond = share(s.BytesDone, 1000, r.TookMs)
 }
@@ -368,4 +363,55 @@ func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]b
 		return nil
 	}
 	return n.cluster.network.CallAll(ctx, peers.CallReport, request)
+}
+
+// historyStatus returns nil if no node records.
+func historyStatus(partitions int, spans []changelog.Span, holds []changelog.RetentionHold) *wire.ChangeLogStatus {
+	if len(spans) == 0 {
+		return nil
+	}
+	since, lacking := changelog.Reach(partitions, spans)
+	s := &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
+	for _, h := range holds {
+		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
+		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
+	}
+	// A partition without any entry is being split off, or none of its nodes answers.
+	newest := changelog.NewestSpans(spans)
+	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
+		s.Problem = "the history has lost records, and has no snapshot since. " +
+			"If this lasts, give the nodes larger or faster disks; their logs name the cause"
+	}
+	return s
+}
+
+// archiveStatus returns the worst of the nodes' reports; nil: the cluster has no archive.
+func archiveStatus(view *meta.State, s *wire.ClusterStatus, reports map[ring.NodeID]nodeReport) *wire.ArchiveStatus {
+	all := &wire.ArchiveStatus{Place: view.Setting(metagroup.SettingArchive)}
+	if all.Place == "" {
+		return nil
+	}
+	led := map[int]bool{}
+	for i := range view.Members {
+		m := &view.Members[i]
+		r, answers := reports[m.ID]
+		switch {
+		case !answers:
+			continue
+		case r.Archive == nil:
+			all.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", m.Addr)
+			continue
+		case r.Archive.Error != "":
+			all.Error = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Error)
+		}
+		if r.Archive.Problem != "" {
+			all.Problem = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Problem)
+		}
+		all.LagMs = max(all.LagMs, r.Archive.LagMs)
+		for _, p := range r.Partitions {
+			led[p.Number] = led[p.Number] || r.Archive.Complete && r.Archive.Place == all.Place
+		}
+	}
+	all.Complete = !slices.ContainsFunc(s.Partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })
+	return all
 }

@@ -61,7 +61,7 @@ func (s *sweeper) run() {
 			n.logger.Warn("the system clock has jumped: keys expire by the new time",
 				"by", time.Duration(by)*time.Millisecond)
 		}
-		n.backups.open.Expire(began)
+		n.backups.Expire(began)
 		if n.limit.Evictor.Needed() { // no write may follow the one that has exceeded the limit
 			n.limit.Evictor.Wake()
 		}

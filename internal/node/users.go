@@ -13,7 +13,7 @@ import (
 // the methods. For this package, the users are a text with a revision.
 type UserStore struct {
 	cluster *cluster
-	files   *snapshotFiles
+	files   *Store
 }
 
 // UserStore returns the store of a node with Options.Cluster.
@@ -58,7 +58,7 @@ func (s UserStore) LoadUsersRecord() (string, error) { return s.cluster.dir.User
 // fsync never, or by a repair.
 func (s UserStore) SaveUsersRecord(ctx context.Context, lines string) error {
 	if view := s.cluster.meta.View(); view != nil && view.UsersRevision > 1 { // the first snapshot has 1
-		if err := s.files.writeMeta(ctx); err != nil {
+		if err := s.files.WriteMeta(ctx); err != nil {
 			return err
 		}
 	}

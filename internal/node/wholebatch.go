@@ -80,18 +80,18 @@ func (n *Node) attemptWhole(
 }
 
 // beginBarrier is BeginBackup in a cluster.
-func (n *Node) beginBarrier(ctx context.Context) (token uint64, partitions int, err error) {
+func (n *Node) beginBarrier(ctx context.Context) (id txn.ID, partitions int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	noBody := func(number int) []byte {
 		partitions = number + 1
 		return nil
 	}
-	id, err := n.commitWhole(ctx, noBody, func() bool { return false })
+	id, err = n.commitWhole(ctx, noBody, func() bool { return false })
 	if errors.Is(err, partition.ErrUnknownOutcome) {
 		err = partition.ErrNoLeader // a barrier changes nothing, so the client may ask again
 	}
-	return barrierToken(id), partitions, err
+	return id, partitions, err
 }
 
 // databaseChange is a flush or a swap. It is the body of peers.CallChangeDatabases.

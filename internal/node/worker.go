@@ -92,10 +92,10 @@ func (w *worker) Maintain() {
 }
 
 // SendSnapshot implements raftgroup.Snapshots.
-func (w *worker) SendSnapshot(what raftgroup.SendSnapshot) { w.n.sender.start(what) }
+func (w *worker) SendSnapshot(what raftgroup.SendSnapshot) { w.n.sender.SendSnapshot(what) }
 
 // Install implements raftgroup.Snapshots.
-func (w *worker) Install(what raftgroup.Install) { w.n.receiver.install(what) }
+func (w *worker) Install(what raftgroup.Install) { w.n.receiver.Install(what) }
 
 // NoSpace implements raftgroup.DiskMonitor.
 func (w *worker) NoSpace(group uint32, lacks bool) error { return w.n.NoSpace(group, lacks) }

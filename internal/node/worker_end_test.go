@@ -65,9 +65,6 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 			if _, err := n.meta.Propose(t.Context(), &meta.Report{}); !errors.Is(err, nodeapi.ErrClosed) {
 				t.Errorf("a command to the meta group: %v", err)
 			}
-			if err := (*truncatorAdapter)(n).recordStates(); !errors.Is(err, nodeapi.ErrClosed) { // before the log is shortened
-				t.Errorf("shortening the log: %v", err)
-			}
 		}()
 		select {
 		case <-answered:

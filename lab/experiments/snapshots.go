@@ -66,7 +66,7 @@ func snapshots() *Experiment {
 		Moral: "Without snapshots a log grows for ever, and a start takes longer every day. With them, what a node " +
 			"reads again stays below a limit, however long it has run. And the log before a snapshot can be deleted.",
 		Code: []Source{
-			{"internal/node/truncation.go", "truncator.Round", "writes snapshots, and deletes the old log"},
+			{"internal/node/snapshots/truncator.go", "truncator.round", "writes snapshots, and deletes the old log"},
 			{"internal/node/replay.go", "recoveringGroup.Add", "reads the log after a snapshot"},
 		},
 		Read: []Link{

@@ -89,7 +89,7 @@ var acrossPartitions = []entry{
 		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut"},
 	{mutant.ShareFirst, "the history keeps to its share of the disk, and loses the last minute",
 		"recorder `Recorder.trimTo`", "node/recorder", "TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom"},
-	{mutant.KeptSegment, "BGREWRITEAOF leaves the log's newest segment", "node `Node.erase`",
+	{mutant.KeptSegment, "BGREWRITEAOF leaves the log's newest segment", "snapshots `Scheduler.erase`",
 		"../test/tools", "TestBGRewriteAOF_ErasesADeletedValueFromEveryFile"},
 	{mutant.EarlyInstall, "a large value is visible while it is put back", "command `Stage`",
 		"../test/tools", "TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit"},

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -37,10 +36,6 @@ type Replica struct {
 
 	view    atomic.Pointer[meta.State] // a copy of state
 	current atomic.Bool
-
-	// Snapshotting is held while a snapshot is written, either by the snapshotter or for a slow follower.
-	Snapshotting  longlock.Mutex
-	SnapshotIndex atomic.Uint64
 }
 
 // New returns a replica without a state. rand makes the idempotency keys of proposals, and now their log
@@ -119,7 +114,6 @@ func (r *Replica) Restore(at statemachine.State, b []byte) error {
 	if err != nil {
 		return err
 	}
-	r.SnapshotIndex.Store(at.Index)
 	r.replace(group, state, at.Stamp)
 	return nil
 }

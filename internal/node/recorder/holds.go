@@ -31,8 +31,11 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 }
 
 // Hold begins or ends a hold, whose Until is ignored. To begin it again does not prolong it. A
-// hold cannot bring back a time that is already too old.
+// hold cannot bring back a time that is already too old. r may be nil.
 func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
+	if r == nil {
+		return
+	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	all := r.Holds()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -20,17 +21,9 @@ type Node interface {
 	Holds(p *partition.Partition) bool
 	Stats() stats.Facts
 	Admin(ctx context.Context, request []byte) ([]byte, error)
-	NoteFlush(command, user, client string)
-	Snapshot(ctx context.Context) error
-	StartSnapshot() (<-chan error, error)
-	StartErase() (<-chan error, error)
-	CancelSnapshot() bool
-	Unsaved() (entries uint64)
-	SnapshotStatus() stats.Snapshot
-	BeginBackup(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
-	ReadBackup(ctx context.Context, token uint64, partition int, off int64, buf []byte) (nodeapi.BackupInfo, int, error)
-	KeepBackup(ctx context.Context, token uint64, partition int) error
-	EndBackup(token uint64, partition int)
+	Snapshots() *node.Scheduler
+	Backups() *node.Manager
+	ChangeLog() *node.Log
 }
 
 // New returns the interfaces of a node.
@@ -41,8 +34,8 @@ func New(n Node) nodeapi.Local {
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
 		Partitions: &partitions{n, n.Partitions()},
 		Admin:      admin{n},
-		Snapshots:  snapshots{n},
-		Backups:    backups{n},
+		Snapshots:  snapshotsAPI{n.Snapshots()},
+		Backups:    backupsAPI{n.Backups()},
 	}
 }
 
@@ -74,7 +67,9 @@ func (p *partitions) Latest() (pos uint64) {
 
 type admin struct{ node Node }
 
-func (a admin) NoteFlush(command, user, client string) { a.node.NoteFlush(command, user, client) }
+func (a admin) NoteFlush(command, user, client string) {
+	a.node.ChangeLog().NoteFlush(command, user, client)
+}
 
 func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	reply, err := a.node.Admin(ctx, request)
@@ -83,26 +78,17 @@ func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 
 func (a admin) Stats() stats.Facts { return a.node.Stats() }
 
-type snapshots struct{ node Node }
+type snapshotsAPI struct{ *node.Scheduler }
 
-func (s snapshots) Unsaved() (entries uint64) {
-	if !s.node.Ready() {
-		return 0
-	}
-	return s.node.Unsaved()
-}
+func (s snapshotsAPI) Write(ctx context.Context) error { return withStatus(s.Snapshot(ctx)) }
 
-func (s snapshots) Write(ctx context.Context) error { return withStatus(s.node.Snapshot(ctx)) }
-func (s snapshots) Cancel() bool                    { return s.node.CancelSnapshot() }
-func (s snapshots) Status() stats.Snapshot          { return s.node.SnapshotStatus() }
-
-func (s snapshots) Erase() error {
-	_, err := s.node.StartErase()
+func (s snapshotsAPI) Erase() error {
+	_, err := s.StartErase()
 	return withStatus(err)
 }
 
-func (s snapshots) Start() (wait func(context.Context) error, err error) {
-	done, err := s.node.StartSnapshot()
+func (s snapshotsAPI) Start() (wait func(context.Context) error, err error) {
+	done, err := s.Scheduler.Start()
 	if err != nil {
 		return nil, withStatus(err)
 	}
@@ -116,23 +102,21 @@ func (s snapshots) Start() (wait func(context.Context) error, err error) {
 	}, nil
 }
 
-type backups struct{ node Node }
+type backupsAPI struct{ *node.Manager }
 
-func (b backups) End(token uint64, partition int) { b.node.EndBackup(token, partition) }
-
-func (b backups) Keep(ctx context.Context, token uint64, partition int) error {
-	return withStatus(b.node.KeepBackup(ctx, token, partition))
+func (b backupsAPI) Keep(ctx context.Context, token uint64, partition int) error {
+	return withStatus(b.Manager.Keep(ctx, token, partition))
 }
 
-func (b backups) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
-	token, partitions, err = b.node.BeginBackup(ctx, replaced)
+func (b backupsAPI) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
+	token, partitions, err = b.Manager.Begin(ctx, replaced)
 	return token, partitions, withStatus(err)
 }
 
-func (b backups) Read(
+func (b backupsAPI) Read(
 	ctx context.Context, token uint64, partition int, off int64, buf []byte,
 ) (nodeapi.BackupInfo, int, error) {
-	info, n, err := b.node.ReadBackup(ctx, token, partition, off, buf)
+	info, n, err := b.Manager.Read(ctx, token, partition, off, buf)
 	return info, n, withStatus(err)
 }
 

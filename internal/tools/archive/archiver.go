@@ -27,10 +27,10 @@ type Node interface {
 	ArchiveSettings() (place string, keep time.Duration)
 	Led() []int
 
-	HistoryInventory() (changelog.Inventory, error)
-	HistoryEnd(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error)
-	ReadHistory(partition int, after uint64) (page changelog.Page, atEnd bool, err error)
-	SyncHistory(ctx context.Context, partition int) error
+	Inventory() (changelog.Inventory, error)
+	End(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error)
+	ReadPage(partition int, after uint64) (page changelog.Page, atEnd bool, err error)
+	AwaitDurable(ctx context.Context, partition int) error
 	OpenBase(ctx context.Context, partition int, atLeast uint64) (Base, snapshot.File, error)
 
 	FlushRequests() []changelog.Request
@@ -147,7 +147,7 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 }
 
 func (a *Archiver) newMarker() (marker, error) {
-	local, err := a.o.Node.HistoryInventory()
+	local, err := a.o.Node.Inventory()
 	return marker{
 		Format: formatName, Version: formatVersion, ClusterID: local.ClusterID, Partitions: local.Roots,
 		Begun: time.UnixMilli(a.o.Node.Now()).UTC(),

@@ -34,18 +34,18 @@ func (*idleNode) PartitionCount() int                      { return 1 }
 func (*idleNode) Clustered() bool                          { return false }
 func (*idleNode) Led() []int                               { return []int{0} }
 func (*idleNode) ArchiveSettings() (string, time.Duration) { return "/archive", 1000 * time.Hour }
-func (*idleNode) SyncHistory(context.Context, int) error   { return nil }
+func (*idleNode) AwaitDurable(context.Context, int) error  { return nil }
 func (*idleNode) FlushRequests() []changelog.Request       { return nil }
 
-func (*idleNode) HistoryInventory() (changelog.Inventory, error) {
+func (*idleNode) Inventory() (changelog.Inventory, error) {
 	return changelog.Inventory{ClusterID: strings.Repeat("a", clusterDigits), Roots: 1}, nil
 }
 
-func (n *idleNode) HistoryEnd(context.Context, int) (changelog.End, bool, error) {
+func (n *idleNode) End(context.Context, int) (changelog.End, bool, error) {
 	return changelog.End{Cursor: changelog.Cursor{Index: n.end}, Lineage: firstLineage}, true, nil
 }
 
-func (*idleNode) ReadHistory(_ int, after uint64) (changelog.Page, bool, error) {
+func (*idleNode) ReadPage(_ int, after uint64) (changelog.Page, bool, error) {
 	return changelog.Page{After: after, Last: after}, true, nil
 }
 

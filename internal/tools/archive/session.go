@@ -168,11 +168,11 @@ func (s *session) startUploaders() {
 	}
 }
 
-// changeLogEnd is Node.HistoryEnd that does not delay the next round.
+// changeLogEnd is Node.End that does not delay the next round.
 func (s *session) changeLogEnd(partition int) (end changelog.End, confirmed bool, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, uploadEvery)
 	defer cancel()
-	return s.node.HistoryEnd(ctx, partition)
+	return s.node.End(ctx, partition)
 }
 
 // startNodeJob uploads what belongs to no partition, and checks that it is still there.

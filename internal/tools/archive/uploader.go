@@ -85,7 +85,7 @@ func (u *uploader) advance() error {
 	if u.cursor < u.end.Index {
 		return nil
 	}
-	if err := u.node.SyncHistory(u.ctx, u.partition); err != nil {
+	if err := u.node.AwaitDurable(u.ctx, u.partition); err != nil {
 		return err
 	}
 	u.complete = u.end.Complete
@@ -207,7 +207,7 @@ func (u *uploader) checkBase(base baseName) (bool, error) {
 
 // spans returns the node's change log of the partition, oldest first.
 func (u *uploader) spans() ([]changelog.Span, error) {
-	local, err := u.node.HistoryInventory()
+	local, err := u.node.Inventory()
 	spans := slices.DeleteFunc(slices.Clone(local.Spans), func(s changelog.Span) bool { return s.Partition != u.partition })
 	slices.SortFunc(spans, func(a, b changelog.Span) int { return cmp.Compare(a.After, b.After) })
 	return spans, err
@@ -227,7 +227,7 @@ func (u *uploader) beginArchive() error {
 	start := chapter{start: u.end.Index}
 	if n := len(spans); n > 0 {
 		span := spans[n-1]
-		page, _, err := u.node.ReadHistory(u.partition, span.After)
+		page, _, err := u.node.ReadPage(u.partition, span.After)
 		old := len(page.Records) > 0 && page.Records[0].Time < begun.UnixMilli()
 		if err == nil && !old {
 			start.start = span.After
@@ -308,7 +308,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if o.last >= u.end.Index {
 		o.complete, atEnd = u.end.Complete, true
 	}
-	if err := u.node.SyncHistory(u.ctx, u.partition); err != nil {
+	if err := u.node.AwaitDurable(u.ctx, u.partition); err != nil {
 		return false, err
 	}
 	b.block = s2.Encode(b.block[:cap(b.block)], page)
@@ -328,7 +328,7 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 	b.page = b.page[:0]
 	for !atEnd && len(b.page) < objectBytes {
 		var page changelog.Page
-		page, atEnd, err = u.node.ReadHistory(u.partition, o.last)
+		page, atEnd, err = u.node.ReadPage(u.partition, o.last)
 		if err != nil && o.last == o.after {
 			return nil, false, err
 		}

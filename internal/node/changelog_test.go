@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -20,7 +21,7 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 		n := open(t, o)
 		defer closeNode(t, n)
 		mustPut(t, n, "key", "lost")
-		r := n.recorder.Load()
+		r := n.changeLog.Recorder()
 		r.Inventory() // writes the record
 		r.FreeSpace(1 << 30)
 		r.Inventory()
@@ -47,7 +48,7 @@ func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 		}
 		n := c.add(wal.Never)
 		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
-			spans := newestSpans(n.recorder.Load().Inventory().Spans)
+			spans := changelog.NewestSpans(n.changeLog.Recorder().Inventory().Spans)
 			for _, p := range n.Present() {
 				if _, listed := spans[p.Number]; listed != (p.Mode() == partition.ModeRaft) {
 					return false

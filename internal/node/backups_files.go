@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,17 +12,20 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// The files of a backup. At the backup's moment, each partition gets an image (store.TableView), which takes
-// microseconds. An image needs memory for each key that changes before it is read. So a node with a disk
-// writes all images to temporary files at once, and does not wait for the client. A node without a disk
-// writes a file when the client asks for it.
+// backupMemory limits the size of a partition's file on a node without a disk. The file is created in memory, and
+// needs twice its size.
+const backupMemory = 128 << 20
+
+// ErrTooLargeForMemory is the error of a partition above that limit. It is shared, so never change it.
+var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
+	"this in-memory node cannot copy such a large partition: use vega-client dump")
 
 // backupFile is a snapshot file that is open for a backup.
 type backupFile interface {
@@ -37,7 +39,7 @@ type backupPart struct {
 	ctx    context.Context // ends with close
 	cancel context.CancelFunc
 
-	start   sync.Once     // writes the file, or closes the image unread
+	start   sync.Once     // writes the file, or closes the view unread
 	written chan struct{} // closed when the following fields are set
 	info    nodeapi.BackupInfo
 	err     error
@@ -49,38 +51,38 @@ type backupPart struct {
 }
 
 // newPart takes over a view.
-func (b *backups) newPart(view *partition.BackupView) *backupPart {
+func (m *Manager) newPart(view *partition.BackupView) *backupPart {
 	part := &backupPart{view: view, written: make(chan struct{})}
-	part.ctx, part.cancel = context.WithCancel(b.ctx)
+	part.ctx, part.cancel = context.WithCancel(m.ctx)
 	return part
 }
 
 // writeSoon writes the file of a part in the background, after those of earlier calls.
-func (b *backups) writeSoon(part *backupPart) {
-	if b.files.dir == nil {
+func (m *Manager) writeSoon(part *backupPart) {
+	if m.o.Disk == nil {
 		return
 	}
 	// The writes that the barrier has stopped get the processor and the disk first.
 	const delay = 10 * time.Millisecond
 	time.AfterFunc(delay, func() { // part.close waits for the write, or prevents it
-		b.writing.Lock()
-		defer b.writing.Unlock()
-		b.writeOnce(part)
+		m.writing.Lock()
+		defer m.writing.Unlock()
+		m.writeOnce(part)
 	})
 }
 
 // awaitFile writes the file of a part, unless that has begun, and waits for it.
-func (b *backups) awaitFile(ctx context.Context, part *backupPart) error {
+func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	select {
 	case <-part.written:
 		return part.result()
 	default:
 	}
-	if b.files.dir == nil && !b.inMemory.claim(part) {
-		b.open.CloseIdle(b.files.opts.Clock()) // for the next attempt
-		return ErrBackupBusy
+	if m.o.Disk == nil && !m.inMemory.claim(part) {
+		m.open.closeIdle(m.o.Clock(), backupIdle) // for the next attempt
+		return nodeapi.ErrBackupBusy
 	}
-	go b.writeOnce(part)
+	go m.writeOnce(part)
 	select {
 	case <-part.written:
 		return part.result()
@@ -89,72 +91,60 @@ func (b *backups) awaitFile(ctx context.Context, part *backupPart) error {
 	}
 }
 
-// result returns the error of a written part. The image is gone after a failed write, so the client
+// result returns the error of a written part. The view is gone after a failed write, so the client
 // gets its cause only once. A resumed backup then begins again at a new moment.
 func (part *backupPart) result() error {
 	if part.err != nil && part.reported.Swap(true) {
-		return ErrBackupGone
+		return nodeapi.ErrBackupGone
 	}
 	return part.err
 }
 
-func (b *backups) writeOnce(part *backupPart) {
+func (m *Manager) writeOnce(part *backupPart) {
 	part.start.Do(func() {
 		defer close(part.written)
 		defer part.view.Close()
-		part.err = b.write(part)
+		part.err = m.write(part)
 		if part.ctx.Err() != nil {
-			part.err = ErrBackupGone
+			part.err = nodeapi.ErrBackupGone
 		}
 	})
 }
 
-func (b *backups) write(part *backupPart) error {
-	f, m := b.files, part.view.Meta
-	m.Partitions, m.Cluster = uint32(f.opts.Partitions), b.clusterID
-	use := func(file io.ReadCloser, size int64, entries uint64) {
-		part.mu.Lock()
-		defer part.mu.Unlock()
-		part.file = file.(backupFile)
-		part.info = nodeapi.BackupInfo{Partition: part.view.Partition, Size: size, Index: m.Index, Entries: entries,
-			Timeline: uint32(part.view.Timeline)}
+func (m *Manager) write(part *backupPart) error {
+	view, meta := part.view, part.view.Meta
+	meta.Partitions, meta.Cluster = uint32(m.o.Founding), m.o.Cluster
+	open := m.writeInMemory
+	if m.o.Disk != nil {
+		open = m.o.Disk.OpenForBackup
 	}
-	fs, dir := f.fs, "/"
-	options := snapshot.WriteOptions{Now: f.opts.Clock}
-	if f.dir == nil {
-		memory := vfs.NewMem() // freed together with the file
-		memory.SetLimit(backupMemory)
-		fs = memory
-	} else {
-		dir = f.dir.SnapshotDir()
-		options.Pacer, options.DutyCycle = f.pacer, snapshot.NewDutyCycle(time.Now)
-		if newest := f.newest(part.view.Partition); servesAsBackup(newest, m.Index) {
-			path := filepath.Join(dir, snapshot.FileName(m.Group, newest))
-			if file, size, found, err := snapshot.OpenForSend(fs, path); err == nil { // or it was just pruned
-				m.Index = found.Index
-				use(file, size, found.Entries)
-				return nil
-			}
-		}
-		if err := f.log.Sync(part.ctx); err != nil { // a power cut must not undo a write that a backup has
-			return err
-		}
-	}
-	f.makeRoomFor(f.partitions[part.view.Partition])
-	file, info, err := snapshot.WriteForSend(part.ctx, fs, dir, m, part.view, options)
+	file, info, err := open(part.ctx, meta, view)
 	switch {
-	case f.dir == nil && errors.Is(err, syscall.ENOSPC):
-		return ErrBackupMemory
+	case m.o.Disk == nil && errors.Is(err, syscall.ENOSPC):
+		return ErrTooLargeForMemory
 	case err != nil:
-		return fmt.Errorf("write partition %d for a backup: %w", part.view.Partition, err)
+		return fmt.Errorf("write partition %d for a backup: %w", view.Partition, err)
 	}
-	use(file, info.Bytes, info.Entries)
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.file = file.(backupFile)
+	part.info = nodeapi.BackupInfo{
+		Partition: view.Partition,
+		Size:      info.Bytes,
+		Index:     info.Index,
+		Entries:   info.Entries,
+		Timeline:  uint32(view.Timeline),
+	}
 	return nil
 }
 
-// servesAsBackup reports whether the newest snapshot of a partition has its state at a log index.
-func servesAsBackup(newest, index uint64) bool {
-	return newest != 0 && (newest == index || mutant.On(mutant.StaleBackup))
+// writeInMemory is Disk.OpenForBackup for a node without a disk.
+func (m *Manager) writeInMemory(
+	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
+) (io.ReadCloser, snapshot.Info, error) {
+	fs := vfs.NewMem() // it is freed together with the file
+	fs.SetLimit(backupMemory)
+	return snapshot.WriteForSend(ctx, fs, "/", meta, entries, snapshot.WriteOptions{Now: m.o.Clock})
 }
 
 // readAt reads from the written file.
@@ -162,7 +152,7 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	if part.file == nil {
-		return 0, ErrBackupGone
+		return 0, nodeapi.ErrBackupGone
 	}
 	read, err := part.file.ReadAt(buf, off)
 	if read < len(buf) {
@@ -171,12 +161,12 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	return read, nil // also at the end of the file
 }
 
-// close frees the image and the file. It interrupts the writing, and waits for that.
+// close frees the view and the file. It interrupts the writing, and waits for that.
 func (part *backupPart) close() {
 	part.cancel()
 	part.start.Do(func() {
 		part.view.Close()
-		part.err = ErrBackupGone
+		part.err = nodeapi.ErrBackupGone
 		close(part.written)
 	})
 	part.mu.Lock()
@@ -202,10 +192,10 @@ func (s *backupParts) add(part *backupPart) {
 	s.all[part.view.Partition] = part
 }
 
-func (s *backupParts) get(partition int) *backupPart {
+func (s *backupParts) get(number int) *backupPart {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.all[partition]
+	return s.all[number]
 }
 
 func (s *backupParts) empty() bool {
@@ -215,10 +205,10 @@ func (s *backupParts) empty() bool {
 }
 
 // remove closes one part.
-func (s *backupParts) remove(partition int) {
+func (s *backupParts) remove(number int) {
 	s.mu.Lock()
-	part := s.all[partition]
-	delete(s.all, partition)
+	part := s.all[number]
+	delete(s.all, number)
 	s.mu.Unlock()
 	if part != nil {
 		part.close()
@@ -243,7 +233,7 @@ type filesInMemory struct {
 	parts [maxBackupsInMemory]*backupPart // guarded by mu
 }
 
-// claim reports whether there is room for the file of a part. It keeps the room until the part is closed.
+// claim reports whether the part may have a file. It keeps its place until the part is closed.
 func (f *filesInMemory) claim(part *backupPart) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -8,12 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
-// Open backups. A client reads the files of a backup in pieces, and the node keeps them meanwhile. Invariants:
-//
-//   - At most as many backups as the limit given to Reserve are open or being opened.
-//   - A backup is closed exactly once, and never during a read.
-//   - After Close no backup is open, and none can be opened.
-
 const (
 	// maxBackups is the maximum number of open backups on a node; maxBackupsInMemory is the
 	// maximum number of files on a node without a disk.
@@ -21,7 +15,7 @@ const (
 	maxBackupsInMemory = 2
 	// backupTimeout is how long a backup stays open without a read.
 	backupTimeout = time.Minute
-	// backupIdle is how long a backup must be idle before it may be closed to make room for another: its reader
+	// backupIdle is how long a backup must be idle before it may be closed for the sake of another one. Its reader
 	// has probably stopped.
 	backupIdle = 10 * time.Second
 )
@@ -39,7 +33,7 @@ func (b *openBackup) close() { _ = b.Files.Close() } // it cannot fail
 
 func (b *openBackup) parts() *backupParts { return b.Files.(*backupParts) }
 
-// openBackups holds the open backups. The zero value is ready to use.
+// openBackups keeps backups open while clients read them in pieces. The zero value is ready to use.
 type openBackups struct {
 	mu      sync.Mutex
 	open    map[uint64]*openBackup // guarded by mu; by token
@@ -64,7 +58,7 @@ func (d *openBackups) Reserve(limit int, now time.Time) error {
 			}
 		}
 		if idle == nil {
-			return ErrBackupBusy
+			return nodeapi.ErrBackupBusy
 		}
 		delete(d.open, idle.Token)
 		idle.close()
@@ -130,14 +124,9 @@ func (d *openBackups) End(token uint64) {
 	}
 }
 
-// Expire closes the backups that have not been read for a while.
-func (d *openBackups) Expire(now time.Time) {
-	d.end(func(b *openBackup) bool { return now.Sub(b.used) > backupTimeout }, false)
-}
-
-// CloseIdle closes the backups whose readers have probably stopped.
-func (d *openBackups) CloseIdle(now time.Time) {
-	d.end(func(b *openBackup) bool { return now.Sub(b.used) > backupIdle }, false)
+// closeIdle closes the backups that have not been read for longer than limit.
+func (d *openBackups) closeIdle(now time.Time, limit time.Duration) {
+	d.end(func(b *openBackup) bool { return now.Sub(b.used) > limit }, false)
 }
 
 // Close closes all backups and prevents new ones. It waits for backups that are being opened.

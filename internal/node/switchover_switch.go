@@ -10,11 +10,27 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
+
+// Switch executes requests about the role of the cluster. All fields are required.
+type Switch struct {
+	State      *standby.State
+	Meta       *metagroup.Replica
+	Partitions *partition.Set
+	Network    Network
+}
+
+// Network is the part of *peers.Network that a Switch needs.
+type Network interface {
+	Self() ring.NodeID
+	CallNode(ctx context.Context, node ring.NodeID, kind uint8, body []byte) ([]byte, error)
+}
 
 // standbyCall is the body of peers.CallStandby. The reply is a wire.StandbyStatus, or null.
 type standbyCall struct {
@@ -26,11 +42,12 @@ type standbyCall struct {
 // standbyTimeout is how long a node waits for the others, unless they have to finish their writes.
 const standbyTimeout = time.Second
 
-// adminStandby executes wire.AdminStandby.
-func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
+// Execute executes wire.AdminStandby. It sets the role if the request has a value, and passes a follower's
+// report to all members.
+func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
 	if r.Value != "" {
-		if err := n.setStandby(ctx, r.Value); err != nil {
+		if err := s.commit(ctx, r.Value); err != nil {
 			return nil, err
 		}
 	}
@@ -43,17 +60,17 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	view := n.meta.View()
+	view := s.Meta.View()
 	members := view.Members
 	statuses, errs := make([]wire.StandbyStatus, len(members)), make([]error, len(members))
 	var all sync.WaitGroup
 	for i := range members {
 		if m := &members[i]; m.State != meta.Removed {
-			all.Go(func() { errs[i] = n.callStandby(ctx, m, body, &statuses[i]) })
+			all.Go(func() { errs[i] = s.callMember(ctx, m, body, &statuses[i]) })
 		}
 	}
 	all.Wait()
-	reply := wire.AdminStandbyReply{Standby: n.standby.Status(n.Now())}
+	reply := wire.AdminStandbyReply{Standby: s.State.Status(s.Partitions.Now())}
 	reply.Promoted = view.Setting(meta.SettingStandby) == metagroup.Off
 	for i := range members {
 		if errs[i] != nil {
@@ -65,19 +82,19 @@ func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	return json.Marshal(reply)
 }
 
-func (n *Node) setStandby(ctx context.Context, value string) error {
+func (s *Switch) commit(ctx context.Context, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
-	_, err := n.meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
+	_, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
 	return err
 }
 
-func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {
+func (s *Switch) callMember(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {
 	switch {
-	case m.ID == n.cluster.self:
-		body, err = n.handleStandby(ctx, body)
+	case m.ID == s.Network.Self():
+		body, err = s.Handle(ctx, body)
 	case m.Up():
-		body, err = n.cluster.network.CallNode(ctx, m.ID, peers.CallStandby, body)
+		body, err = s.Network.CallNode(ctx, m.ID, peers.CallStandby, body)
 	default:
 		err = errors.New("it is down")
 	}
@@ -87,27 +104,27 @@ func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to 
 	return json.Unmarshal(body, to)
 }
 
-// handleStandby answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
+// Handle answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
 // client that it has accepted as a leader.
-func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
+func (s *Switch) Handle(ctx context.Context, body []byte) ([]byte, error) {
 	var call standbyCall
 	if err := json.Unmarshal(body, &call); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+partition.MaxLockWait)
 	defer cancel()
-	for call.Await != "" && n.standby.On() != (call.Await == metagroup.On) {
+	for call.Await != "" && s.State.On() != (call.Await == metagroup.On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return nil, errors.New("the setting has not arrived in time")
 		}
 	}
 	if call.Await == metagroup.On {
-		for _, p := range n.Present() {
-			if err := n.FinishWrites(ctx, p); err != nil {
+		for _, p := range s.Partitions.Present() {
+			if err := s.Partitions.Writer.FinishWrites(ctx, p); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", p.Number, err)
 			}
 		}
 	}
-	n.standby.Report(call.Complete, call.Problem)
-	return json.Marshal(n.standby.Status(n.Now()))
+	s.State.Report(call.Complete, call.Problem)
+	return json.Marshal(s.State.Status(s.Partitions.Now()))
 }

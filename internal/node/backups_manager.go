@@ -1,0 +1,214 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// Disk writes the files of a node with a data directory. *Store implements it.
+type Disk interface {
+	// OpenForBackup returns a snapshot file with these entries. The file also implements io.ReaderAt.
+	OpenForBackup(ctx context.Context, m snapshot.Meta, entries snapshot.Source) (io.ReadCloser, snapshot.Info, error)
+}
+
+// ManagerOptions configure a Manager.
+type ManagerOptions struct {
+	Partitions *partition.Set
+	// Barrier commits a barrier in a cluster, and returns the number of its partitions.
+	Barrier func(context.Context) (id txn.ID, partitions int, err error)
+
+	Disk  Disk            // nil: files are kept in memory
+	Pacer *snapshot.Pacer // limits the speed of reads; nil: no limit
+
+	// Each file names its cluster, and the number of partitions with which that began.
+	Cluster  ring.NodeID
+	Founding int
+
+	Rand  io.Reader // for tokens
+	Clock func() time.Time
+}
+
+// Manager has the open backups of a node. Its methods are safe for concurrent use.
+type Manager struct {
+	o        ManagerOptions
+	open     openBackups
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	writing  longlock.Mutex // held while a file is written before a client has asked for it
+	inMemory filesInMemory
+	adding   sync.Mutex // held while a barrier's view is added, so that End does not close that backup meanwhile
+}
+
+// NewManager returns a Manager without backups. The partitions must call its AtBarrier.
+func NewManager(o ManagerOptions) *Manager {
+	m := &Manager{o: o}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m
+}
+
+// Close closes all backups, and refuses new ones.
+func (m *Manager) Close() {
+	m.cancel()
+	m.open.Close()
+}
+
+// Expire closes the backups that have not been read for a minute.
+func (m *Manager) Expire(now time.Time) { m.open.closeIdle(now, backupTimeout) }
+
+// Len returns the number of open backups.
+func (m *Manager) Len() int { return m.open.Len() }
+
+// Begin fixes the moment of a backup of all partitions, and returns its token and their number. The backup
+// includes every write that was acknowledged before the call. Read each partition at its leader, then call End
+// there. replaced is the token of a backup that the client has given up, or 0.
+//
+// In a cluster, this node must be the coordinator. Errors: those of the coordinator, nodeapi.ErrBackupBusy.
+func (m *Manager) Begin(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
+	if !m.o.Partitions.Ready() {
+		return 0, 0, nodeapi.ErrClosed
+	}
+	m.open.End(replaced)
+	if m.o.Partitions.Clustered() {
+		id, partitions, err := m.o.Barrier(ctx)
+		return barrierToken(id), partitions, err
+	}
+	if token, err = m.newToken(); err != nil {
+		return 0, 0, err
+	}
+	if err := m.open.Reserve(maxBackups, m.o.Clock()); err != nil {
+		return 0, 0, err
+	}
+	parts := new(backupParts)
+	views, err := m.o.Partitions.BackupViews()
+	for _, view := range views {
+		parts.add(m.newPart(view))
+	}
+	if err := m.open.Add(&openBackup{Token: token, Files: parts}, err, m.o.Clock()); err != nil {
+		return 0, 0, err
+	}
+	for _, view := range views {
+		if part := parts.get(view.Partition); part != nil {
+			m.writeSoon(part)
+		}
+	}
+	return token, len(views), nil
+}
+
+// newToken returns the token for a backup of a standalone node. It has the highest bit set.
+func (m *Manager) newToken() (uint64, error) {
+	var random [8]byte
+	if _, err := io.ReadFull(m.o.Rand, random[:]); err != nil {
+		return 0, fmt.Errorf("create the token of a backup: %w", err)
+	}
+	return binary.LittleEndian.Uint64(random[:]) | 1<<63, nil
+}
+
+// barrierToken returns the token of the backup that a barrier begins. All leaders compute the same one.
+func barrierToken(id txn.ID) uint64 {
+	const counterBits = 40
+	return (id.Epoch<<counterBits ^ id.Counter) &^ (1 << 63)
+}
+
+// AtBarrier takes the view of a partition whose leader has just applied the Finish of a barrier. It is called with
+// the partition's lock held. If too many backups are open, it drops the view: the client then gets
+// nodeapi.ErrBackupGone, and begins again.
+func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
+	part := m.newPart(view)
+	m.adding.Lock()
+	defer m.adding.Unlock()
+	token, now := barrierToken(id), m.o.Clock()
+	backup := m.open.Acquire(token)
+	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
+		m.open.Add(&openBackup{Token: token, Files: new(backupParts)}, nil, now) == nil {
+		backup = m.open.Acquire(token)
+	}
+	if backup == nil {
+		part.close()
+		return
+	}
+	defer m.open.Release(backup, now)
+	backup.parts().add(part)
+	m.writeSoon(part)
+}
+
+// Read reads bytes from offset off of a partition's file into buf. It waits until the file is written, and limits
+// the speed like snapshots do. It returns fewer bytes than requested only at the end of the file.
+//
+// Errors: those of Keep and of the disk, nodeapi.ErrBackupBusy, ErrTooLargeForMemory.
+func (m *Manager) Read(
+	ctx context.Context, token uint64, number int, off int64, buf []byte,
+) (info nodeapi.BackupInfo, read int, err error) {
+	err = m.use(ctx, token, number, func(part *backupPart) error {
+		if err := m.awaitFile(ctx, part); err != nil {
+			return err
+		}
+		buf = buf[:min(int64(len(buf)), max(part.info.Size-off, 0))]
+		if err := m.o.Pacer.Wait(ctx, len(buf)); err != nil {
+			return err
+		}
+		info = part.info
+		info.Token = token
+		read, err = part.readAt(buf, off)
+		return err
+	})
+	return info, read, err
+}
+
+// Keep keeps a backup open for another minute. The error is nodeapi.ErrBackupGone if this node leads the partition
+// and does not have its view, or that of a linearizable read.
+func (m *Manager) Keep(ctx context.Context, token uint64, number int) error {
+	return m.use(ctx, token, number, func(*backupPart) error { return nil })
+}
+
+// use calls f with one partition of a backup, which stays open meanwhile.
+func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*backupPart) error) error {
+	try := func() (found bool, err error) {
+		backup := m.open.Acquire(token)
+		if backup == nil {
+			return false, nil
+		}
+		defer func() { m.open.Release(backup, m.o.Clock()) }()
+		part := backup.parts().get(number)
+		if part == nil {
+			return false, nil
+		}
+		return true, f(part)
+	}
+	if found, err := try(); found {
+		return err
+	}
+	// A barrier is acknowledged before its Finish is applied, so the client may be here before the view.
+	if err := m.o.Partitions.Reader.AwaitAcknowledged(ctx, m.o.Partitions.Partitions()[number]); err != nil {
+		return err
+	}
+	if found, err := try(); found {
+		return err
+	}
+	return nodeapi.ErrBackupGone
+}
+
+// End closes the file of a partition, and the backup with its last file. An unknown token is no error.
+func (m *Manager) End(token uint64, number int) {
+	backup := m.open.Acquire(token)
+	if backup == nil {
+		return
+	}
+	defer m.open.Release(backup, m.o.Clock())
+	backup.parts().remove(number)
+	m.adding.Lock()
+	defer m.adding.Unlock()
+	if backup.parts().empty() {
+		m.open.End(token)
+	}
+}

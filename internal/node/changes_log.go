@@ -1,0 +1,210 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// LogOptions configure a Log.
+type LogOptions struct {
+	FS         vfs.FS
+	Dir        *datadir.Dir // nil: the node has no disk
+	Partitions *partition.Set
+	Meta       *metagroup.Replica // has the settings of the archive
+	Commands   *command.Table
+	Snapshots  *Store
+
+	// See recorder.Options. With a Keep of 0, nothing is recorded.
+	Keep        time.Duration
+	DiskPercent int
+	FileBytes   int64
+
+	VersionOffset func() wire.VersionOffset
+	Logger        *slog.Logger
+}
+
+// Log is the change log of a node. Its methods are safe for concurrent use.
+type Log struct {
+	o        LogOptions
+	wal      *wal.Log // set by EndRecovery
+	recorder atomic.Pointer[recorder.Recorder]
+}
+
+// NewLog returns a Log that records nothing before Open.
+func NewLog(o LogOptions) *Log { return &Log{o: o} }
+
+// Open makes the partitions record their entries. If nothing is to be recorded, it deletes the files of an earlier
+// run.
+func (l *Log) Open() error {
+	o := &l.o
+	if o.Keep == 0 {
+		return recorder.Discard(o.FS, o.Dir.ChangeLogDir())
+	}
+	all := o.Partitions.Partitions()
+	r, err := recorder.Open(recorder.Options{
+		FS:          o.FS,
+		Dir:         o.Dir.ChangeLogDir(),
+		Keep:        o.Keep,
+		DiskPercent: o.DiskPercent,
+		FileBytes:   o.FileBytes,
+		Reserved:    o.Snapshots.ReservedBytes,
+		SnapshotDir: o.Dir.SnapshotDir(),
+		Describe: func(m snapshot.Meta) (base changelog.BaseSnapshot, oldestCopy int64, err error) {
+			base, g, err := l.describe(m)
+			if err != nil {
+				return base, 0, err
+			}
+			return base, g.OldestCopy(), nil
+		},
+		Removed: func(number int) bool { return number >= len(all) || all[number].Mode() == partition.ModeAbsent },
+		Created: o.Dir.Manifest.Created.UnixMilli(),
+		Now:     o.Partitions.Now,
+		SyncLog: func(ctx context.Context) error { return l.wal.Sync(ctx) },
+		Logger:  o.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	l.recorder.Store(r)
+	o.Partitions.SetRecorder(r)
+	return nil
+}
+
+// EndRecovery passes the recovered log. It drops the records of entries that the log of a standalone partition no
+// longer has, for example after a repair. The records of a Raft replica may stay ahead of its log, because they are
+// of committed entries. isRaft reports whether recovery has found a Raft replica of a group.
+func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err error) {
+	l.wal = log
+	r := l.Recorder()
+	if r == nil {
+		return nil
+	}
+	for _, p := range l.o.Partitions.Present() {
+		// An empty partition has a change log too. But a node that has joined begins without replicas.
+		if l.o.Dir.Joined.IsZero() {
+			p.Track()
+		}
+		if !isRaft(partition.GroupID(p.Number)) && !l.o.Dir.Clustered() {
+			err = errors.Join(err, p.Track().Rewind(p.State().Index))
+		}
+	}
+	r.EndRecovery()
+	return err
+}
+
+// Recorder returns nil before Open, and if the node records nothing.
+func (l *Log) Recorder() *recorder.Recorder { return l.recorder.Load() }
+
+// describe returns a snapshot as a base snapshot, and the replicated state in it.
+func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statemachine.Group, err error) {
+	if m.Cluster != l.o.Dir.Cluster {
+		return base, nil, snapshot.ErrForeign
+	}
+	if g, err = partition.RestoreGroup(l.o.Commands, m); err != nil {
+		return base, nil, err
+	}
+	// m.Timestamp would be wrong: it stands still while a transaction is pending, but writes to other keys go on.
+	base.Time = g.Stamp()
+	base.Holder = l.Holder()
+	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
+	base.Timeline = g.Lineage().At(m.Index)
+	for _, split := range g.Splits() {
+		base.Children = append(base.Children, split.Into)
+	}
+	return base, g, nil
+}
+
+// Holder identifies this node in a base snapshot. The files of two nodes differ, even at the same index.
+func (l *Log) Holder() uint32 { return binary.BigEndian.Uint32(l.o.Dir.Node[:]) }
+
+// Inventory returns the base snapshots and the ranges of records that this node has for a restore.
+func (l *Log) Inventory() (changelog.Inventory, error) {
+	r := l.Recorder()
+	if r == nil {
+		return changelog.Inventory{}, partition.ErrNoHistory
+	}
+	all := r.Inventory()
+	all.ClusterID, all.Roots = l.o.Dir.Cluster.String(), l.o.Dir.Partitions
+	all.VersionOffset = l.o.VersionOffset()
+	return all, nil
+}
+
+// ReadBaseSnapshot returns up to most bytes of a base snapshot from an offset, and its size. The error is
+// os.ErrNotExist if this node does not have the file.
+func (l *Log) ReadBaseSnapshot(b changelog.BaseSnapshot, offset int64, most int) (data []byte, size int64, err error) {
+	r := l.Recorder()
+	if r == nil || b.Holder != l.Holder() {
+		return nil, 0, os.ErrNotExist
+	}
+	data = make([]byte, most)
+	read, size, err := r.ReadBase(b.Partition, b.Index, data, offset)
+	return data[:read], size, err
+}
+
+// TooOld reports whether clients must no longer get a change with this log time: see the setting history. Watches
+// also work without a change log, so they always get the last minute.
+func (l *Log) TooOld(logTime int64) bool {
+	return logTime < l.o.Partitions.Now()-max(l.o.Keep, time.Minute).Milliseconds()
+}
+
+// Watched returns the changes of a watched key or prefix after a position in p, up to about most bytes. It returns
+// false if this replica does not have all changes since then, or if they are too old. They may not be safe in the
+// log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
+func (l *Log) Watched(
+	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, most int,
+) (c statemachine.Changes, ok bool) {
+	p.Locked(func(g *statemachine.Group) { c, ok = g.Changes(key, prefix, from, most) })
+	if len(c.Bodies) > 0 && l.TooOld(c.Time) {
+		return statemachine.Changes{}, false
+	}
+	return c, ok
+}
+
+// NoteFlush records the user and the client address of a flush or a swap, so that undo can show who asked for it.
+// It does not block.
+func (l *Log) NoteFlush(name, user, client string) {
+	l.Recorder().NoteRequest(changelog.Request{Time: l.o.Partitions.Now(), Command: name, User: user, Client: client})
+}
+
+// Stats returns nil if the node records nothing.
+func (l *Log) Stats() *stats.ChangeLog {
+	r := l.Recorder()
+	if r == nil {
+		return nil
+	}
+	st := r.Stats()
+	var since int64
+	newest := changelog.NewestSpans(r.Spans())
+	for _, p := range l.o.Partitions.Present() {
+		if !l.o.Partitions.Reader.Holds(p) {
+			continue
+		}
+		if span := newest[p.Number]; span.Since == changelog.NoBaseSnapshot {
+			st.WithoutBaseSnapshot++
+		} else {
+			since = max(since, span.Since)
+		}
+	}
+	if since != 0 {
+		st.Since = time.UnixMilli(since)
+	}
+	return st
+}

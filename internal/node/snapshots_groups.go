@@ -1,0 +1,125 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// LostReplicas knows the replicas that this node no longer runs.
+type LostReplicas interface {
+	// IsDamaged reports whether a group's replica is in quarantine. Its files must not change.
+	IsDamaged(group uint32) bool
+	// Records returns the log records that prove the removal of replicas. It leaves out the groups for which runs
+	// is true, because these have a later replica.
+	Records(runs func(group uint32) bool) []wal.Record
+}
+
+// ClusterParts are what a Scheduler needs on a node that can have peers.
+type ClusterParts struct {
+	Loop    *raftgroup.Loop
+	Network *peers.Network
+	Lost    LostReplicas
+}
+
+// localGroups are the replicas on this node, as the truncator needs them.
+type localGroups struct {
+	store   *Store
+	cluster *ClusterParts // nil: the node cannot have peers, and has no meta group
+}
+
+// list returns the groups that need snapshots, in ascending order. It leaves out damaged replicas.
+func (g *localGroups) list() (groups []uint32) {
+	if g.cluster != nil {
+		groups = append(groups, 0)
+	}
+	for _, p := range g.store.o.Partitions.Present() {
+		if group := partition.GroupID(p.Number); g.cluster == nil || !g.cluster.Lost.IsDamaged(group) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+// idle reports whether a group's newest snapshot contains all its data. index is the group's last applied index.
+// hasPeers means that the group has other replicas, which can send another snapshot.
+func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
+	if group == 0 {
+		state, _ := g.store.o.Meta.SnapshotState()
+		index = state.Index
+	} else {
+		p := g.store.partitionOf(group)
+		index, hasPeers = p.State().Index, p.Mode() == partition.ModeRaft
+	}
+	return index, hasPeers, index == g.store.Newest(group)
+}
+
+// writeSnapshot writes a snapshot of a group, unless the newest one contains all its data.
+func (g *localGroups) writeSnapshot(ctx context.Context, group uint32) (bytes int64, err error) {
+	if group == 0 {
+		return 0, g.store.WriteMeta(ctx)
+	}
+	return g.store.Write(ctx, g.store.partitionOf(group))
+}
+
+// recordStates appends the records again that must survive a truncation, and syncs them: the hard states of Raft
+// groups, and the removals of replicas. pos is a position before them, so no record after pos may be deleted.
+func (g *localGroups) recordStates(ctx context.Context) (pos uint64, err error) {
+	if g.cluster == nil {
+		return math.MaxUint64, nil // standalone partitions have no hard states
+	}
+	pos = g.store.log.AppendedPos()
+	loop := g.cluster.Loop
+	ran := loop.DoAndWait(func() {
+		removals := g.cluster.Lost.Records(func(group uint32) bool {
+			_, runs := loop.Host().Has(group)
+			return runs
+		})
+		err = loop.Record(append(loop.Host().StateRecords(), removals...)...)
+	})
+	if !ran {
+		return 0, nodeapi.ErrClosed
+	}
+	if err != nil {
+		return 0, err
+	}
+	return pos, g.store.log.Sync(ctx)
+}
+
+// appendEmpty appends an entry without effect to an idle group, and then writes a snapshot. It returns
+// errCannotAppend if the meta group has no majority.
+func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int64, err error) {
+	logger := g.store.o.Logger
+	if group == 0 {
+		limited, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		defer cancel()
+		// This repeats the node's entry in the meta state, so it changes nothing.
+		if _, err := g.store.o.Meta.Propose(limited, &meta.UpdateMember{Node: g.cluster.Network.Describe()}); err != nil {
+			logger.Debug("the log cannot be truncated further now", "err", err)
+			return 0, fmt.Errorf("%w: %w", errCannotAppend, err)
+		}
+		return g.writeSnapshot(ctx, group)
+	}
+	p := g.store.partitionOf(group)
+	if p.Mode() != partition.ModeStandalone {
+		return 0, nil // a Raft replica has already given up its log: see truncator.releaseIdle
+	}
+	entry := command.AppendClock(command.Begin(nil))
+	err = g.store.o.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
+	if errors.Is(err, wal.ErrNoSpace) {
+		logger.Warn("the log cannot be truncated further, because the disk is full", "partition", p.Number)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return g.writeSnapshot(ctx, group)
+}

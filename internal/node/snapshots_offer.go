@@ -1,0 +1,121 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no
+// replica of it. Usually the new partition's leader sends it a snapshot. But if another of three
+// nodes is lost first, no leader can be elected. So a replica without a leader offers its newest
+// snapshot to the other voters, and a node that never had its replica begins with that. A snapshot
+// has only committed entries, so the result is the same as if the node had applied the split and
+// these entries itself.
+
+const (
+	// offerTerm in the header of a snapshot marks it as offered. No leader has this term.
+	offerTerm = 0
+	// offerAfter is the time without a leader before each offer: more than an election takes.
+	offerAfter = 2 * time.Second
+)
+
+// offerState belongs to the offers of one partition.
+type offerState struct {
+	quietSince time.Time // when the replica last had a leader or made an offer; only the Raft loop uses it
+	inFlight   atomic.Int32
+}
+
+// Offer offers a snapshot of a partition that was split off, if it has had no leader for two seconds. Call it
+// regularly, on the Raft loop.
+func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
+	state := &s.offers[st.Group]
+	readable := s.store.partitionOf(st.Group).Raft().Readable()
+	if st.Leader != 0 || state.quietSince.IsZero() || state.inFlight.Load() > 0 || !readable {
+		state.quietSince = now
+	}
+	if now.Sub(state.quietSince) < offerAfter {
+		return
+	}
+	state.quietSince = now
+	for _, r := range st.Conf.Replicas() {
+		if r.Node == s.store.o.Dir.Node || r.Role != raftgroup.Voter || s.o.Peers.Silent(r.Node) {
+			continue
+		}
+		what := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
+		state.inFlight.Add(1)
+		s.o.Go(func() {
+			defer state.inFlight.Add(-1)
+			if err := s.send(what); err != nil { // this is usual, because most nodes have their replica
+				s.store.o.Logger.Debug("an offered snapshot was not taken", "group", what.Group, "to", r.Node, "err", err)
+			}
+		})
+	}
+}
+
+// errLoaded prevents the publication of an offered snapshot that is in the table.
+var errLoaded = errors.New("the snapshot is loaded")
+
+// ReceiveOffer begins the replica with this id from an offered snapshot, if this node lacks that replica.
+//
+// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before
+// the replica's first hard state, recovery would take such a file for proof of lost votes, and
+// refuse to start. So the node writes its own first snapshot, as after a split.
+func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
+	if group == 0 || uint64(group) >= uint64(len(r.store.groups)) {
+		return r.unwantedError(group, id)
+	}
+	p := r.store.partitionOf(group)
+	r.o.Splitter.StopCopy(p.Number)
+	lacks, reserved := false, false
+	if !r.o.Loop.DoAndWait(func() { lacks = r.o.Splitter.Misses(group, id) }) || !lacks {
+		return r.unwantedError(group, id)
+	}
+	var first snapshot.Meta
+	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
+		if conf, err := configurationOf(info.Meta); err == nil && conf.ReplicaOn(r.store.o.Dir.Node) == id {
+			reserved = r.reserve(group, id)
+		}
+		if !reserved {
+			return r.unwantedError(group, id)
+		}
+		first = info.Meta
+		return cmp.Or(r.load(info), errLoaded)
+	})
+	if !reserved {
+		return err
+	}
+	if !errors.Is(err, errLoaded) { // the parent may already rely on the reservation; a restart undoes it
+		r.o.Fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
+		return err
+	}
+	r.store.SetNewest(group, 0) // load has counted the offered file
+	if !r.o.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
+		return nodeapi.ErrClosed
+	}
+	r.store.o.Logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
+		"partition", p.Number, "index", first.Index)
+	return nil
+}
+
+// reserve ensures that neither the split nor a leader creates the replica too. It returns false if
+// one of them was first.
+func (r *Receiver) reserve(group uint32, id uint64) bool {
+	lacks := false
+	return r.o.Loop.DoAndWait(func() {
+		if lacks = r.o.Splitter.Misses(group, id); lacks {
+			p := r.store.partitionOf(group)
+			p.Open()
+			p.SetMode(partition.ModeForming)
+		}
+	}) && lacks
+}

@@ -1,0 +1,257 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Splitter is what a Receiver needs of the splits of partitions.
+type Splitter interface {
+	// AddSplit adds a partition to the table of slots, unless the table has it.
+	AddSplit(command.Split)
+	// StopCopy ends the copying of keys to a new partition, and waits for that.
+	StopCopy(into int)
+	// Misses reports whether this node should have the replica with this id of a partition that was split
+	// off, and has never begun it. It is called on the Raft loop.
+	Misses(group uint32, id uint64) bool
+	// Adopt writes the first snapshot of a new partition, and starts its replica. It returns false if the node
+	// closes.
+	Adopt(p *partition.Partition, hard raftgroup.HardState) bool
+}
+
+// ReceiverOptions configure a Receiver.
+type ReceiverOptions struct {
+	Loop      *raftgroup.Loop
+	Splitter  Splitter
+	Clock     *monoclock.Clock   // must not stay behind the timestamp of an installed snapshot
+	Installed func(group uint32) // is called on the Raft loop, because the group may have a new configuration
+	Context   context.Context    // ends when the node closes
+	Go        func(func())       // starts a goroutine for which the node waits when it closes
+	Fatal     func(doing string, err error)
+}
+
+// Receiver stores the snapshots that other nodes send, and loads them into the tables.
+type Receiver struct {
+	o     ReceiverOptions
+	store *Store
+	// accepted has the snapshots that a group has accepted, and will install next. Only the Raft loop uses it.
+	accepted map[uint32]snapshot.Info
+
+	received, failed, receivedBytes, installed atomic.Uint64
+}
+
+// NewReceiver returns the Receiver of a node with a data directory.
+func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
+	return &Receiver{o: o, store: files, accepted: map[uint32]snapshot.Info{}}
+}
+
+// Receive is the peers.SnapshotHandler of a node. It puts the file in place only if the replica needs it. The
+// replica cannot be dropped between that decision and the rename, so no file of a removed replica remains.
+func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
+	var h transferHeader
+	if read, _ := binary.Decode(header, binary.LittleEndian, &h); read == 0 || read != len(header) {
+		return fmt.Errorf("a snapshot with a header of %d bytes", len(header))
+	}
+	if h.Term == offerTerm {
+		return r.ReceiveOffer(ctx, h.Group, h.To, size, body)
+	}
+	if err := r.checkWanted(h, partition.NoSnapshot); err != nil {
+		return err
+	}
+	var conf *raftgroup.Configuration
+	release := func() {}
+	defer func() { release() }()
+	info, err := r.save(ctx, h.Group, size, body, func(ctx context.Context, info snapshot.Info) (err error) {
+		if conf, err = configurationOf(info.Meta); err != nil {
+			return err
+		}
+		if h.Group > 0 {
+			publishing := &r.store.groups[h.Group].publishing
+			publishing.Lock()
+			release = publishing.Unlock
+		}
+		if err := r.checkWanted(h, info.Index); err != nil {
+			return err
+		}
+		if h.Group > 0 {
+			r.store.partitionOf(h.Group).Track().Seal(ctx) // a start will not replay the entries before this snapshot
+		}
+		// The replica's first hard state was appended before the Raft loop answered. It must be durable now:
+		// recovery takes a snapshot of a Raft group without a hard state as proof of lost votes.
+		return r.store.log.Sync(ctx)
+	})
+	if errors.Is(err, errUpToDate) {
+		// After a success the leader continues behind the snapshot. After an error it would send the same one again.
+		return nil
+	}
+	if err != nil {
+		r.failed.Add(1)
+		return err
+	}
+	r.received.Add(1)
+	r.receivedBytes.Add(uint64(info.Bytes))
+	taken := false
+	r.o.Loop.DoAndWait(func() {
+		taken = r.o.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
+		if taken { // not earlier, because another snapshot may be about to be installed
+			r.accepted[h.Group] = info
+		}
+	})
+	if !taken {
+		return r.unwantedError(h.Group, h.To)
+	}
+	return nil
+}
+
+// save writes a snapshot of a group to disk and checks it. It puts the file in place unless beforePublish returns
+// an error.
+func (r *Receiver) save(
+	ctx context.Context,
+	group uint32,
+	size int64,
+	body io.Reader,
+	beforePublish func(context.Context, snapshot.Info) error,
+) (snapshot.Info, error) {
+	s := r.store
+	s.recorder.Expect(size)
+	if free, err := s.freeBytes(); err == nil && free < uint64(max(size, 0)) {
+		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
+	}
+	check := func(m snapshot.Meta) error {
+		if m.Group != group || m.Cluster != s.o.Dir.Cluster || int(m.Partitions) != s.o.Dir.Partitions {
+			return errors.New("it is another group's or another cluster's")
+		}
+		return nil
+	}
+	return snapshot.Receive(ctx, vfs.WaitingForDescriptors(r.o.Context, s.o.FS), s.path, body, size, check,
+		snapshot.ReceiveOptions{DutyCycle: snapshot.NewDutyCycle(time.Now), BeforePublish: beforePublish})
+}
+
+// errUpToDate means that the replica already has everything in the snapshot. The leader's information about it
+// was outdated.
+var errUpToDate = errors.New("the replica has all of it already")
+
+// checkWanted returns an error if a snapshot up to index is not useful for the replica here, or cannot be used
+// yet. It cannot be used while records wait for disk space, because they may contain state that must be on
+// disk first.
+func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
+	self := r.store.o.Dir.Node
+	err := r.unwantedError(h.Group, h.To) // also if the Raft loop has ended
+	r.o.Loop.DoAndWait(func() {
+		st, ok := r.o.Loop.Host().Status(h.Group)
+		switch {
+		case !ok || st.Replica != h.To || st.Installing || st.Term > h.Term:
+		case st.Commit >= index:
+			err = errUpToDate
+		case r.o.Loop.HasBacklog():
+			err = fmt.Errorf("node %s has to write down other things first: %w", self, wal.ErrNoSpace)
+		case h.Group > 0 && !r.store.partitionOf(h.Group).AcceptSnapshot(index):
+			err = fmt.Errorf("node %s has to write the first snapshot of a new partition first", self)
+		default:
+			err = nil
+		}
+	})
+	return err
+}
+
+func (r *Receiver) unwantedError(group uint32, to uint64) error {
+	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone",
+		to, group, r.store.o.Dir.Node)
+}
+
+// configurationOf returns the group's configuration in a snapshot.
+func configurationOf(m snapshot.Meta) (*raftgroup.Configuration, error) {
+	if m.Group == 0 { // the group's state has a length, because the state of the cluster follows it
+		if len(m.State) < 4 || uint64(binary.LittleEndian.Uint32(m.State)) > uint64(len(m.State)-4) {
+			return nil, errors.New("the state of the meta group is incomplete")
+		}
+		m.State = m.State[4:][:binary.LittleEndian.Uint32(m.State)]
+	}
+	g, err := partition.RestoreGroup(nil, m)
+	if err != nil {
+		return nil, err
+	}
+	return g.Configuration(), nil
+}
+
+// Install loads an accepted snapshot in the background, and then reports that to the Raft group. Call it on the
+// Raft loop.
+func (r *Receiver) Install(in raftgroup.Install) {
+	info := r.accepted[in.Group]
+	delete(r.accepted, in.Group)
+	if info.Index != in.Index {
+		r.o.Fatal("install a snapshot",
+			fmt.Errorf("group %d: wanted index %d, received %d", in.Group, in.Index, info.Index))
+		return
+	}
+	if in.Group > 0 {
+		r.store.partitionOf(in.Group).Raft().BeginReplace()
+	}
+	r.o.Go(func() {
+		if err := r.load(info); err != nil {
+			if r.o.Context.Err() == nil {
+				r.o.Fatal("install a snapshot", err)
+			}
+			return
+		}
+		r.installed.Add(1)
+		r.o.Loop.Do(func() {
+			r.o.Loop.Host().Installed(in.Group, in.Index, in.Term)
+			r.o.Installed(in.Group)
+		})
+	})
+}
+
+// load replaces the state of a replica with that of a snapshot file.
+func (r *Receiver) load(info snapshot.Info) error {
+	s, m := r.store, info.Meta
+	if m.Group == 0 {
+		defer s.SetNewest(0, m.Index)
+		return s.o.Meta.Restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
+	}
+	p := s.partitionOf(m.Group)
+	err := p.Replace(m, func() error {
+		// The load cannot be cancelled, because the table must not stay half loaded.
+		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
+		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.o.Context, s.o.FS), info.Path,
+			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
+		return err
+	}, r.o.Splitter.AddSplit)
+	if err != nil {
+		return err
+	}
+	s.SetNewest(m.Group, m.Index)
+	r.o.Clock.Reached(m.Timestamp)
+	if o := p.Table.Observer(); o != nil {
+		o.Cleared()
+	}
+	s.o.Logger.Debug("a snapshot was installed", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
+	if err := s.prune(m.Group, s.o.Keep); err != nil {
+		s.o.Logger.Warn("cannot remove older snapshots; the next snapshot tries again", "partition", p.Number, "err", err)
+	}
+	return nil
+}
+
+// AddStats adds the snapshots that were received.
+func (r *Receiver) AddStats(to *stats.Transfers) {
+	to.Received = r.received.Load()
+	to.ReceiveFailed = r.failed.Load()
+	to.ReceivedBytes = r.receivedBytes.Load()
+	to.Installed = r.installed.Load()
+}

@@ -1,0 +1,255 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+)
+
+// ErrCancelled is the result of a round after Scheduler.Cancel.
+var ErrCancelled = errors.New("the snapshot was cancelled")
+
+// SchedulerOptions configure a Scheduler.
+type SchedulerOptions struct {
+	Cluster  *ClusterParts // nil: the node cannot have peers
+	LogBytes int64         // growth of the log that starts a round; 0: growth starts none
+	History  time.Duration // how long the change log is kept
+}
+
+// Scheduler runs rounds of snapshots, each of which ends with a truncation of the log. It starts a round on
+// request, when the log has grown, when the disk is full, and when the change log needs base snapshots.
+type Scheduler struct {
+	o      SchedulerOptions
+	store  *Store
+	groups *localGroups
+
+	// Only the goroutine of Run uses these.
+	pause       roundPause
+	unchangedAt time.Time // the newest snapshots had all writes at this time
+	filledGapAt time.Time // start of the last round that followed a gap in the change log
+	roundTook   time.Duration
+
+	mu          sync.Mutex
+	status      stats.Snapshot     // guarded by mu
+	queued      []chan error       // guarded by mu; they get the result of the next round
+	cancelRound context.CancelFunc // guarded by mu; nil between rounds
+	wantsErase  bool               // guarded by mu; the next round erases
+	closed      bool               // guarded by mu
+}
+
+// NewScheduler returns a Scheduler that queues requests until Run is called.
+func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
+	s := &Scheduler{
+		o:      o,
+		store:  files,
+		groups: &localGroups{store: files, cluster: o.Cluster},
+		pause:  roundPause{keep: files.o.Keep, freeBytes: files.freeBytes},
+	}
+	if o.Cluster != nil {
+		o.Cluster.Network.HandleCall(peers.CallForget, s.handleForget)
+	}
+	return s
+}
+
+// truncator must be called after Store.Begin.
+func (s *Scheduler) truncator() *truncator {
+	return &truncator{groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.o.Keep}
+}
+
+// Truncate deletes the part of the log that the existing snapshots allow. The node calls it after recovery, because
+// it may have stopped in the middle of a round.
+func (s *Scheduler) Truncate(ctx context.Context) error {
+	return s.truncator().truncate(ctx, s.store.o.Keep)
+}
+
+// Start requests a snapshot of every group, and returns at once. The channel gets the result of a round that has
+// started after the call. The errors are nodeapi.ErrNotPersistent and nodeapi.ErrClosed.
+func (s *Scheduler) Start() (<-chan error, error) { return s.request(false) }
+
+// StartErase is Start for a round that also removes deleted values from all files: see erase.go.
+func (s *Scheduler) StartErase() (<-chan error, error) { return s.request(true) }
+
+func (s *Scheduler) request(erase bool) (<-chan error, error) {
+	if s.store.o.Dir == nil {
+		return nil, nodeapi.ErrNotPersistent
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, nodeapi.ErrClosed
+	}
+	done := make(chan error, 1)
+	s.queued = append(s.queued, done)
+	s.wantsErase = s.wantsErase || erase
+	s.store.RequestRound()
+	return done, nil
+}
+
+// Snapshot is Start that waits for the result.
+func (s *Scheduler) Snapshot(ctx context.Context) error {
+	done, err := s.Start()
+	if err != nil {
+		return err
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Cancel ends the present round, and fails the requests for the next one. It reports whether there were any.
+// Complete snapshots stay. If the log is long, a round starts again after half a minute.
+func (s *Scheduler) Cancel() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found := s.cancelRound != nil || len(s.queued) > 0
+	if s.cancelRound != nil {
+		s.cancelRound()
+	}
+	s.failQueued(ErrCancelled)
+	select {
+	case <-s.store.roundWanted:
+	default:
+	}
+	return found
+}
+
+// Close fails all queued and future requests. Run must not be running.
+func (s *Scheduler) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.failQueued(nodeapi.ErrClosed)
+}
+
+// failQueued fails the requests for the next round. s.mu is held.
+func (s *Scheduler) failQueued(err error) {
+	for _, done := range s.queued {
+		done <- err
+	}
+	s.status.EraseFailed = s.status.EraseFailed || s.wantsErase
+	s.queued, s.wantsErase = nil, false
+}
+
+// Status returns the present state and the results of the last rounds. A requested round counts as running, even
+// if it has not started yet.
+func (s *Scheduler) Status() stats.Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := s.status
+	status.Running = status.Running || len(s.queued) > 0
+	status.Erasing = status.Erasing || s.wantsErase
+	return status
+}
+
+// Unsaved returns how many entries the readable replicas have applied since their newest snapshots.
+func (s *Scheduler) Unsaved() (entries uint64) {
+	if !s.store.o.Partitions.Ready() {
+		return 0 // recovery uses the partitions without their locks
+	}
+	for _, p := range s.store.o.Partitions.Present() {
+		if s.store.o.Partitions.Reader.Holds(p) {
+			applied := p.State().Index
+			entries += applied - min(applied, s.store.Newest(partition.GroupID(p.Number)))
+		}
+	}
+	return entries
+}
+
+// Run executes rounds until ctx ends. Call it after Store.Begin.
+func (s *Scheduler) Run(ctx context.Context) {
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.store.roundWanted:
+		case <-tick.C:
+			if !s.due() {
+				continue
+			}
+		}
+		err := s.round(ctx)
+		if s.pause.roundEnded(s.store.o.Clock().UnixMilli(), err, s.logFull()) {
+			s.store.RequestRound()
+		}
+	}
+}
+
+// round executes one round, and gives its result to the requests that were queued at its start.
+func (s *Scheduler) round(ctx context.Context) (err error) {
+	began := s.store.o.Clock()
+	roundCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	waiters, erases := s.begin(cancel)
+	var bytes int64
+	if erases {
+		bytes, err = s.erase(roundCtx)
+	} else {
+		bytes, err = s.truncator().round(roundCtx, s.setProgress)
+	}
+	switch {
+	case err == nil:
+	case ctx.Err() != nil:
+		err = nodeapi.ErrClosed
+	case roundCtx.Err() != nil:
+		err = ErrCancelled
+	default:
+		s.store.o.Logger.Error("snapshot failed; no data is lost, because the log is kept", "err", err)
+	}
+	s.finish(began, bytes, err)
+	for _, done := range waiters {
+		done <- err
+	}
+	return err
+}
+
+// begin marks a round as running, and takes the queued requests.
+func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, erases bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	waiters, s.queued = s.queued, nil
+	s.status.Running, s.status.Progress = true, 0
+	s.status.Erasing, s.wantsErase = s.wantsErase, false
+	s.cancelRound = cancel
+	return waiters, s.status.Erasing
+}
+
+func (s *Scheduler) setProgress(fraction float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Progress = fraction
+}
+
+// finish records the result of a round. A round that was interrupted does not count as a failure.
+func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := &s.status
+	switch {
+	case err == nil:
+		st.Written++
+		st.LastError = ""
+		st.LastBytes = bytes
+		st.LastOK = s.store.o.Clock()
+		s.unchangedAt, s.roundTook = began, st.LastOK.Sub(began)
+		st.LastDurationSeconds = max(s.roundTook, 0).Seconds()
+	case !errors.Is(err, nodeapi.ErrClosed) && err != ErrCancelled:
+		st.Failed++
+		st.LastError = err.Error()
+	}
+	if st.Erasing {
+		st.EraseFailed = err != nil
+	}
+	st.Running, st.Erasing = false, false
+	s.cancelRound = nil
+}

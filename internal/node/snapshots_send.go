@@ -1,0 +1,198 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+)
+
+const (
+	// maxSending is the maximum number of snapshots that a node sends at the same time.
+	maxSending = 2
+	// sendAgainAfter is the pause before a failed transfer is repeated.
+	sendAgainAfter = time.Second
+)
+
+// transferHeader precedes the file of a snapshot on its connection. All fields are little-endian.
+type transferHeader struct {
+	Group    uint32
+	To, From uint64 // ids of replicas
+	Term     uint64 // of the leader, or offerTerm
+}
+
+// SnapshotTransport carries a snapshot to another node: see transport.Transport.SendSnapshot.
+type SnapshotTransport interface {
+	SendSnapshot(ctx context.Context, to ring.NodeID, header []byte, size int64, body io.Reader, pace func(int)) error
+}
+
+// SenderOptions configure a Sender.
+type SenderOptions struct {
+	Loop      *raftgroup.Loop
+	Transport SnapshotTransport
+	Peers     *peers.States
+	Context   context.Context // ends all transfers
+	Go        func(func())    // starts a goroutine for which the node waits when it closes
+}
+
+// Sender sends snapshots to replicas on other nodes.
+type Sender struct {
+	o        SenderOptions
+	store    *Store
+	slots    chan struct{} // limits the number of snapshots that are being sent
+	progress sync.Map      // group → *sendProgress of its last transfer
+	limiter  rateLimiter
+	offers   []offerState // index: group
+
+	sent, failed, sentBytes atomic.Uint64
+}
+
+// sendProgress is the progress of one transfer.
+type sendProgress struct {
+	began time.Time
+	to    ring.NodeID
+	total int64
+	bytes atomic.Int64
+	ended atomic.Bool
+}
+
+// NewSender returns the Sender of a node with a data directory.
+func NewSender(files *Store, o SenderOptions) *Sender {
+	return &Sender{
+		o: o, store: files, slots: make(chan struct{}, maxSending), offers: make([]offerState, len(files.groups)),
+	}
+}
+
+// SendSnapshot sends a snapshot in the background, and reports the result to the Raft group. Call it on the Raft
+// loop.
+func (s *Sender) SendSnapshot(what raftgroup.SendSnapshot) {
+	s.o.Go(func() {
+		err := s.send(what)
+		if err == nil {
+			s.sent.Add(1)
+		} else {
+			s.failed.Add(1)
+		}
+		if err != nil && s.o.Context.Err() == nil {
+			s.store.o.Logger.Warn("a snapshot was not sent; it is tried again",
+				"group", what.Group, "to", what.Node, "err", err)
+			// Raft would request the snapshot again at once, and the cause of the failure may last longer.
+			timeutil.Sleep(s.o.Context, sendAgainAfter)
+		}
+		s.o.Loop.Do(func() { s.o.Loop.Host().SnapshotSent(what.Group, what.To, err == nil) })
+	})
+}
+
+func (s *Sender) send(what raftgroup.SendSnapshot) error {
+	ctx := s.o.Context
+	select {
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	file, info, err := s.store.openForReplica(ctx, what.Group, what.First)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	header, err := binary.Append(nil, binary.LittleEndian, transferHeader{what.Group, what.To, what.From, what.Term})
+	if err != nil {
+		return err
+	}
+	s.store.o.Logger.Debug("sending a snapshot",
+		"group", what.Group, "index", info.Index, "to", what.Node, "bytes", info.Bytes)
+	at := &sendProgress{began: time.Now(), to: what.Node, total: info.Bytes}
+	s.progress.Store(what.Group, at)
+	defer at.ended.Store(true)
+	return s.o.Transport.SendSnapshot(ctx, what.Node, header, info.Bytes, file, func(bytes int) {
+		at.bytes.Add(int64(bytes))
+		s.sentBytes.Add(uint64(bytes))
+		s.pace(bytes)
+	})
+}
+
+// pace waits as long as the cluster's setting move-rate requires after so many bytes.
+func (s *Sender) pace(bytes int) {
+	rate, _ := strconv.ParseInt(metagroup.Setting(s.store.o.Meta.View(), metagroup.SettingMoveRate), 10, 64)
+	if rate > 0 {
+		timeutil.Sleep(s.o.Context, s.limiter.reserve(bytes, rate))
+	}
+}
+
+// SendReport describes a snapshot that the node is sending. Nodes exchange it as JSON.
+type SendReport struct {
+	Partition int         `json:"partition"`
+	To        ring.NodeID `json:"to"`
+	Sent      int64       `json:"sent"` // bytes of the file
+	Total     int64       `json:"total"`
+	TookMs    int64       `json:"took_ms"`
+}
+
+// Reports returns the snapshots of partitions that this node is sending.
+func (s *Sender) Reports() (list []SendReport) {
+	for group, v := range s.progress.Range {
+		if at := v.(*sendProgress); group.(uint32) > 0 && !at.ended.Load() {
+			list = append(list, SendReport{
+				Partition: int(group.(uint32)) - 1,
+				To:        at.to,
+				Sent:      at.bytes.Load(),
+				Total:     at.total,
+				TookMs:    time.Since(at.began).Milliseconds(),
+			})
+		}
+	}
+	return list
+}
+
+// AddStats adds the snapshots that were sent and that are being sent.
+func (s *Sender) AddStats(to *stats.Transfers) {
+	to.Sent = s.sent.Load()
+	to.SendFailed = s.failed.Load()
+	to.SentBytes = s.sentBytes.Load()
+	for _, v := range s.progress.Range {
+		if at := v.(*sendProgress); !at.ended.Load() {
+			to.Sending++
+			to.SendingSent += at.bytes.Load()
+			to.SendingPending += max(0, at.total-at.bytes.Load())
+		}
+	}
+}
+
+// ProgressOf returns how many bytes of a group's last snapshot were sent to a node, and its size. Both are 0 if
+// that snapshot went to another node.
+func (s *Sender) ProgressOf(group uint32, to ring.NodeID) (done, total int64) {
+	v, _ := s.progress.Load(group)
+	if at, ok := v.(*sendProgress); ok && at.to == to {
+		return at.bytes.Load(), at.total
+	}
+	return 0, 0
+}
+
+// rateLimiter limits the total speed of all snapshots that are being sent.
+type rateLimiter struct {
+	mu   sync.Mutex
+	next time.Time // guarded by mu; time at which the next bytes may be sent
+}
+
+// reserve returns how long to wait after sending bytes at a speed of rate bytes per second.
+func (l *rateLimiter) reserve(bytes int, rate int64) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if l.next.Before(now) {
+		l.next = now
+	}
+	l.next = l.next.Add(time.Duration(float64(bytes) / float64(rate) * float64(time.Second)))
+	return l.next.Sub(now)
+}

@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Log truncation, also called log compaction. This file decides how much of the log the node can delete, and
+// schedule.go decides when. The package comment has the steps of a round and their invariants.
+
+// truncatedLog is the part of *wal.Log that a truncator needs.
+type truncatedLog interface {
+	SetLowWatermark(group uint32, index uint64)
+	GroupsBlockingTruncation() []uint32
+	Truncatable() bool
+	TruncateBefore(pos uint64) (removed int, err error)
+	Stats() stats.Log
+}
+
+// truncatedFiles is the part of *Store that a truncator needs.
+type truncatedFiles interface {
+	withSnapshots(func([]snapshot.Info) error) error
+	saveLowWatermarks(map[uint32]uint64) error
+}
+
+// truncatedGroups are the groups that share the log. Type localGroups implements and documents the methods.
+type truncatedGroups interface {
+	list() []uint32
+	idle(group uint32) (index uint64, hasPeers, idle bool)
+	writeSnapshot(ctx context.Context, group uint32) (bytes int64, err error)
+	appendEmpty(ctx context.Context, group uint32) (bytes int64, err error)
+	recordStates(ctx context.Context) (pos uint64, err error)
+}
+
+// errCannotAppend means that the group accepts no entry at present.
+var errCannotAppend = errors.New("the group accepts no entry now")
+
+// truncator writes the snapshots of a node and truncates its log. Only one goroutine may use it.
+type truncator struct {
+	groups truncatedGroups
+	files  truncatedFiles
+	log    truncatedLog
+	growth *logGrowth
+	keep   int // number of snapshots to keep of each group
+}
+
+// round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
+// returns the number of bytes written. progress gets the fraction of the groups that have their snapshot.
+func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes int64, err error) {
+	mark, sideloaded := int64(t.log.Stats().RecordBytes), t.growth.sideloaded.Load()
+	idle := t.releaseIdle()
+	if bytes, err = t.writeAll(ctx, progress); err != nil {
+		return bytes, err
+	}
+	if err := t.truncate(ctx, t.keep); err != nil {
+		return bytes, fmt.Errorf("shorten the log: %w", err)
+	}
+	size, err := t.unblock(ctx, idle)
+	if err != nil {
+		return bytes, err
+	}
+	t.growth.mark.Store(mark)
+	t.growth.addSideloaded(-sideloaded)
+	return bytes + size, nil
+}
+
+// writeAll writes a snapshot of each group that has changed since its last one.
+func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes int64, err error) {
+	groups := t.groups.list()
+	for i, group := range groups {
+		size, err := t.groups.writeSnapshot(ctx, group)
+		if err != nil {
+			return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
+		}
+		bytes += size
+		progress(float64(i+1) / float64(len(groups)))
+	}
+	return bytes, nil
+}
+
+// groupTitle returns the name of a group for error messages.
+func groupTitle(group uint32) string {
+	if group == 0 {
+		return "meta group"
+	}
+	return fmt.Sprintf("partition %d", group-1)
+}
+
+// truncate deletes the log up to the oldest of the newest keep snapshots of each group.
+func (t *truncator) truncate(ctx context.Context, keep int) error {
+	return t.files.withSnapshots(func(infos []snapshot.Info) error {
+		groups := t.groups.list()
+		marks := make(map[uint32]uint64, len(groups))
+		for _, group := range groups {
+			if index := snapshot.JoinIndex(infos, group, keep); index > 0 {
+				marks[group] = index
+			}
+		}
+		if err := t.files.saveLowWatermarks(marks); err != nil {
+			return err
+		}
+		for _, group := range groups {
+			if index := marks[group]; index > 0 {
+				t.log.SetLowWatermark(group, index)
+			}
+		}
+		if !t.log.Truncatable() {
+			return nil
+		}
+		recorded, err := t.groups.recordStates(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = t.log.TruncateBefore(recorded)
+		return err
+	})
+}
+
+// releaseIdle returns the groups whose newest snapshot contains all their data. Those with peers give up their
+// whole log: if their snapshot proves damaged, a peer can send another one.
+func (t *truncator) releaseIdle() (groups []uint32) {
+	for _, group := range t.groups.list() {
+		index, hasPeers, idle := t.groups.idle(group)
+		if !idle {
+			continue
+		}
+		groups = append(groups, group)
+		if hasPeers && index > 0 {
+			t.log.SetLowWatermark(group, index)
+		}
+	}
+	return groups
+}
+
+// unblock frees the oldest segments of the log if only idle groups need them. For example, a partition that got
+// one write and one snapshot has fewer snapshots than the node keeps, and would need its segment for ever. It gets
+// an entry without effect, and a second snapshot.
+//
+// If an active group needs the same segment, the idle groups can wait, because the next round writes a snapshot of
+// the active group. Each group is written at most once per round. If no segment is blocked, nothing is written.
+func (t *truncator) unblock(ctx context.Context, idle []uint32) (bytes int64, err error) {
+	for {
+		blocking := t.log.GroupsBlockingTruncation()
+		busy := slices.ContainsFunc(blocking, func(group uint32) bool { return !slices.Contains(idle, group) })
+		if len(blocking) == 0 || busy {
+			return bytes, nil
+		}
+		for _, group := range blocking {
+			size, err := t.groups.appendEmpty(ctx, group)
+			if errors.Is(err, errCannotAppend) || errors.Is(err, wal.ErrNoSpace) {
+				return bytes, nil // the next round will do it
+			}
+			if err != nil {
+				return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
+			}
+			bytes += size
+			idle = slices.DeleteFunc(idle, func(g uint32) bool { return g == group })
+		}
+		if err := t.truncate(ctx, t.keep); err != nil {
+			return bytes, fmt.Errorf("shorten the log: %w", err)
+		}
+	}
+}
