@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
@@ -139,7 +140,7 @@ func (n *Node) open() (err error) {
 	if !n.cfg.InMemory {
 		n.users.Attach(n.node.UserStore())
 	}
-	n.archived = archivedNode{n.node, &node.ArchiveSource{Log: n.node.ChangeLog()}}
+	n.archived = archivedNode{n.node, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -31,7 +32,7 @@ type archiver interface {
 // archivedNode is an archive.Node. Its fields are set when the node is open.
 type archivedNode struct {
 	*node.Node
-	*node.ArchiveSource
+	*changes.ArchiveSource
 }
 
 func (n *archivedNode) OpenBase(

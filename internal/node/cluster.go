@@ -17,10 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -111,16 +113,16 @@ type cluster struct {
 type clusterParts struct {
 	cluster  *cluster // shared by the other parts
 	worker   *worker
-	loop     *raftgroup.Loop // runs the Raft groups
-	groups   *groups         // creates replicas
-	splitter *split.Splitter // executes splits of partitions
-	remover  *remover        // deletes replicas
-	members  *membership     // this node as a member
-	admin    *admin          // requests of administrators
-	sender   *Sender         // snapshots to other nodes
-	receiver *Receiver       // snapshots from other nodes
+	loop     *raftgroup.Loop     // runs the Raft groups
+	groups   *groups             // creates replicas
+	splitter *split.Splitter     // executes splits of partitions
+	remover  *remover            // deletes replicas
+	members  *membership         // this node as a member
+	admin    *admin              // requests of administrators
+	sender   *snapshots.Sender   // snapshots to other nodes
+	receiver *snapshots.Receiver // snapshots from other nodes
 
-	switchover *Switch // between standby and primary
+	switchover *switchover.Switch // between standby and primary
 
 	transactions *Transactions       // across partitions
 	splitMeter   *traffic.SplitMeter // automatic splits
@@ -215,14 +217,14 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		SlotsChanged: c.topology.changed, MaintainSoon: c.maintainSoon, BeforeDrop: c.o.BeforeDrop,
 		Context: c.ctx, Group: c.wg, Logger: c.logger, Fatal: c.fatal,
 	})
-	parts.sender = NewSender(n.files, SenderOptions{
+	parts.sender = snapshots.NewSender(n.files, snapshots.SenderOptions{
 		Loop: c.loop, Transport: c.network, Peers: n.peers, Context: n.ctx, Go: n.wg.Go,
 	})
-	parts.receiver = NewReceiver(n.files, ReceiverOptions{
+	parts.receiver = snapshots.NewReceiver(n.files, snapshots.ReceiverOptions{
 		Loop: c.loop, Splitter: parts.splitter, Clock: &n.now, Installed: c.groupChanged,
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
-	parts.switchover = &Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: c.network}
+	parts.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: c.network}
 	parts.transactions = newTransactions(n, boot)
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	meters := traffic.Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}

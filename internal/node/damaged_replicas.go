@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -47,7 +48,7 @@ type damagedReplica struct {
 // that their groups have removed.
 type remover struct {
 	*cluster
-	files    *Store
+	files    *snapshots.Store
 	badFiles int // number of damaged files that must be moved to damaged/; used by Load
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 )
 
@@ -21,7 +22,7 @@ import (
 // when a group first contacts this node.
 type groups struct {
 	*cluster
-	files    *Store
+	files    *snapshots.Store
 	now      *monoclock.Clock
 	splitter *split.Splitter
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -272,7 +273,7 @@ func (n *Node) writeLastCopy(ctx context.Context, to string, report *LastCopy) (
 // bootstrapMeta writes the state of the new cluster: this node is its only member, and settings and
 // users are the old ones.
 func (r *restorer) bootstrapMeta(
-	ctx context.Context, files *Store, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
+	ctx context.Context, files *snapshots.Store, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
 ) error {
 	old := r.meta.View()
 	if old == nil {

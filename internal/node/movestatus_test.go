@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -13,7 +14,7 @@ func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
 	// The file is a fifth of what it holds in memory. It is another node that sends it.
-	reports := map[ring.NodeID]nodeReport{{1}: {Sends: []SendReport{
+	reports := map[ring.NodeID]nodeReport{{1}: {Sends: []snapshots.SendReport{
 		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: other, Sent: 1, Total: 2, TookMs: 1},
 		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},
 	}}}

@@ -20,6 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -28,6 +30,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -141,11 +144,11 @@ type Node struct {
 	soloJobs  soloJobs
 	topology  topology
 
-	files      *Store
-	snapshots  *Scheduler
+	files      *snapshots.Store
+	snapshots  *snapshots.Scheduler
 	sideloaded *sideload.Files
-	backups    *Manager
-	changeLog  *Log
+	backups    *backups.Manager
+	changeLog  *changes.Log
 
 	restorer  restorer
 	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
@@ -180,11 +183,11 @@ func Open(o Options) (*Node, error) {
 	if err := n.openCluster(); err != nil {
 		return nil, errors.Join(err, n.dir.Close())
 	}
-	rounds := SchedulerOptions{LogBytes: n.opts.SnapshotLogBytes, History: n.opts.History}
+	rounds := snapshots.SchedulerOptions{LogBytes: n.opts.SnapshotLogBytes, History: n.opts.History}
 	if c := n.cluster; c != nil {
-		rounds.Cluster = &ClusterParts{Loop: c.loop, Network: c.network, Lost: &c.lost}
+		rounds.Cluster = &snapshots.ClusterParts{Loop: c.loop, Network: c.network, Lost: &c.lost}
 	}
-	n.snapshots = NewScheduler(n.files, rounds)
+	n.snapshots = snapshots.NewScheduler(n.files, rounds)
 	return n, nil
 }
 
@@ -247,20 +250,20 @@ func (n *Node) makeParts() {
 func (n *Node) makeStorageParts() {
 	o := &n.opts
 	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
-	n.files = NewStore(StoreOptions{
+	n.files = snapshots.NewStore(snapshots.StoreOptions{
 		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
-	var disk Disk
+	var disk backups.Disk
 	if n.dir != nil {
 		disk = n.files
 	}
 	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
-	n.backups = NewManager(ManagerOptions{
+	n.backups = backups.NewManager(backups.ManagerOptions{
 		Partitions: n.Set, Barrier: n.beginBarrier, Disk: disk, Pacer: pacer,
 		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
-	n.changeLog = NewLog(LogOptions{
+	n.changeLog = changes.NewLog(changes.LogOptions{
 		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
 		VersionOffset: n.VersionOffset, Logger: n.logger,
@@ -436,13 +439,13 @@ func (o *Options) defaultPartitions() int {
 func (n *Node) SplitMeter() *traffic.SplitMeter { return n.splitMeter }
 
 // Snapshots returns the part that writes snapshots and truncates the log.
-func (n *Node) Snapshots() *Scheduler { return n.snapshots }
+func (n *Node) Snapshots() *snapshots.Scheduler { return n.snapshots }
 
 // Backups returns the part that serves backups.
-func (n *Node) Backups() *Manager { return n.backups }
+func (n *Node) Backups() *backups.Manager { return n.backups }
 
 // ChangeLog returns the part that serves the change log.
-func (n *Node) ChangeLog() *Log { return n.changeLog }
+func (n *Node) ChangeLog() *changes.Log { return n.changeLog }
 
 // Process describes this run of the node for the archive: see archive.Process.
 func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {

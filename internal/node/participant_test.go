@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -102,7 +103,7 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		prepared := c.leader(1).Now()
 		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
-		source := ArchiveSource{Log: c.leader(1).changeLog}
+		source := changes.ArchiveSource{Log: c.leader(1).changeLog}
 		base, err := source.OpenNewest(t.Context(), 1, c.leader(1).partitions[1].State().Index)
 		if err != nil {
 			t.Fatal(err)

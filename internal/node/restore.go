@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -23,7 +24,7 @@ type restorer struct {
 	partitions []*partition.Partition
 	meta       *metagroup.Replica
 	progress   *loadProgress
-	files      *Store
+	files      *snapshots.Store
 }
 
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.

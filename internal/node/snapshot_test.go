@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -70,7 +71,7 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		var changes atomic.Int64
 		o := smallOptions(vfs.Inject(disk, func(op vfs.Op) error {
 			if op.Kind.Changes() && (strings.Contains(op.Name, "snapshots") || strings.Contains(op.Name, "FLOORS")) {
-				Add(1)
+				changes.Add(1)
 			}
 			return nil
 		}), wal.Always)
@@ -81,11 +82,11 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		for range 2 * keep {
 			snapshotNow(t, n)
 		}
-		settled, records := Load(), n.log.Stats().Records
+		settled, records := changes.Load(), n.log.Stats().Records
 		for range 3 {
 			snapshotNow(t, n)
 		}
-		if got := Load() - settled; got != 0 || n.log.Stats().Records != records {
+		if got := changes.Load() - settled; got != 0 || n.log.Stats().Records != records {
 			t.Errorf("keeping %d: idle rounds make %d changes and %d records", keep, got, n.log.Stats().Records-records)
 		}
 		if st := n.log.Stats(); st.LiveBytes > 2*o.LogSegmentBytes {
@@ -217,7 +218,7 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	if !n.snapshots.Cancel() {
 		t.Fatal("no snapshot was running")
 	}
-	if err := <-done; err != ErrCancelled {
+	if err := <-done; err != snapshots.ErrCancelled {
 		t.Errorf("result: %v", err)
 	}
 	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {

@@ -12,9 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -25,9 +27,9 @@ import (
 // statistics of this node.
 type statusCollector struct {
 	*cluster
-	sender       *Sender
-	receiver     *Receiver
-	changeLog    *Log
+	sender       *snapshots.Sender
+	receiver     *snapshots.Receiver
+	changeLog    *changes.Log
 	clockJumps   *atomic.Uint64 // of the node
 	standby      *standby.State
 	transactions *traffic.TransactionMeter
@@ -37,7 +39,7 @@ type statusCollector struct {
 type nodeReport struct {
 	Node       wire.NodeStatus        `json:"node"`
 	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
-	Sends      []SendReport           `json:"sends,omitempty"`
+	Sends      []snapshots.SendReport `json:"sends,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
@@ -294,7 +296,7 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeI
 }
 
 // fillMove adds the progress of sending the snapshot.
-func fillMove(r *SendReport, s *wire.MoveStatus) {
+func fillMove(r *snapshots.SendReport, s *wire.MoveStatus) {
 	s.BytesDone = share(s.BytesTotal, r.Sent, r.Total)
 	s.BytesPerSecond = share(s.BytesDone, 1000, r.TookMs)
 }

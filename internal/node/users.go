@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -13,7 +14,7 @@ import (
 // the methods. For this package, the users are a text with a revision.
 type UserStore struct {
 	cluster *cluster
-	files   *Store
+	files   *snapshots.Store
 }
 
 // UserStore returns the store of a node with Options.Cluster.

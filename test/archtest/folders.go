@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 		"server/session",
 
 	"server/...":     "command/...",
-	"server/local":   "cluster/nodeapi node/memory node node/partition",
+	"server/local":   "cluster/nodeapi node/copies/... node/snapshots node/memory node node/partition",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
@@ -55,6 +55,7 @@ var mayImport = map[string]string{
 	"auth/...": "command",
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
+		"cluster/statemachine node/copies/changes " +
 		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
@@ -76,6 +77,10 @@ var mayImport = map[string]string{
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers storage/store",
 
+	"node/snapshots": "cluster/... changelog command node/datadir node/metagroup node/monoclock node/partition " +
+		"node/peers node/recorder node/sideload storage/...",
+	"node/copies/...": "cluster/... changelog command node/datadir node/metagroup node/partition node/peers " +
+		"node/recorder node/snapshots node/standby storage/...",
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 
 	"node/metagroup": "cluster/... command",
@@ -144,8 +149,8 @@ var mustNotImport = map[string]string{
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/partition node/recorder auth storage/... " +
-	"tools/archive tools/backup types/..."
+const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/copies/... node/partition " +
+	"node/recorder node/snapshots auth storage/... tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.
 var fileCalls = map[string]bool{

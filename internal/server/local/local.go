@@ -4,9 +4,11 @@ import (
 	"context"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -21,9 +23,9 @@ type Node interface {
 	Holds(p *partition.Partition) bool
 	Stats() stats.Facts
 	Admin(ctx context.Context, request []byte) ([]byte, error)
-	Snapshots() *node.Scheduler
-	Backups() *node.Manager
-	ChangeLog() *node.Log
+	Snapshots() *snapshots.Scheduler
+	Backups() *backups.Manager
+	ChangeLog() *changes.Log
 }
 
 // New returns the interfaces of a node.
@@ -78,7 +80,7 @@ func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 
 func (a admin) Stats() stats.Facts { return a.node.Stats() }
 
-type snapshotsAPI struct{ *node.Scheduler }
+type snapshotsAPI struct{ *snapshots.Scheduler }
 
 func (s snapshotsAPI) Write(ctx context.Context) error { return withStatus(s.Snapshot(ctx)) }
 
@@ -102,7 +104,7 @@ func (s snapshotsAPI) Start() (wait func(context.Context) error, err error) {
 	}, nil
 }
 
-type backupsAPI struct{ *node.Manager }
+type backupsAPI struct{ *backups.Manager }
 
 func (b backupsAPI) Keep(ctx context.Context, token uint64, partition int) error {
 	return withStatus(b.Manager.Keep(ctx, token, partition))

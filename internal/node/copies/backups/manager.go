@@ -1,4 +1,4 @@
-package node
+package backups
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Disk writes the files of a node with a data directory. *Store implements it.
+// Disk writes the files of a node with a data directory. *snapshots.Store implements it.
 type Disk interface {
 	// OpenForBackup returns a snapshot file with these entries. The file also implements io.ReaderAt.
 	OpenForBackup(ctx context.Context, m snapshot.Meta, entries snapshot.Source) (io.ReadCloser, snapshot.Info, error)

@@ -1,4 +1,4 @@
-package node
+package changes
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -30,7 +31,7 @@ type LogOptions struct {
 	Partitions *partition.Set
 	Meta       *metagroup.Replica // has the settings of the archive
 	Commands   *command.Table
-	Snapshots  *Store
+	Snapshots  *snapshots.Store
 
 	// See recorder.Options. With a Keep of 0, nothing is recorded.
 	Keep        time.Duration
