@@ -1,0 +1,152 @@
+package backups
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// newSet returns two ready standalone partitions.
+func newSet(t *testing.T, memory *store.Memory) *partition.Set {
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
+		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
+		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
+		View:  func() *meta.State { return nil },
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	return set
+}
+
+// put sets a key in partition 0, whatever its slot is.
+func put(t *testing.T, set *partition.Set, key, value string) {
+	t.Helper()
+	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
+	check(t, set.Writer.SubmitAndWait(t.Context(), partition.Part{Partition: set.Partitions()[0], Entry: entry}))
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// diskFunc is a Disk.
+type diskFunc func(context.Context, snapshot.Meta, snapshot.Source) (io.ReadCloser, snapshot.Info, error)
+
+func (f diskFunc) OpenForBackup(ctx context.Context, m snapshot.Meta, s snapshot.Source) (io.ReadCloser, snapshot.Info, error) {
+	return f(ctx, m, s)
+}
+
+// newManager returns a Manager whose disk is in memory. Its clock is ahead by the second result.
+func newManager(t *testing.T) (*Manager, *atomic.Int64) {
+	ahead := new(atomic.Int64)
+	m := NewManager(ManagerOptions{
+		Partitions: newSet(t, store.NewMemory(0)), Founding: 2, Rand: rand.Reader,
+		Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
+	})
+	m.o.Disk = diskFunc(m.writeInMemory)
+	t.Cleanup(m.Close)
+	return m, ahead
+}
+
+func begin(t *testing.T, m *Manager) (token uint64, err error) {
+	token, _, err = m.Begin(t.Context(), 0)
+	return token, err
+}
+
+func read(t *testing.T, m *Manager, token uint64) (nodeapi.BackupInfo, error) {
+	info, _, err := m.Read(t.Context(), token, 0, 0, make([]byte, 1))
+	return info, err
+}
+
+func TestManager_BackupHasNoWriteFromAfterBegin(t *testing.T) {
+	m, _ := newManager(t)
+	m.o.Disk = nil // so the file is written only when it is read
+	put(t, m.o.Partitions, "before", "1")
+	token, err := begin(t, m)
+	check(t, err)
+	put(t, m.o.Partitions, "after", "2")
+	if info, err := read(t, m, token); err != nil || info.Entries != 1 || info.Index != 1 {
+		t.Errorf("%+v, %v", info, err)
+	}
+}
+
+func TestManager_OpenBackupsAreBounded(t *testing.T) {
+	m, ahead := newManager(t)
+	var tokens []uint64
+	for range maxBackups {
+		token, err := begin(t, m)
+		check(t, err)
+		tokens = append(tokens, token)
+	}
+	if _, err := begin(t, m); !errors.Is(err, nodeapi.ErrBackupBusy) {
+		t.Fatalf("one too many: %v", err)
+	}
+	for _, number := range []int{0, 1, 1} { // a second End does no harm
+		m.End(tokens[0], number)
+	}
+	if _, err := read(t, m, tokens[0]); !errors.Is(err, nodeapi.ErrBackupGone) {
+		t.Errorf("after its end: %v", err)
+	}
+	_, err := begin(t, m)
+	check(t, err)
+
+	// Idle backups are closed for new ones, but the one that is being read is not.
+	ahead.Store(int64(backupIdle + time.Second))
+	_, err = read(t, m, tokens[1])
+	check(t, err)
+	for range maxBackups - 1 {
+		_, err := begin(t, m)
+		check(t, err)
+	}
+	if _, err := begin(t, m); !errors.Is(err, nodeapi.ErrBackupBusy) {
+		t.Errorf("one too many: %v", err)
+	}
+	if _, err := read(t, m, tokens[1]); err != nil {
+		t.Errorf("the one that was read: %v", err)
+	}
+}
+
+func TestManager_ClosesABackupThatNobodyReads(t *testing.T) {
+	m, _ := newManager(t)
+	now := time.Now()
+	token, err := begin(t, m)
+	check(t, err)
+	m.Expire(now.Add(backupTimeout / 2))
+	b := m.open.Acquire(token) // being read
+	m.Expire(now.Add(10 * backupTimeout))
+	if b == nil || m.Len() != 1 {
+		t.Fatal("closed too early")
+	}
+	m.open.Release(b, now.Add(10*backupTimeout))
+	m.Expire(now.Add(10*backupTimeout + backupTimeout/2))
+	if m.Len() != 1 {
+		t.Fatal("closed too early after a read")
+	}
+	m.Expire(now.Add(12 * backupTimeout))
+	if _, err := read(t, m, token); !errors.Is(err, nodeapi.ErrBackupGone) {
+		t.Errorf("%v", err)
+	}
+}

@@ -1,0 +1,123 @@
+package changes
+
+import (
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// newSet returns two ready standalone partitions.
+func newSet(t *testing.T, memory *store.Memory) *partition.Set {
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
+		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
+		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
+		View:  func() *meta.State { return nil },
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	return set
+}
+
+// put sets a key in partition 0, whatever its slot is.
+func put(t *testing.T, set *partition.Set, key, value string) {
+	t.Helper()
+	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
+	check(t, set.Writer.SubmitAndWait(t.Context(), partition.Part{Partition: set.Partitions()[0], Entry: entry}))
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newStore returns a Store for new partitions and a log on a disk in memory.
+func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log) {
+	o := snapshots.StoreOptions{
+		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,
+		Meta: metagroup.New(rand.Reader, func() int64 { return 1 }), Logger: slog.New(slog.DiscardHandler),
+	}
+	var err error
+	o.Dir, err = datadir.Open(o.FS, "data", datadir.Want{Partitions: 2, Rand: rand.Reader, Now: time.Now})
+	check(t, err)
+	o.Partitions = newSet(t, o.Memory)
+	log, err := wal.Open(wal.Options{
+		FS: o.FS, Dir: o.Dir.LogDir(), SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10,
+		OnDurable: func(uint64) {}, OnFatal: func(err error) { t.Error(err) },
+	}, func(wal.Record) error { return nil })
+	check(t, err)
+	t.Cleanup(func() { check(t, errors.Join(log.Close(), o.Dir.Close())) })
+	o.Partitions.Log.Attach(log)
+	return snapshots.NewStore(o), o, log
+}
+
+func openLog(t *testing.T, keep time.Duration) *Log {
+	files, o, log := newStore(t)
+	l := NewLog(LogOptions{
+		FS: o.FS, Dir: o.Dir, Partitions: o.Partitions, Meta: o.Meta, Commands: types.Table(), Snapshots: files,
+		Keep: keep, DiskPercent: 50, VersionOffset: func() wire.VersionOffset { return 7 }, Logger: o.Logger,
+	})
+	check(t, l.Open())
+	files.Begin(log, l.Recorder(), 0)
+	check(t, l.EndRecovery(log, func(uint32) bool { return false }))
+	return l
+}
+
+func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
+	a := ArchiveSource{openLog(t, time.Hour)}
+	put(t, a.o.Partitions, "a", "1")
+	base, err := a.OpenNewest(t.Context(), 0, 1)
+	check(t, err)
+	check(t, base.File.Close())
+	put(t, a.o.Partitions, "b", "2")
+
+	page, _, err := a.ReadPage(0, base.Index)
+	if err != nil || base.Index != 1 || len(page.Records) != 1 || page.Records[0].Index != 2 {
+		t.Errorf("base snapshot at %d, then %+v, %v", base.Index, page, err)
+	}
+	if all, err := a.Inventory(); err != nil || len(all.Bases) != 1 || all.VersionOffset != 7 {
+		t.Errorf("%+v, %v", all, err)
+	}
+	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); err != nil || size != base.Info.Bytes {
+		t.Errorf("%d bytes, %v", size, err)
+	}
+	base.Holder++
+	if _, _, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the file of another node: %v", err)
+	}
+}
+
+func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
+	l := openLog(t, 0)
+	l.NoteFlush("flushall", "user", "client")
+	if _, err := l.Inventory(); err == nil || l.Stats() != nil {
+		t.Errorf("%v, %+v", err, l.Stats())
+	}
+	if now := l.o.Partitions.Now(); l.TooOld(now) || !l.TooOld(now-61_000) {
+		t.Error("the limit is not a minute")
+	}
+}

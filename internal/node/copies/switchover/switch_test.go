@@ -1,0 +1,54 @@
+package switchover
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// newSet returns two ready standalone partitions.
+func newSet(t *testing.T, memory *store.Memory) *partition.Set {
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
+		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
+		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
+		View:  func() *meta.State { return nil },
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	return set
+}
+
+func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}
+		call := []byte(`{"await":"on","complete":77}`)
+		if _, err := s.Handle(t.Context(), call); err == nil {
+			t.Error("a node that takes writes confirms that it is a standby")
+		}
+		time.AfterFunc(time.Second, func() {
+			s.State.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: metagroup.On}}})
+		})
+		var status wire.StandbyStatus
+		reply, err := s.Handle(t.Context(), call)
+		if err := errors.Join(err, json.Unmarshal(reply, &status)); err != nil || status.CompleteMs != 77 {
+			t.Errorf("%s, %v", reply, err)
+		}
+	})
+}

@@ -1,0 +1,91 @@
+package snapshots
+
+import (
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// newSet returns two ready standalone partitions.
+func newSet(t *testing.T, memory *store.Memory) *partition.Set {
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
+		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
+		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
+		View:  func() *meta.State { return nil },
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	return set
+}
+
+// put sets a key in partition 0, whatever its slot is.
+func put(t *testing.T, set *partition.Set, key, value string) {
+	t.Helper()
+	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
+	check(t, set.Writer.SubmitAndWait(t.Context(), partition.Part{Partition: set.Partitions()[0], Entry: entry}))
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newStore returns a Store for new partitions and a log on a disk in memory.
+func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
+	o := StoreOptions{
+		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,
+		Meta: metagroup.New(rand.Reader, func() int64 { return 1 }), Logger: slog.New(slog.DiscardHandler),
+	}
+	var err error
+	o.Dir, err = datadir.Open(o.FS, "data", datadir.Want{Partitions: 2, Rand: rand.Reader, Now: time.Now})
+	check(t, err)
+	o.Partitions = newSet(t, o.Memory)
+	log, err := wal.Open(wal.Options{
+		FS: o.FS, Dir: o.Dir.LogDir(), SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10,
+		OnDurable: func(uint64) {}, OnFatal: func(err error) { t.Error(err) },
+	}, func(wal.Record) error { return nil })
+	check(t, err)
+	t.Cleanup(func() { check(t, errors.Join(log.Close(), o.Dir.Close())) })
+	o.Partitions.Log.Attach(log)
+	return NewStore(o), o, log
+}
+
+// begunStore is newStore after Begin.
+func begunStore(t *testing.T) *Store {
+	s, _, log := newStore(t)
+	s.Begin(log, nil, 0)
+	return s
+}
+
+// indexesOnDisk returns the indexes of the snapshots of partition 0, newest first.
+func indexesOnDisk(t *testing.T, s *Store) (indexes []uint64) {
+	infos, err := snapshot.ListGroup(s.o.FS, s.path, 1)
+	check(t, err)
+	for _, info := range infos {
+		indexes = append(indexes, info.Index)
+	}
+	return indexes
+}

@@ -1,0 +1,49 @@
+package snapshots
+
+import (
+	"fmt"
+	"math"
+	"syscall"
+	"testing"
+)
+
+func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
+	const free, ended = 10 << 20, 1000
+	retry, noSpace := ended+retryAfter.Milliseconds(), ended+noSpaceRetryAfter.Milliseconds()
+	type step struct {
+		nowMs int64
+		free  uint64
+		over  bool
+	}
+	full := fmt.Errorf("write: %w", syscall.ENOSPC)
+	for _, c := range []struct {
+		name    string
+		rounds  []error
+		logFull bool
+		again   bool // after the last round
+		steps   []step
+	}{
+		{"after none", nil, false, false, []step{{0, free, true}}},
+		{"after a good one", []error{nil}, false, false, []step{{ended, free, true}}},
+		{"after a failure", []error{syscall.EIO}, true, false, []step{{retry - 1, math.MaxUint64, false}, {retry, free, true}}},
+		{"after a failure for lack of space", []error{full}, true, false, []step{
+			{ended + 1, free + retryFreeBytes - 1, false}, {ended + 1, free + retryFreeBytes, true}, {retry, free, true}}},
+		{"after one that has not helped", []error{nil}, true, true, []step{{ended, free, true}}},
+		{"after as many as are kept", []error{nil, nil}, true, false, []step{{noSpace - 1, free, false}, {noSpace, free, true}}},
+	} {
+		freeNow, again := uint64(free), false
+		p := roundPause{keep: 2, freeBytes: func() (uint64, error) { return freeNow, nil }}
+		for _, err := range c.rounds {
+			again = p.roundEnded(ended, err, c.logFull)
+		}
+		if again != c.again {
+			t.Errorf("%s: another at once: %v", c.name, again)
+		}
+		for _, s := range c.steps {
+			freeNow = s.free
+			if got := p.over(s.nowMs); got != s.over {
+				t.Errorf("%s: over at %d with %d free bytes: %v", c.name, s.nowMs, s.free, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package snapshots
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+)
+
+// run starts a Scheduler that ends with the test.
+func run(t *testing.T, files *Store) *Scheduler {
+	s := NewScheduler(files, SchedulerOptions{})
+	var running sync.WaitGroup
+	running.Go(func() { s.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	return s
+}
+
+func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
+	files := begunStore(t)
+	s := run(t, files)
+	first := files.log.FirstSegment()
+	for range 100 {
+		put(t, files.o.Partitions, "key", strings.Repeat("x", 1000))
+	}
+	check(t, s.Snapshot(t.Context()))
+	if files.log.FirstSegment() != first {
+		t.Error("the log is truncated behind a single snapshot")
+	}
+	check(t, s.Snapshot(t.Context()))
+	if got := files.o.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
+		t.Errorf("low watermark %d, first segment %d", got, files.log.FirstSegment())
+	}
+	// The partition was idle in the second round, so it has got an empty entry and a second snapshot.
+	if got := indexesOnDisk(t, files); !slices.Equal(got, []uint64{101, 100}) || s.Unsaved() != 0 {
+		t.Errorf("snapshots %v, %d unsaved entries", got, s.Unsaved())
+	}
+	if st := s.Status(); st.Written != 2 || st.Running {
+		t.Errorf("%+v", st)
+	}
+}
+
+func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
+	files := begunStore(t)
+	s := run(t, files)
+	onDisk := func() (found bool) {
+		for _, dir := range []string{files.path, files.o.Dir.LogDir()} {
+			names, err := files.o.FS.List(dir)
+			check(t, err)
+			for _, name := range names {
+				if f, err := files.o.FS.Open(filepath.Join(dir, name)); err == nil {
+					content, err := io.ReadAll(f)
+					check(t, errors.Join(err, f.Close()))
+					found = found || bytes.Contains(content, []byte("secret"))
+				}
+			}
+		}
+		return found
+	}
+	put(t, files.o.Partitions, "key", "secret")
+	check(t, s.Snapshot(t.Context()))
+	put(t, files.o.Partitions, "key", "public")
+	if !onDisk() {
+		t.Fatal("the test does not find the value")
+	}
+	done, err := s.StartErase()
+	check(t, err)
+	check(t, <-done)
+	if onDisk() {
+		t.Error("the value is still on the disk")
+	}
+}
+
+func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
+	s := NewScheduler(begunStore(t), SchedulerOptions{})
+	done, err := s.StartErase()
+	check(t, err)
+	if !s.Status().Erasing || !s.Cancel() || <-done != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
+		t.Errorf("after Cancel: %+v", s.Status())
+	}
+	done, err = s.Start()
+	check(t, err)
+	s.Close()
+	if _, err := s.Start(); err != nodeapi.ErrClosed || <-done != nodeapi.ErrClosed {
+		t.Errorf("after Close: %v", err)
+	}
+}
+
+func TestLocalGroups_DoNotWaitForALoopThatHasEnded(t *testing.T) {
+	files := begunStore(t)
+	loop, stop := raftgroup.NewLoop(raftgroup.Options{}), make(chan struct{})
+	close(stop)
+	loop.Run(stop, raftgroup.Environment{Log: files.log})
+	g := localGroups{store: files, cluster: &ClusterParts{Loop: loop}}
+	if _, err := g.recordStates(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
+		t.Error(err)
+	}
+}

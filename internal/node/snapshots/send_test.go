@@ -1,0 +1,69 @@
+package snapshots
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// fakeTransport keeps the last snapshot.
+type fakeTransport struct{ header, file []byte }
+
+func (f *fakeTransport) SendSnapshot(
+	_ context.Context, _ ring.NodeID, header []byte, _ int64, body io.Reader, _ func(int),
+) (err error) {
+	f.header = header
+	f.file, err = io.ReadAll(body)
+	return err
+}
+
+// knownSplits is a Splitter on a node without splits.
+type knownSplits struct{ Splitter }
+
+func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
+	from, to, wire := begunStore(t), begunStore(t), new(fakeTransport)
+	put(t, from.o.Partitions, "a", "1")
+	put(t, from.o.Partitions, "b", "2")
+	put(t, to.o.Partitions, "old", "3")
+	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
+	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
+	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
+		t.Errorf("header %x", wire.header)
+	}
+	if got := indexesOnDisk(t, from); len(got) > 0 {
+		t.Errorf("the temporary snapshot is still there: %v", got)
+	}
+
+	receiver := NewReceiver(to, ReceiverOptions{
+		Splitter: knownSplits{}, Clock: &monoclock.Clock{Wall: time.Now, Start: time.Now()}, Context: t.Context(),
+	})
+	save := func() (snapshot.Info, error) {
+		return receiver.save(t.Context(), 1, int64(len(wire.file)), bytes.NewReader(wire.file), nil)
+	}
+	if _, err := save(); err == nil {
+		t.Fatal("a snapshot of another cluster is accepted")
+	}
+	to.o.Dir.Cluster = from.o.Dir.Cluster
+	info, err := save()
+	check(t, err)
+	check(t, receiver.load(info))
+	if p := to.partitionOf(1); p.Table.Len() != 2 || p.State().Index != 2 || to.Newest(1) != 2 {
+		t.Errorf("%d keys at %+v, newest snapshot %d", p.Table.Len(), p.State(), to.Newest(1))
+	}
+}
+
+func TestReceiver_RefusesAHeaderOfAnotherSize(t *testing.T) {
+	for _, size := range []int{0, 27, 29} {
+		if err := new(Receiver).Receive(t.Context(), ring.NodeID{}, make([]byte, size), 0, nil); err == nil {
+			t.Errorf("%d bytes are accepted", size)
+		}
+	}
+}

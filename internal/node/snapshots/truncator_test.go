@@ -1,0 +1,174 @@
+package snapshots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// fakeNode plays the groups, the files and the log of a truncator, and records their calls.
+type fakeNode struct {
+	events      []string
+	infos       []snapshot.Info
+	idleGroups  map[uint32]bool
+	blocking    [][]uint32 // at each look; the last stays
+	truncatable bool
+	fails       map[string]error
+	recordBytes uint64
+}
+
+func (w *fakeNode) record(format string, args ...any) error {
+	e := fmt.Sprintf(format, args...)
+	w.events = append(w.events, e)
+	return w.fails[e]
+}
+
+func (w *fakeNode) list() []uint32 { return []uint32{0, 1, 2} }
+func (w *fakeNode) idle(group uint32) (uint64, bool, bool) {
+	return 10 * uint64(group+1), group > 0, w.idleGroups[group]
+}
+func (w *fakeNode) writeSnapshot(_ context.Context, group uint32) (int64, error) {
+	return 100, w.record("write %d", group)
+}
+func (w *fakeNode) appendEmpty(_ context.Context, group uint32) (int64, error) {
+	return 10, w.record("move %d", group)
+}
+func (w *fakeNode) recordStates(context.Context) (uint64, error) { return 77, w.record("record") }
+
+func (w *fakeNode) withSnapshots(f func([]snapshot.Info) error) error {
+	w.record("(")
+	defer w.record(")")
+	return f(w.infos)
+}
+func (w *fakeNode) saveLowWatermarks(marks map[uint32]uint64) error {
+	return w.record("save %v", marks)
+}
+
+func (w *fakeNode) SetLowWatermark(group uint32, index uint64) { w.record("mark %d %d", group, index) }
+func (w *fakeNode) GroupsBlockingTruncation() []uint32 {
+	if len(w.blocking) == 0 {
+		return nil
+	}
+	now := w.blocking[0]
+	if len(w.blocking) > 1 {
+		w.blocking = w.blocking[1:]
+	}
+	return now
+}
+func (w *fakeNode) Truncatable() bool { return w.truncatable }
+func (w *fakeNode) TruncateBefore(pos uint64) (int, error) {
+	return 1, w.record("truncate before %d", pos)
+}
+func (w *fakeNode) Stats() stats.Log { return stats.Log{RecordBytes: w.recordBytes} }
+
+func (w *fakeNode) truncator() *truncator {
+	return &truncator{groups: w, files: w, log: w, growth: new(logGrowth), keep: 2}
+}
+
+func noProgress(float64) {}
+
+// snapshotInfos returns so many snapshots of a group, the newest at index.
+func snapshotInfos(group uint32, index uint64, count int) (infos []snapshot.Info) {
+	for i := range count {
+		infos = append(infos, snapshot.Info{Meta: snapshot.Meta{Group: group, Index: index - 5*uint64(i)}})
+	}
+	return infos
+}
+
+func TestTruncator_SavesWatermarksAndStatesBeforeItDeletes(t *testing.T) {
+	w := &fakeNode{truncatable: true, infos: slices.Concat(snapshotInfos(0, 10, 2), snapshotInfos(1, 20, 3), snapshotInfos(2, 30, 1))}
+	if err := w.truncator().truncate(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	// Group 2 has fewer snapshots than are kept: all of its log stays.
+	want := []string{"(", "save map[0:5 1:15]", "mark 0 5", "mark 1 15", "record", "truncate before 77", ")"}
+	if !slices.Equal(w.events, want) {
+		t.Errorf("%q", w.events)
+	}
+}
+
+func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
+	for _, step := range []string{"save map[1:15]", "record"} {
+		w := &fakeNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
+		if err := w.truncator().truncate(t.Context(), 2); err == nil {
+			t.Errorf("%s fails, and nobody hears of it", step)
+		}
+		if slices.ContainsFunc(w.events, func(e string) bool { return strings.HasPrefix(e, "truncate") }) {
+			t.Errorf("%s fails: %q", step, w.events)
+		}
+	}
+}
+
+func TestTruncator_NothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
+	w := &fakeNode{infos: snapshotInfos(1, 20, 2)}
+	if err := w.truncator().truncate(t.Context(), 2); err != nil || slices.Contains(w.events, "record") {
+		t.Errorf("%q, %v", w.events, err)
+	}
+}
+
+func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) {
+	w := &fakeNode{idleGroups: map[uint32]bool{0: true, 2: true}, blocking: [][]uint32{{0, 2}, {0}}}
+	bytes, err := w.truncator().round(t.Context(), noProgress)
+	want := []string{
+		"mark 2 30", // it has peers to get another snapshot from
+		"write 0", "write 1", "write 2",
+		"(", "save map[]", ")",
+		"move 0", "move 2", "(", "save map[]", ")",
+	} // and group 0, which pins the log again, waits for another round
+	if err != nil || bytes != 320 || !slices.Equal(w.events, want) {
+		t.Errorf("%d bytes, %v, %q", bytes, err, w.events)
+	}
+}
+
+func TestTruncator_IdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
+	w := &fakeNode{idleGroups: map[uint32]bool{2: true}, blocking: [][]uint32{{1, 2}}}
+	if _, err := w.truncator().round(t.Context(), noProgress); err != nil || slices.Contains(w.events, "move 2") {
+		t.Errorf("%v, %q", err, w.events)
+	}
+}
+
+func TestTruncator_GroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
+	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
+		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
+		if _, err := w.truncator().round(t.Context(), noProgress); err != nil {
+			t.Errorf("%v", err)
+		}
+	}
+	w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": syscall.EIO}}
+	if _, err := w.truncator().round(t.Context(), noProgress); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "meta group") {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
+	w := &fakeNode{fails: map[string]error{"write 1": syscall.ENOSPC}, recordBytes: 400}
+	k := w.truncator()
+	k.growth.mark.Store(-600) // replayed
+	k.growth.addSideloaded(1)
+	grown := func(want int64) {
+		t.Helper()
+		if got := k.growth.bytes(int64(w.recordBytes)); got != want {
+			t.Errorf("grown by %d, want %d", got, want)
+		}
+	}
+	grown(1001)
+	if _, err := k.round(t.Context(), noProgress); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	grown(1001)
+	delete(w.fails, "write 1")
+	if _, err := k.round(t.Context(), noProgress); err != nil {
+		t.Fatal(err)
+	}
+	grown(0)
+	w.recordBytes += 1001
+	grown(1001)
+}
