@@ -74,9 +74,9 @@ func TestConcurrency_CancellingAmongManyDisturbsNobody(t *testing.T) {
 			dst := make([]byte, 0, 64)
 			for i := range 100 {
 				ctx, cancel := context.WithCancel(context.Background())
-				patience := rng.IntN(20)
+				waitLimit := rng.IntN(20)
 				go func() {
-					for range patience {
+					for range waitLimit {
 						runtime.Gosched()
 					}
 					if i%3 != 0 {
@@ -131,13 +131,13 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	cn := c.seeds[0].links[0].conn.Load()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		cn.mu.Lock()
-		unsettled, bytes, waiting, free := cn.inFlight, cn.inFlightBytes, cn.waiting.first, len(cn.slots)-len(cn.free)
+		unreleased, bytes, waiting, free := cn.inFlight, cn.inFlightBytes, cn.waiting.first, len(cn.slots)-len(cn.free)
 		cn.mu.Unlock()
-		if unsettled == 0 && bytes == 0 && waiting == nil && free == 0 {
+		if unreleased == 0 && bytes == 0 && waiting == nil && free == 0 {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%d unsettled, %d bytes, %d slots taken, waiting %v", unsettled, bytes, free, waiting)
+			t.Fatalf("%d unsettled, %d bytes, %d slots taken, waiting %v", unreleased, bytes, free, waiting)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		op    wire.Op
-		doubt bool
+		mayHaveExecuted bool
 		body  string
 		want  wire.Status
 	}{
@@ -38,7 +38,7 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 	} {
 		db := new(Client) // of a single server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
-		cl.req.Op, cl.try = c.op, retry.State{Outcome: retry.Replied, MayHaveExecuted: c.doubt}
+		cl.req.Op, cl.try = c.op, retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
 		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
 			t.Errorf("%s: %v, want %v", name, cl.try.Status, c.want)
 		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {

@@ -34,7 +34,7 @@ func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *t
 	cl := c.Client(t)
 	leader := settle(t, c, cl, "k")
 	c.Event("the disk of %s stalls", leader)
-	if err := leader.FreezeDisk(patience); err != nil {
+	if err := leader.FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
 	}
 	took := mustPut(t, cl, "k", "after")

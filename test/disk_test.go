@@ -20,7 +20,7 @@ func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testi
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	if err := c.Node(1).FillDisk(); err != nil {
 		t.Fatal(err)
@@ -63,12 +63,12 @@ func TestStalledDisk_NodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *t
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	if _, err := cl.Put(ctx, "other", []byte("value")); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Node(1).FreezeDisk(patience); err != nil {
+	if err := c.Node(1).FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
 	}
 	brief, cancelBrief := context.WithTimeout(ctx, 2*time.Second)

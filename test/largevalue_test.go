@@ -33,7 +33,7 @@ func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 	cl := c.Client(t)
 	value := bytes.Repeat([]byte("v"), valueBytes)
 	for range values {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 		_, err := cl.Put(ctx, "large", value)
 		cancel()
 		if err != nil {

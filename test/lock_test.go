@@ -42,9 +42,9 @@ func holdLockIfAsked() {
 }
 
 func holdLock(addresses []string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
-	cl, err := client.Open(ctx, client.Options{Addresses: addresses, Timeout: patience})
+	cl, err := client.Open(ctx, client.Options{Addresses: addresses, Timeout: waitLimit})
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	if _, err := io.WriteString(orders, "write\n"); err != nil {
 		t.Fatal(err)
 	}
-	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: patience, Owner: "second"})
+	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
 	if err != nil {
 		t.Fatalf("the lease does not end: %v", err)
 	}
@@ -172,7 +172,7 @@ func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
 	if err := holder.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	next, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: patience})
+	next, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit})
 	if err != nil {
 		t.Fatal(err)
 	}

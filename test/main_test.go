@@ -70,13 +70,13 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented
 	return c, c.Torment(t, s.workload, during, nemeses...)
 }
 
-// patience bounds what a test waits for; the machine may be busy.
-const patience = 2 * time.Minute
+// waitLimit bounds what a test waits for; the machine may be busy.
+const waitLimit = 2 * time.Minute
 
 // within returns a context that ends when patience does.
 func within(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -30,7 +30,7 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	value := bytes.Repeat([]byte("v"), valueBytes)
 	round := func() (longest time.Duration) {
 		for i := range 4 * options.Nodes * 8 {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 			began := time.Now()
 			_, err := cl.Put(ctx, fmt.Sprint("key-", i), value)
 			cancel()

@@ -42,7 +42,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		io.Copy(io.Discard, stdout)
 		ended <- cmd.Wait()
 	}()
-	deadline := time.After(patience)
+	deadline := time.After(waitLimit)
 	for !ready(t, admin) {
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -55,7 +55,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitLimit))
 	in := bufio.NewReader(conn)
 	fmt.Fprintf(conn, "SET k v\r\nSTRLEN k\r\n")
 	for _, want := range []string{"+OK\r\n", ":1\r\n"} {
@@ -77,7 +77,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		if err != nil {
 			t.Errorf("it ended with %v: %s", err, stderr.String())
 		}
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		t.Fatal("it does not end")
 	}
 	if !strings.Contains(stderr.String(), "stopped") {
@@ -105,7 +105,7 @@ func addresses(t *testing.T, stdout io.Reader) (data, admin string) {
 
 func ready(t *testing.T, admin string) bool {
 	t.Helper()
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: waitLimit}
 	resp, err := client.Get(admin + "/readyz")
 	if err != nil {
 		t.Fatal(err)

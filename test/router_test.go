@@ -24,7 +24,7 @@ import (
 func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	t.Helper()
 	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr, s.RequestTimeout = "127.0.0.1:0", "", patience
+	s.Front.Addr, s.Front.AdminAddr, s.RequestTimeout = "127.0.0.1:0", "", waitLimit
 	var addrs []string
 	for _, n := range c.Nodes() {
 		addrs = append(addrs, n.Addr)
@@ -35,7 +35,7 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := r.Close(ctx); err != nil {
 			t.Errorf("router: %v", err)
@@ -127,7 +127,7 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 // transactionCounter counts a key and a list up together, by the present value.
 func transactionCounter(t *testing.T, addr string, i int) *counter {
 	t.Helper()
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: patience})
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func transactionCounter(t *testing.T, addr string, i int) *counter {
 
 func nativeCounter(t *testing.T, addr string, i int) *counter {
 	t.Helper()
-	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: patience})
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func redisCounter(t *testing.T, addr string, i int, request string, replies ...s
 	in := bufio.NewReader(conn)
 	name := fmt.Sprintf("redis-%d", i)
 	return &counter{name: name, next: func(want int64) error {
-		conn.SetDeadline(time.Now().Add(2 * patience))
+		conn.SetDeadline(time.Now().Add(2 * waitLimit))
 		if _, err := fmt.Fprint(conn, strings.ReplaceAll(request, "@", name)); err != nil {
 			return err
 		}

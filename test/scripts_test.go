@@ -175,7 +175,7 @@ func (c respConn) do(args ...string) string {
 	for _, arg := range args {
 		request += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
 	}
-	c.SetDeadline(time.Now().Add(2 * patience))
+	c.SetDeadline(time.Now().Add(2 * waitLimit))
 	_, err := c.Write([]byte(request))
 	var reply []byte
 	buf := make([]byte, 64<<10)

@@ -106,7 +106,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 		clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
 		clustertest.Transfer(), clustertest.Terminate(clustertest.AnyNode, 300*time.Millisecond), killAll(), saveAll(cl),
 	}}
-	during := patience
+	during := waitLimit
 	if *lasting > 0 {
 		nemesis.Count, during = 0, *lasting
 	}

@@ -21,7 +21,7 @@ import (
 // get asks the router's admin server.
 func (r *testRouter) get(path string) (code int, body string) {
 	r.t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}
 	resp, err := client.Get("http://" + r.AdminAddr() + path)
 	if err != nil {
 		r.t.Fatal(err)

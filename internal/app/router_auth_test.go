@@ -294,7 +294,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitLimit))
 	peer := &raw{t: t, Conn: conn, in: bufioReader(conn)}
 	peer.ask("AUTH app secret", "OK")
 	peer.ask("GET app:k", "v")

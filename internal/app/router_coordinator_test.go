@@ -50,7 +50,7 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 	for i := range 60 {
 		script := "return(1)"
 		if i%10 > 4 {
-			script = crossingScript
+			script = crossPartitionScript
 		}
 		lines = append(lines, fmt.Sprintf("EVAL %s 1 k %d", script, i%10))
 		want.WriteString(strconv.Itoa(i % 10))
@@ -63,7 +63,7 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 	}
 	c.ask("GET k", want.String())
 	before := f.turned.Load()
-	c.ask("EVAL "+crossingScript+" 1 other x", "1")
+	c.ask("EVAL "+crossPartitionScript+" 1 other x", "1")
 	if before == 0 || f.turned.Load() != before {
 		t.Errorf("%d refusals in the pipeline, and %d of a known script", before, f.turned.Load()-before)
 	}

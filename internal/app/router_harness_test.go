@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// patience bounds every wait of these tests for something that must happen.
-const patience = time.Minute
+// waitLimit bounds every wait of these tests for something that must happen.
+const waitLimit = time.Minute
 
 // logBuffer keeps what a router logs.
 type logBuffer struct {
@@ -93,7 +93,7 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 	}
 	tr := &testRouter{Router: r, t: t, log: log}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := r.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
@@ -144,7 +144,7 @@ func (r *testRouter) dial() *raw {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitLimit))
 	return &raw{t: r.t, Conn: c, in: bufio.NewReader(c)}
 }
 

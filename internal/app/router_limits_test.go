@@ -274,7 +274,7 @@ func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 	b.wait(t)
 	closed := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		closed <- r.Close(ctx)
 	}()

@@ -208,7 +208,7 @@ func (b *blocker) wait(t testing.TB) {
 	t.Helper()
 	select {
 	case <-b.waiting:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		t.Fatal("the request did not reach the cluster")
 	}
 }

@@ -24,13 +24,13 @@ import (
 func testGoRedis(t *testing.T, r *testRouter) {
 	for name, open := range map[string]func() redis.UniversalClient{
 		"RESP2": func() redis.UniversalClient {
-			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 2, MaxRetries: -1, ReadTimeout: patience})
+			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 2, MaxRetries: -1, ReadTimeout: waitLimit})
 		},
 		"RESP3": func() redis.UniversalClient {
-			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 3, MaxRetries: -1, ReadTimeout: patience})
+			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 3, MaxRetries: -1, ReadTimeout: waitLimit})
 		},
 		"cluster": func() redis.UniversalClient {
-			return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{r.Addr()}, MaxRetries: -1, ReadTimeout: patience})
+			return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{r.Addr()}, MaxRetries: -1, ReadTimeout: waitLimit})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func testGoRedis(t *testing.T, r *testRouter) {
 }
 
 func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	must := func(err error) {
 		t.Helper()
@@ -95,7 +95,7 @@ func testGoClient(t *testing.T, r *testRouter) {
 	node := vegadbtest.Start(t)
 	outcomes := map[string][]string{}
 	for name, address := range map[string]string{"direct": node.Addr(), "through": r.Addr()} {
-		c, err := client.Open(t.Context(), client.Options{Addresses: []string{address}, Timeout: patience})
+		c, err := client.Open(t.Context(), client.Options{Addresses: []string{address}, Timeout: waitLimit})
 		if err != nil {
 			t.Fatal(err)
 		}

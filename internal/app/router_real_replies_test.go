@@ -83,7 +83,7 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitLimit))
 	direct := &raw{t: t, Conn: conn}
 	direct.in = bufioReader(conn)
 	through := r.dial()

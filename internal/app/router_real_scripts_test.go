@@ -85,7 +85,7 @@ func testScriptsThatNoNodeKnows(t *testing.T, c redis.UniversalClient) {
 }
 
 func testScriptKill(t *testing.T, r *testRouter) {
-	c := redis.NewClient(&redis.Options{Addr: r.Addr(), ReadTimeout: patience, MaxRetries: -1})
+	c := redis.NewClient(&redis.Options{Addr: r.Addr(), ReadTimeout: waitLimit, MaxRetries: -1})
 	defer c.Close()
 	done := make(chan error, 1)
 	go func() { done <- c.Eval(t.Context(), "while true do end", []string{"k"}).Err() }()

@@ -57,13 +57,13 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"many clients at once, two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
 				{"clients wait for elements", testWaiting},
 				{"pipelined scripts", func(t *testing.T, r *testRouter) {
-					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: patience}))
+					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts that no node knows", func(t *testing.T, r *testRouter) {
-					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: patience}))
+					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts at the nodes", func(t *testing.T, _ *testRouter) {
-					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses, MaxRetries: -1, ReadTimeout: patience}))
+					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses, MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},
@@ -82,7 +82,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 
 func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Router)) *testRouter {
 	t.Helper()
-	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = patience })
+	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = waitLimit })
 	r := launch(t, app.RouterTo(nil, 50*time.Millisecond), strings.Join(addresses, ","), change)
 	r.eventually("the cluster is reached", func() bool { return r.State().Ready })
 	return r
@@ -128,7 +128,7 @@ func testSessionReads(t *testing.T, r *testRouter) {
 	c.ask("VEGA CONSISTENCY", "session")
 	c.ask("GET k", "before") // written under another level: seen all the same
 	for i := range 200 {
-		c.SetDeadline(time.Now().Add(patience)) // for each: a slow disk takes its time for 200
+		c.SetDeadline(time.Now().Add(waitLimit)) // for each: a slow disk takes its time for 200
 		c.send(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
 		if ok, got := c.reply(), c.reply(); ok != "OK" || got != fmt.Sprint(i) {
 			t.Fatalf("SET %s, GET %q, want %d", ok, got, i)

@@ -57,7 +57,7 @@ func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	return false
 }
 
-// allowsOneKey is PermitsAtOnce for all databases. It also tries further patterns if MatchRest fails.
+// allowsOneKey is AllowsOnFastPath for all databases. It also tries further patterns if MatchRest fails.
 func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 	if !u.quickCommands.has(spec) {
 		return false

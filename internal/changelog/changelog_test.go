@@ -35,7 +35,7 @@ func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error
 }
 
 // step adds a write to one or more partitions, an entry without effect, or a split.
-func (l *logs) step(t *rapid.T, solo bool) {
+func (l *logs) step(t *rapid.T, singlePart bool) {
 	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
 	slices.Sort(chosen)
 	r := Record{Time: rapid.Int64Range(0, 3).Draw(t, "time"), Ops: []byte{byte(len(l.parts))}}
@@ -53,7 +53,7 @@ func (l *logs) step(t *rapid.T, solo bool) {
 		l.last[p]++
 		switch {
 		case len(chosen) == 1:
-		case solo:
+		case singlePart:
 			r.Batch.Members = append(r.Batch.Members, Member{p, l.last[p]})
 		default:
 			r.Batch = Batch{BatchID{1, uint64(len(l.parts) + 1)}, append(r.Batch.Members, Member{Partition: p})}
@@ -75,9 +75,9 @@ func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 		pageSize: rapid.IntRange(1, 5).Draw(t, "page"),
 	}
 	uneven = start()
-	solo := rapid.Bool().Draw(t, "solo")
+	singlePart := rapid.Bool().Draw(t, "solo")
 	for range rapid.IntRange(0, 40).Draw(t, "steps") {
-		l.step(t, solo)
+		l.step(t, singlePart)
 		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < founding && len(l.last) == founding {
 			uneven[p] = Cursor{Partition: p, Index: l.last[p], Passed: l.passed[p]}
 		}

@@ -219,7 +219,7 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 	ages, now := DefaultAges(), time.Unix(1_000_000, 0)
 	young, old := &Session{CreatedAt: now.Add(-ages.Repeat + 1)}, &Session{CreatedAt: now.Add(-ages.Repeat)}
-	doubt := State{MayHaveExecuted: true}
+	mayHaveExecuted := State{MayHaveExecuted: true}
 	for _, c := range []struct {
 		name    string
 		state   State
@@ -229,16 +229,16 @@ func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 		want    Permission
 	}{
 		{"a read", State{}, read, nil, false, Allowed},
-		{"a read, in doubt", doubt, read, nil, false, Allowed},
+		{"a read, in doubt", mayHaveExecuted, read, nil, false, Allowed},
 		{"a write", State{}, bare, nil, false, Allowed},
-		{"a write with a caller's session, in doubt", doubt, foreign, nil, true, Allowed},
-		{"the same, to a server without sessions", doubt, foreign, nil, false, Refused},
+		{"a write with a caller's session, in doubt", mayHaveExecuted, foreign, nil, true, Allowed},
+		{"the same, to a server without sessions", mayHaveExecuted, foreign, nil, false, Refused},
 		{"a write of a session", State{}, numbered, young, true, Allowed},
-		{"the same, in doubt", doubt, numbered, young, true, Allowed},
+		{"the same, in doubt", mayHaveExecuted, numbered, young, true, Allowed},
 		{"of one that is too old", State{}, numbered, old, true, Renumber},
-		{"the same, in doubt", doubt, numbered, old, true, Refused},
+		{"the same, in doubt", mayHaveExecuted, numbered, old, true, Refused},
 		{"to a server without sessions", State{}, numbered, young, false, Renumber},
-		{"the same, in doubt", doubt, numbered, young, false, Refused},
+		{"the same, in doubt", mayHaveExecuted, numbered, young, false, Refused},
 	} {
 		if got := c.state.Resend(c.request, c.session, c.keeps, ages, now); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)

@@ -21,7 +21,7 @@ func (c *testConn) early(input string) string {
 		c.ses.Complete(<-c.delivered)
 	}
 	c.ses.Resume()
-	c.settleLog()
+	c.flushLog()
 	return c.take()
 }
 

@@ -167,7 +167,7 @@ func (c *testConn) send(data string) string {
 func (c *testConn) settle() {
 	c.h.t.Helper()
 	expired := time.After(timeout)
-	c.settleLog()
+	c.flushLog()
 	for {
 		for c.collect(); len(c.ses.Gate.Delayed) > 0; c.collect() {
 			c.awaitLog()
@@ -177,7 +177,7 @@ func (c *testConn) settle() {
 		}
 		if c.ses.CanResume() {
 			c.ses.Resume()
-			c.settleLog()
+			c.flushLog()
 			continue
 		}
 		select {
@@ -185,7 +185,7 @@ func (c *testConn) settle() {
 			c.ses.Complete(w)
 			if len(c.delivered) == 0 {
 				c.ses.Resume()
-				c.settleLog()
+				c.flushLog()
 			}
 		case <-expired:
 			c.h.t.Fatalf("%d requests still wait, parked=%v", c.ses.Queue.Open, c.ses.Paused)
@@ -193,7 +193,7 @@ func (c *testConn) settle() {
 	}
 }
 
-func (c *testConn) settleLog() {
+func (c *testConn) flushLog() {
 	if !c.h.srv.shared.HasNode() {
 		return
 	}

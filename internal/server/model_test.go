@@ -338,9 +338,9 @@ func (c *testConn) drive(rng *rand.Rand, input []byte) string {
 			}
 		case 3:
 			c.ses.Resume()
-			c.settleLog()
+			c.flushLog()
 		case 4:
-			c.settleLog()
+			c.flushLog()
 			c.collect()
 		}
 	}

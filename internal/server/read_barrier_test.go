@@ -22,8 +22,8 @@ func pipelineOf(commands ...string) string {
 	return string(input)
 }
 
-// wantPermits checks which partitions were asked for a read barrier since the last call.
-func (p *peer) wantPermits(t *testing.T, partitions ...int) {
+// wantReadBarriers checks which partitions were asked for a read barrier since the last call.
+func (p *peer) wantReadBarriers(t *testing.T, partitions ...int) {
 	t.Helper()
 	var got []int
 	for _, asked := range p.levels() {
@@ -45,7 +45,7 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 		if got := c.input(strings.Repeat(round, 25) + pipelineOf("GET d e")); got != "" {
 			t.Fatalf("answered without a permit: %q", got)
 		}
-		p.wantPermits(t, 0, 1, 2)
+		p.wantReadBarriers(t, 0, 1, 2)
 		p.grant(2, nil)
 		p.grant(1, nil)
 		if got := c.ready(); got != "" {
@@ -57,7 +57,7 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 		if got := c.ready(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		p.wantPermits(t)
+		p.wantReadBarriers(t)
 		if !c.ses.Idle() || h.srv.shared.InFlight.Load() != 0 {
 			t.Errorf("idle %v, %d in flight", c.ses.Idle(), h.srv.shared.InFlight.Load())
 		}
@@ -73,15 +73,15 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 		input = append(input, frameOf(uint32(i), wire.OpGet, 0, []byte(h.keyIn(i%2)))...)
 	}
 	c.ses.Input(input)
-	p.wantPermits(t, 0, 1)
+	p.wantReadBarriers(t, 0, 1)
 	c.ses.Input(input)
-	p.wantPermits(t, 0, 1)
+	p.wantReadBarriers(t, 0, 1)
 	for _, step := range []struct {
-		permit int
+		readBarrier int
 		err    error
 		want   wire.Status
 	}{{1, nil, wire.NotFound}, {0, partition.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound}, {0, nil, wire.NotFound}} {
-		p.grant(step.permit, step.err)
+		p.grant(step.readBarrier, step.err)
 		c.bring()
 		replies := c.frames()
 		if len(replies) != 50 || slices.ContainsFunc(replies, func(r wire.Response) bool { return r.Status != step.want }) {
@@ -100,7 +100,7 @@ func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 	c.input(get + get + get[:9])
 	c.input(get[9:] + get) // while the first two wait
 	for range 2 {
-		p.wantPermits(t, 0)
+		p.wantReadBarriers(t, 0)
 		p.grant(0, nil)
 		if got := c.ready(); got != "$-1\r\n$-1\r\n" {
 			t.Fatalf("one permit has answered %q, want two reads", got)
@@ -116,14 +116,14 @@ func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	c := h.connect()
 	a, b := h.keyIn(0), h.keyIn(1)
 	c.input(pipelineOf("GET "+a, "SET "+b+" 1", "GET "+a, "GET "+b))
-	p.wantPermits(t, 0)
+	p.wantReadBarriers(t, 0)
 	p.grant(0, nil)
 	c.bring()
 	p.commit(1)
 	if got := c.ready(); got != "$-1\r\n+OK\r\n" {
 		t.Fatalf("%q", got)
 	}
-	p.wantPermits(t, 0, 1)
+	p.wantReadBarriers(t, 0, 1)
 	p.grant(0, nil)
 	p.grant(0, nil)
 	if got := c.ready(); got != "$-1\r\n$1\r\n1\r\n" {
@@ -138,10 +138,10 @@ func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
 	c.input("HELLO 3\r\n")
 	get := "GET " + h.keyIn(0)
 	c.input(pipelineOf(get, "SUBSCRIBE changes", get))
-	p.wantPermits(t, 0)
+	p.wantReadBarriers(t, 0)
 	p.grant(0, nil)
 	c.bring()
-	p.wantPermits(t, 0)
+	p.wantReadBarriers(t, 0)
 }
 
 func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
@@ -195,9 +195,9 @@ func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
 	h.preload(key, 2<<20)
 	c.input("VEGA CONSISTENCY lease\r\n")
 	c.ses.Input([]byte(pipelineOf("STRLEN "+key, "GET "+key, "STRLEN "+key)))
-	p.wantPermits(t, 0)
+	p.wantReadBarriers(t, 0)
 	h.clock.Advance(time.Second)
 	c.sent()
 	c.bring()
-	p.wantPermits(t, 0)
+	p.wantReadBarriers(t, 0)
 }

@@ -22,13 +22,13 @@ import (
 func tablesOf(h *harness) map[string]string {
 	all := map[string]string{}
 	for _, p := range h.engine().present() {
-		image := p.Table.NewView()
-		for entries := image.Next(nil); len(entries) > 0; entries = image.Next(entries[:0]) {
+		view := p.Table.NewView()
+		for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries[:0]) {
 			for _, e := range entries {
 				all[string(e.Key)] += fmt.Sprintf("kind %d version %d expires %d %q", e.Kind, e.Version, e.ExpireAt, e.Value)
 			}
 		}
-		image.Close()
+		view.Close()
 	}
 	return all
 }

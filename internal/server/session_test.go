@@ -108,7 +108,7 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 		allocs := testing.AllocsPerRun(2000, func() {
 			c.ses.Input(request)
 			c.bring()
-			c.settleLog()
+			c.flushLog()
 			c.sent()
 		})
 		// Assertions may allocate, and under the race detector a sync.Pool drops items at random.

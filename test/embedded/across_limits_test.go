@@ -54,7 +54,7 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 			}
 		}
 	}
-	c.proxy = dialPatient(t, cluster.Nodes()[c.coordinator].Addr())
+	c.proxy = dialWithLongTimeout(t, cluster.Nodes()[c.coordinator].Addr())
 	return c
 }
 
@@ -68,7 +68,7 @@ func hasOnlyItsShare(node *vegadb.Node, share int) bool {
 	return len(facts.Moves) == 0
 }
 
-func dialPatient(t *testing.T, addr string) *redis.Client {
+func dialWithLongTimeout(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
 }
 
@@ -196,7 +196,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 			t.Fatal(err)
 		}
 		c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
-		other := dialPatient(t, c.Addrs()[(c.coordinator+1)%3])
+		other := dialWithLongTimeout(t, c.Addrs()[(c.coordinator+1)%3])
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
 		}

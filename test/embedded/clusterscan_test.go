@@ -38,7 +38,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 		const keys = 300
 		cluster := startThreeNodes(t, 3)
 		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()})
-		loader := patientClient(t, cluster.Nodes()[0].Addr()) // a Redis Cluster port can refuse writes while leaders move
+		loader := longTimeoutClient(t, cluster.Nodes()[0].Addr()) // a Redis Cluster port can refuse writes while leaders move
 		if _, err := loader.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 			for i := range keys - 2 {
 				p.Set(t.Context(), fmt.Sprint("key-", i), i, 0)
@@ -50,7 +50,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			t.Fatal(err)
 		}
 		nothing := func(int) {}
-		for _, port := range []redis.UniversalClient{c, patientClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())} {
+		for _, port := range []redis.UniversalClient{c, longTimeoutClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())} {
 			for _, test := range []struct {
 				options []any
 				want    int
@@ -72,7 +72,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 		for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
 			counted, slots = 0, 0
 			for _, addr := range cluster.RedisClusterAddrs() {
-				stats, err := patientClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
+				stats, err := longTimeoutClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
 				if err != nil {
 					t.Fatal(err)
 				}

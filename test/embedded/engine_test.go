@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// patientClient returns a client without timeouts and retries.
-func patientClient(t *testing.T, addr string) *redis.Client {
+// longTimeoutClient returns a client without timeouts and retries.
+func longTimeoutClient(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
 }
 
@@ -38,7 +38,7 @@ func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 // keepWriting sends a write again and again from four connections, until the test ends. It returns the
 // number of writes so far.
 func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
-	c := patientClient(t, addr)
+	c := longTimeoutClient(t, addr)
 	ctx, cancel := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	t.Cleanup(func() {
@@ -70,7 +70,7 @@ const spin = "local began = os.clock() while os.clock() - began < tonumber(ARGV[
 func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
-		c := patientClient(t, addr)
+		c := longTimeoutClient(t, addr)
 		keepWriting(t, addr, "INCR", "count")
 		// The script's write is right only if no INCR came between its GET and its SET.
 		copies := "local n = redis.call('GET', KEYS[1]) " + spin +
@@ -91,7 +91,7 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		const clients, most = 3, 5
-		c := patientClient(t, addr)
+		c := longTimeoutClient(t, addr)
 		writes := keepWriting(t, addr, "INCR", "count")
 		source := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
 		// Each client goes on until all have had two turns, so none may get far ahead.
@@ -122,7 +122,7 @@ func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		// Each attempt reads the next key that the writers will change, so reserving keys cannot help.
 		const writer = "return redis.call('INCR', 'item:' .. redis.call('INCR', 'next'))"
-		c := patientClient(t, addr)
+		c := longTimeoutClient(t, addr)
 		keepWriting(t, addr, "EVAL", writer, 1, "other")
 		reader := "redis.call('GET', 'item:' .. redis.call('GET', 'next') + 1) " + spin +
 			"return redis.call('SET', KEYS[1], 1)"
@@ -136,7 +136,7 @@ func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
 	t.Parallel()
 	const members = 20_000
 	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 12 }).Addr()
-	c := patientClient(t, addr)
+	c := longTimeoutClient(t, addr)
 	all := make([]redis.Z, members)
 	for i := range all {
 		all[i] = redis.Z{Score: float64(i), Member: fmt.Sprint("player:", i)}
@@ -156,7 +156,7 @@ func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
 func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	c := patientClient(t, addr)
+	c := longTimeoutClient(t, addr)
 	slow := script.Concurrency() + 3
 	for i := range slow {
 		conn := dialPlain(t, addr) // closing it ends the script
@@ -175,7 +175,7 @@ func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
-		c := patientClient(t, addr)
+		c := longTimeoutClient(t, addr)
 		ended := make(chan error, 1)
 		go func() { ended <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
 		// On a single node these keys share the script's lane by their tag, in a cluster by their partition.
@@ -215,7 +215,7 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 func TestEvalSha_InMultiAtAClientPortKnowsTheConnectionsScripts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := patientClient(t, startThreeNodes(t, 6).Nodes()[0].Addr())
+		c := longTimeoutClient(t, startThreeNodes(t, 6).Nodes()[0].Addr())
 		keys := strings.Fields("a b c d")
 		for _, first := range keys {
 			for _, second := range keys {
@@ -239,8 +239,8 @@ func TestBLPop_AtAClientPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()
-		control := patientClient(t, nodes[0].Addr())
-		waiting := patientClient(t, nodes[0].Addr()).Conn()
+		control := longTimeoutClient(t, nodes[0].Addr())
+		waiting := longTimeoutClient(t, nodes[0].Addr()).Conn()
 		id := waiting.ClientID(t.Context()).Val()
 		go waiting.BLPop(t.Context(), 0, "jobs")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, 1) })
@@ -264,13 +264,13 @@ func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()
-		control := patientClient(t, nodes[0].Addr())
+		control := longTimeoutClient(t, nodes[0].Addr())
 		for round := range 5 {
 			key := fmt.Sprint("jobs", round)
 			var got [3]chan []string
 			for i := range got {
 				got[i] = make(chan []string, 1)
-				c := patientClient(t, nodes[i*round%len(nodes)].Addr())
+				c := longTimeoutClient(t, nodes[i*round%len(nodes)].Addr())
 				// A key of its own shows when this client has its place at the leader.
 				go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
 				suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, i+2) })

@@ -79,10 +79,10 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		// A copy of a member's data directory is the same node twice.
 		member := t.TempDir()
 		second := vegadbtest.Start(t, onDisk(member, first.PeerAddr()))
-		twin := t.TempDir()
-		copyLive(t, twin, member)
+		duplicate := t.TempDir()
+		copyLive(t, duplicate, member)
 		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", twin, "127.0.0.1:0", secretFile
+		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", duplicate, "127.0.0.1:0", secretFile
 		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
 		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 		copied, err := vegadb.Start(cfg)
@@ -188,14 +188,14 @@ func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 			}
 		}
 		start()
-		awaitWhole(t, nodes)
+		awaitHealthy(t, nodes)
 		var stops sync.WaitGroup
 		for _, node := range nodes {
 			stops.Go(func() { vegadbtest.Stop(t, node) })
 		}
 		stops.Wait()
 		start()
-		awaitWhole(t, nodes)
+		awaitHealthy(t, nodes)
 	})
 }
 
@@ -210,7 +210,7 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 			nodes[i] = vegadbtest.Start(t, onDisk(dir, seed))
 			seed = nodes[0].PeerAddr()
 		}
-		awaitWhole(t, nodes)
+		awaitHealthy(t, nodes)
 		var stops sync.WaitGroup
 		for _, node := range nodes {
 			stops.Go(func() { vegadbtest.Stop(t, node) })
@@ -229,8 +229,8 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 	})
 }
 
-// awaitWhole waits until all nodes are members at their present addresses, and have their replicas.
-func awaitWhole(t *testing.T, nodes []*vegadb.Node) {
+// awaitHealthy waits until all nodes are members at their present addresses, and have their replicas.
+func awaitHealthy(t *testing.T, nodes []*vegadb.Node) {
 	t.Helper()
 	suite.Eventually(t, "the cluster is healthy", func() bool {
 		c := nodes[2].Facts().Cluster

@@ -145,10 +145,10 @@ func TestScriptKill_WorksAtAnyPort(t *testing.T) {
 	t.Parallel()
 	var ports []*redis.Client
 	for _, n := range startThreeNodes(t, 1).Nodes() {
-		ports = append(ports, patientClient(t, n.Addr()))
+		ports = append(ports, longTimeoutClient(t, n.Addr()))
 	}
 	testKillAtAnyPort(t, ports)
-	testKillAtAnyPort(t, []*redis.Client{patientClient(t, vegadbtest.Start(t).Addr())})
+	testKillAtAnyPort(t, []*redis.Client{longTimeoutClient(t, vegadbtest.Start(t).Addr())})
 }
 
 func testKillAtAnyPort(t *testing.T, ports []*redis.Client) {

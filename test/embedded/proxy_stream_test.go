@@ -35,7 +35,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 		defer stop.Store(true)
 		// run sends pipelines on a connection of its own. The replies must ascend; those of writes by one.
 		run := func(addr string, writes bool, command func(i int) []any) {
-			c := patientClient(t, addr)
+			c := longTimeoutClient(t, addr)
 			if err := c.ScriptLoad(t.Context(), script).Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -118,7 +118,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 		defer stop.Store(true)
 		for n, node := range cluster.Nodes() {
 			first, second := fmt.Sprintf("{%d}first", n), fmt.Sprintf("{%d}second", n)
-			writer, reader := patientClient(t, node.Addr()), patientClient(t, cluster.Addrs()[(n+1)%3])
+			writer, reader := longTimeoutClient(t, node.Addr()), longTimeoutClient(t, cluster.Addrs()[(n+1)%3])
 			all.Go(func() {
 				for count := 0; !stop.Load(); rounds.Add(1) {
 					pipe := writer.Pipeline()
@@ -174,7 +174,7 @@ func TestPipeline_ReadsLargeValuesBetweenWrites(t *testing.T) {
 		const size = 3 << 20
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.MaxValueBytes = 1, size })
 		ctx := t.Context()
-		c := patientClient(t, cluster.Addrs()[0])
+		c := longTimeoutClient(t, cluster.Addrs()[0])
 		for _, key := range []string{"a", "b"} {
 			if err := c.SetRange(ctx, key, size-1, "x").Err(); err != nil {
 				t.Fatal(err)
@@ -198,11 +198,11 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		ctx := t.Context()
-		pusher := patientClient(t, cluster.Addrs()[0])
+		pusher := longTimeoutClient(t, cluster.Addrs()[0])
 		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
 			var all sync.WaitGroup
 			for _, addr := range cluster.Addrs() {
-				c := patientClient(t, addr)
+				c := longTimeoutClient(t, addr)
 				all.Go(func() {
 					if err := c.BLPop(ctx, 20*time.Second, "jobs").Err(); err != nil {
 						t.Errorf("%s: %v", addr, err)
@@ -230,7 +230,7 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		ctx := t.Context()
-		c := patientClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
+		c := longTimeoutClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		const counter = "a"         // slot 15495
 		first := []string{"b", "c"} // slots 3300 and 7365, which the split separates
 		var count int64
@@ -280,7 +280,7 @@ func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
 		repeated := first
 		repeated.Flags = wire.FlagSession
 		send(first)
-		c := patientClient(t, cluster.Addrs()[0])
+		c := longTimeoutClient(t, cluster.Addrs()[0])
 		var all sync.WaitGroup
 		for range 4 {
 			all.Go(func() {

@@ -17,8 +17,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// patience bounds each wait. Only a failure takes so long.
-const patience = 3 * time.Minute
+// waitLimit bounds each wait. Only a failure takes so long.
+const waitLimit = 3 * time.Minute
 
 // TestPods_FormAClusterAndKeepIt lives through what happens to pods.
 func TestPods_FormAClusterAndKeepIt(t *testing.T) {
@@ -36,7 +36,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 			p.waitReady()
 		}
 	}
-	whole := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", patience.String()) }
+	whole := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String()) }
 	check := func(when string) {
 		t.Helper()
 		nodes := pods[0].exec("vega-client", "cluster", "nodes")
@@ -76,7 +76,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	net.must(os.RemoveAll(pods[1].volume("data")))
 	pods[1].start()
 	pods[1].waitReady()
-	pods[0].exec("vega-client", "cluster", "remove", old, "--force", "--wait", "--within", patience.String())
+	pods[0].exec("vega-client", "cluster", "remove", old, "--force", "--wait", "--within", waitLimit.String())
 	whole()
 	check("after a pod has lost its volume")
 
@@ -106,7 +106,7 @@ func (p *pod) waitReady() {
 			port = c.ContainerPort
 		}
 	}
-	ctx, cancel := context.WithTimeout(p.net.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.net.t.Context(), waitLimit)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
 		if p.program.Ended() {

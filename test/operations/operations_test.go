@@ -20,8 +20,8 @@ import (
 
 const page = "../../docs/operations.md"
 
-// patience bounds each command. Only a failure takes so long.
-const patience = 5 * time.Minute
+// waitLimit bounds each command. Only a failure takes so long.
+const waitLimit = 5 * time.Minute
 
 func TestMain(m *testing.M) {
 	if play := standIns[filepath.Base(os.Args[0])]; play != nil {
@@ -153,7 +153,7 @@ func (p *player) play(machine string, b *block, c command) {
 	p.t.Helper()
 	want := masked(strings.Join(c.output, "\n"))
 	fails := len(c.output) > 0 && (strings.HasPrefix(c.output[0], "vega-client: ") || strings.HasPrefix(c.output[0], "(error) "))
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
 		output, err := p.run(machine, c.text)
@@ -181,7 +181,7 @@ func (p *player) play(machine string, b *block, c command) {
 func (p *player) run(machine, text string) (string, error) {
 	home := filepath.Join(p.w.root(machine), "home")
 	text = p.w.translate(machine, text)
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
 	shell := []string{"sh", "-c", "[ ! -e .variables ] || . ./.variables\nset -e\n" + text + "\nexport -p > .variables"}
 	if machine == app {
@@ -193,7 +193,7 @@ func (p *player) run(machine, text string) (string, error) {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // its children too
 	output, err := onTerminal(cmd)
 	if ctx.Err() != nil {
-		err = fmt.Errorf("it has not ended within %s: %w", patience, err)
+		err = fmt.Errorf("it has not ended within %s: %w", waitLimit, err)
 	}
 	return p.w.untranslate(output), err
 }

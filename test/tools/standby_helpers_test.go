@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-const patience = 2 * time.Minute
+const waitLimit = 2 * time.Minute
 
 // start starts a cluster, which may have one node.
 func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
@@ -71,7 +71,7 @@ func words(all ...any) []any { return all }
 // dial returns a connection in Redis's protocol.
 func dial(t *testing.T, address string) *redis.Conn {
 	t.Helper()
-	c, err := (&redis.Server{Dialer: bubble.Dialer(t), Address: address, Timeout: patience}).Dial(t.Context())
+	c, err := (&redis.Server{Dialer: bubble.Dialer(t), Address: address, Timeout: waitLimit}).Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func (f *following) result() error {
 	f.t.Helper()
 	select {
 	case <-f.ended:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		f.t.Fatal("the follower does not end")
 	}
 	return f.err

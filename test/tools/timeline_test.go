@@ -69,7 +69,7 @@ func (s *site) backUp() string {
 
 // nextInFeed returns the first command after a position, and the position after its transaction.
 func (s *site) nextInFeed(position string) (command, next string, err error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
 	defer cancel()
 	feed, err := s.db.Feed(ctx, client.After(position))
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *site) expectInFeed(position, want string) (next string) {
 
 // nextInWatch is nextInFeed for the value of the key k.
 func (s *site) nextInWatch(position string) (value, next string, err error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
 	defer cancel()
 	w, err := s.db.Watch(ctx, "k", client.After(position))
 	if err != nil {
@@ -228,7 +228,7 @@ func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
 		s.restart(func(_ int, dir string) error { return errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(saved))) })
 		run(t, s.db, words("SET", "k", "new"))
 
-		if _, err := standby.Switch(t.Context(), s.db, target, patience); !errors.Is(err, client.ErrOtherTimeline) {
+		if _, err := standby.Switch(t.Context(), s.db, target, waitLimit); !errors.Is(err, client.ErrOtherTimeline) {
 			t.Errorf("the switch: %v", err)
 		}
 		if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrOtherTimeline) {

@@ -25,7 +25,7 @@ func (s *sourceFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&s.files.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
 }
 
-// server reads the address of the old server. Its password can also be in REDISCLI_AUTH, which
+// source reads the address of the old server. Its password can also be in REDISCLI_AUTH, which
 // other users do not see.
 func (a *app) source(text string, s *sourceFlags) (server redis.Server, err error) {
 	if server, err = redis.ParseURL(text); err != nil {

@@ -72,9 +72,9 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 // contents returns the live keys of a table with their values.
 func contents(x *commandtest.Executor, versions bool) map[string]string {
 	all := map[string]string{}
-	image := x.Data.NewView()
-	defer image.Close()
-	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
+	view := x.Data.NewView()
+	defer view.Close()
+	for some := view.Next(nil); len(some) > 0; some = view.Next(some[:0]) {
 		for _, e := range some {
 			if !command.Expired(e.ExpireAt, x.Now) {
 				all[string(e.Key)] = fmt.Sprint(e.Kind, e.ExpireAt)

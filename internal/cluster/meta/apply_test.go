@@ -142,9 +142,9 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)
-	m.settle(t)
+	m.converge(t)
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}, Replica{nodeID(1), 2, Voter}))
-	m.settle(t)
+	m.converge(t)
 	m.refused(t, NotNow, &Remove{Node: nodeID(1), Force: true})
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	m.must(t, &Remove{Node: nodeID(1), Force: true})
@@ -156,7 +156,7 @@ func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
 	m.refused(t, NotNow, &Forget{nodeID(1)})
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}))
 	m.refused(t, NotNow, &Forget{nodeID(1)})
-	m.settle(t)
+	m.converge(t)
 	m.must(t, &Forget{nodeID(1)})
 }
 
@@ -165,7 +165,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	for n := 1; n < 5; n++ {
 		m.join(t, n)
 	}
-	m.settle(t)
+	m.converge(t)
 	r := func(n int, id uint64) Replica { return Replica{nodeID(n), id, Voter} }
 	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 3)))                         // not the next id
 	m.refused(t, Invalid, m.target(1, r(0, 1), r(0, 2)))                         // a node twice
@@ -177,7 +177,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	m.refused(t, Invalid, &SetTargets{[]GroupTarget{{Group: 3, Replicas: nil}}}) // no such group
 	m.must(t, m.target(1, r(0, 1), r(1, 2)))
 	m.refused(t, Stale, &SetTargets{[]GroupTarget{{1, 0, 0, []Replica{r(0, 1), r(2, 3)}}}})
-	m.settle(t)
+	m.converge(t)
 	m.must(t, m.target(1, r(1, 2), r(0, 1))) // another first
 	m.must(t, m.target(1, r(1, 2), r(2, 3))) // one replaced
 	// Two groups, of which one cannot be changed: the other is.
@@ -188,7 +188,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	m.must(t, &Drain{nodeID(4)})
-	m.settle(t)
+	m.converge(t)
 	m.refused(t, Invalid, m.target(1, r(1, 2), r(4, 4)))
 }
 

@@ -18,7 +18,7 @@ func busy(t tb) *machine {
 	for n := 1; n < 5; n++ {
 		m.join(t, n)
 	}
-	m.settle(t)
+	m.converge(t)
 	m.must(t, m.target(2, Replica{nodeID(0), 1, Voter}, Replica{nodeID(2), 2, Voter}))
 	m.must(t, &Report{[]GroupReport{{2, 7, []Replica{{nodeID(0), 1, Voter}, {nodeID(2), 2, Learner}}}}})
 	m.must(t, &MarkDown{nodeID(3), describe(3).Boot})

@@ -119,8 +119,8 @@ func (m *machine) join(t tb, n int) {
 	m.must(t, &Join{Cluster: testCluster, Node: describe(n)})
 }
 
-// settle has every group reach its target and report it.
-func (m *machine) settle(t tb) {
+// converge has every group reach its target and report it.
+func (m *machine) converge(t tb) {
 	t.Helper()
 	for g := range uint64(len(m.Placements) + 1) {
 		if pl := m.Group(g); !pl.Converged() {

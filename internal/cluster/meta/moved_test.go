@@ -15,7 +15,7 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
 	now := was
 	now.Addr, now.PeerAddr, now.Boot = "10.0.0.7:1", "10.0.0.7:2", 2
-	index, stamp := uint64(0), int64(1000)
+	index, timestamp := uint64(0), int64(1000)
 	do := func(op Op) Result {
 		t.Helper()
 		index++
@@ -23,7 +23,7 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := s.Apply(index, stamp, command)
+		r, err := s.Apply(index, timestamp, command)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 	if r := do(&UpdateMember{Node: now}); r.Code != Conflict {
 		t.Fatalf("%v: the test proves nothing", r)
 	}
-	v := View{NowMs: stamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
+	v := View{NowMs: timestamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
 	if member := s.Member(was.ID); now.Is(member) {
 		v.Alive[member.ID] = true
 	}

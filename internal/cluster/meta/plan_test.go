@@ -38,7 +38,7 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 		const partitions, replicas = 24, 3
 		s := growInOneZone(t, n, partitions, replicas)
 		s.joinNext()
-		s.settled()
+		s.converged()
 		share := partitions * replicas / (n + 1)
 		if s.created < share || s.created > share+share/3 {
 			t.Errorf("the node that joins %d causes %d new replicas, its share is %d", n, s.created, share)
@@ -84,7 +84,7 @@ func TestPlan_NodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 	_, holds := s.leadsAndHolds()
 	leaves := nodeID(2)
 	s.must(t, &Remove{Node: leaves})
-	s.settled()
+	s.converged()
 	if s.Member(leaves) != nil || !s.Tombstoned(leaves) || onNode(s.groups[0].config, leaves) {
 		t.Fatal("it is not gone")
 	}
@@ -108,7 +108,7 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 			}
 		}
 	}
-	s.settled()
+	s.converged()
 	if leads, holds := s.leadsAndHolds(); s.Member(id).State != Draining || holds[id] != 0 || leads[id] != 0 {
 		t.Fatalf("%v holds %d", s.Member(id), holds[id])
 	}
@@ -116,7 +116,7 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 		t.Fatal("it must go on learning what the cluster knows, without a vote")
 	}
 	s.must(t, &Undrain{id})
-	s.settled()
+	s.converged()
 	if _, holds := s.leadsAndHolds(); holds[id] != 9 {
 		t.Fatalf("back in service it holds %d replicas", holds[id])
 	}
@@ -141,7 +141,7 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	}
 	// It comes back and gets its share again.
 	s.up[id] = true
-	s.settled()
+	s.converged()
 	if _, after := s.leadsAndHolds(); after[id] != before[id] {
 		t.Fatalf("back, it holds %d replicas", after[id])
 	}
@@ -206,7 +206,7 @@ func TestPlan_PausedNothingMoves(t *testing.T) {
 		t.Fatalf("%d replicas were made", s.created)
 	}
 	s.must(t, &Resume{})
-	s.settled()
+	s.converged()
 	if s.created == 0 {
 		t.Fatal("nothing moved afterwards")
 	}
@@ -274,7 +274,7 @@ func TestPlan_ReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
 		}
 	}
 	s.up[nodeID(1)], s.up[nodeID(2)] = true, true
-	s.settled()
+	s.converged()
 	for _, pl := range s.Placements {
 		if len(pl.Actual) != 5 {
 			t.Fatalf("%v", pl.Actual)
@@ -315,7 +315,7 @@ func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
 		if most != limit {
 			t.Errorf("at most %d partitions were on the move, %d may be", most, limit)
 		}
-		s.settled()
+		s.converged()
 	}
 }
 
@@ -325,7 +325,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 		if n > 0 {
 			s.joinNext()
 		}
-		s.settled() // checks zones
+		s.converged() // checks zones
 		if got := len(votersOf(s.Meta.Actual)); got != want || len(s.Meta.Actual) != n+1 {
 			t.Fatalf("%d nodes: %d voters of %d replicas, want %d", n+1, got, len(s.Meta.Actual), want)
 		}
@@ -346,7 +346,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 			}
 		}
 	}
-	s.settled()
+	s.converged()
 	if v := votersOf(s.Meta.Actual); onNode(v, voter) || len(v) != 5 {
 		t.Fatalf("drained, voters are %v", v)
 	}
@@ -392,7 +392,7 @@ func TestPlan_IsAFunctionOfItsArguments(t *testing.T) {
 func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	m := boot(2, 2)
 	m.join(t, 1)
-	m.settle(t)
+	m.converge(t)
 	if got := Moves(m.State); len(got) != 0 {
 		t.Fatalf("%v", got)
 	}
@@ -443,7 +443,7 @@ func TestPlan_NothingIsPutOnANodeThatIsDown(t *testing.T) {
 		t.Fatalf("%d replicas were put on a node that is down", s.created)
 	}
 	s.up[id] = true
-	s.settled()
+	s.converged()
 	if s.created == 0 {
 		t.Fatal("nothing was put on it when it was up")
 	}
@@ -535,7 +535,7 @@ func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 		}
 		s.tick()
 	}
-	s.settled()
+	s.converged()
 }
 
 func TestPlan_WhatIsLostForeverIsDroppedEvenWhenNobodyCanTakeItsPlaceYet(t *testing.T) {

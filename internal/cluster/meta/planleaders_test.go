@@ -27,7 +27,7 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 		s := growInOneZone(t, nodes, 15, 3)
 		before := s.Clone()
 		s.together = true
-		s.settled()
+		s.converged()
 		coordinator := s.checkTogether()
 		for i := range s.Placements {
 			old := before.Placements[i].Target
@@ -36,7 +36,7 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 			}
 		}
 		s.together = false
-		s.settled()
+		s.converged()
 		if leads, _ := s.leadsAndHolds(); leads[coordinator] != 15/nodes || s.created > 0 {
 			t.Errorf("%d nodes: the coordinator leads %d partitions; %d new replicas", nodes, leads[coordinator], s.created)
 		}
@@ -56,11 +56,11 @@ func TestPlan_LeadersStayTogetherWhenTheMembersChange(t *testing.T) {
 		for _, nodes := range []int{3, 5} {
 			s := growInOneZone(t, nodes, 12, 3)
 			s.together = true
-			s.settled()
+			s.converged()
 			old := s.checkTogether()
 			c.event(s, old)
 			s.run(30) // until a silent node counts as dead
-			s.settled()
+			s.converged()
 			coordinator := s.checkTogether()
 			if leads, _ := s.leadsAndHolds(); c.leaves && (coordinator == old || leads[old] > 0) {
 				t.Errorf("%s, %d nodes: the old coordinator is still the preferred leader of %d", name, nodes, leads[old])

@@ -225,9 +225,9 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	return target, why
 }
 
-// keepZones puts the pair of an added and a dropped replica first that leaves the fewest replicas in one
-// zone. With any other, a partition that needs several steps could depend on one zone in between. The
-// urgency of the first drop stays.
+// keepZones chooses which replica is added and which is dropped next: the pair that leaves the fewest replicas
+// in one zone. With any other pair, a partition that needs several steps could depend on one zone in between.
+// The step keeps the urgency of the first drop.
 func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica) {
 	zoneOf := func(id ring.NodeID) string {
 		if m := p.s.Member(id); m != nil {

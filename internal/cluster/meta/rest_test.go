@@ -23,7 +23,7 @@ func TestController_IsAtRestWhileItWaits(t *testing.T) {
 				t.Errorf("node %d of %d is down and one more has joined: %d changes in 50 looks", down, nodes, s.Epoch-epoch)
 			}
 			s.up[nodeID(down)] = true
-			s.settled()
+			s.converged()
 		}
 	}
 }

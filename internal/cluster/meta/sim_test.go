@@ -206,8 +206,8 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	g.index += 1 + uint64(s.draw(5))
 }
 
-// settled runs until the controller wants nothing and all groups are where they should be.
-func (s *sim) settled() {
+// converged runs until the controller wants nothing and all groups are where they should be.
+func (s *sim) converged() {
 	s.t.Helper()
 	quiet := 0
 	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
@@ -215,15 +215,15 @@ func (s *sim) settled() {
 		if wants := s.control(); wants || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
 			quiet = 0
 		} else if quiet++; quiet > 3 {
-			s.checkSettled()
+			s.checkConverged()
 			return
 		}
 	}
 	s.t.Fatalf("it does not come to rest: %v\nmoves %v", Plan(s.State, s.view()), Moves(s.State))
 }
 
-// checkSettled: everything is where the ring wishes, and the meta group has its voters.
-func (s *sim) checkSettled() {
+// checkConverged: everything is where the ring wishes, and the meta group has its voters.
+func (s *sim) checkConverged() {
 	s.t.Helper()
 	var members []ring.Member
 	zones := map[string]int{}
@@ -297,7 +297,7 @@ func (s *sim) grow(n int) *sim {
 	for s.next < n {
 		s.joinNext()
 	}
-	s.settled()
+	s.converged()
 	s.created = 0
 	return s
 }
@@ -350,7 +350,7 @@ func anything(t tb, draw func(int) int) {
 		return
 	}
 	s.must(t, &Resume{})
-	s.settled()
+	s.converged()
 }
 
 // lostGroup: a group lost its majority for good, with the nodes removed by force. That is the operator's doing.

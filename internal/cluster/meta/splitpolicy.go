@@ -5,7 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// When and where a partition is split without a command. docs/decisions/0069 has the reasons.
+// This file decides when and at which slot a partition is split automatically. docs/decisions/0069 has the
+// reasons.
 
 // SplitRules are the settings of automatic splits. The zero value splits nothing.
 type SplitRules struct {
@@ -13,7 +14,8 @@ type SplitRules struct {
 	Auto bool
 	// Bytes and PerSecond are the size and the requests from which a partition is split; 0: never.
 	Bytes, PerSecond int64
-	// PerNode is a number of partitions for each node that is reached whatever the requests are.
+	// PerNode is a minimum of partitions for each node. Partitions are split until it is reached, even if their
+	// requests would then use several partitions.
 	PerNode int
 }
 
@@ -78,7 +80,7 @@ type SplitVerdict struct {
 	At       uint16 // the first slot of the new partition, if there is no obstacle
 }
 
-// Due reports whether the partition will be split, unless new measurements speak against it.
+// Due reports whether the partition will be split, unless new measurements prevent it.
 func (v SplitVerdict) Due() bool {
 	return v.Reason != "" && (v.Obstacle == NoObstacle || v.Obstacle == Unobserved)
 }
@@ -140,8 +142,9 @@ func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 	return ""
 }
 
-// tooWide reports whether partitions with so many slots are too few for the nodes. All that are get
-// halved, so they stay equal. If every node has all data, there is nothing to balance.
+// tooWide reports whether partitions with so many slots are too few to spread evenly over the nodes. Every
+// partition of that width is halved, so the partitions stay equal. If every node has all data, there is nothing
+// to balance.
 func (c *splitPolicy) tooWide(width int) bool {
 	if c.nodes <= c.replicas && !mutant.On(mutant.SplitSmallCluster) {
 		return false
@@ -168,12 +171,13 @@ func (c *splitPolicy) tooHot(u *Usage) bool {
 	return busy && aboveShare && divides
 }
 
-// divided reports whether both upper and the rest of all are worth a partition.
+// divided reports whether a split would leave at least halfPercent of all in each half. upper is the share of
+// the upper half.
 func divided(upper, all int64) bool {
 	return all > 0 && 100*min(upper, all-upper) >= halfPercent*all
 }
 
-// obstacle returns what speaks against a split that is only meant to make the cluster faster. A partition
+// obstacle returns the reason against a split that is only meant to make the cluster faster. A partition
 // that nobody has used needs no observation.
 func (u *Usage) obstacle() SplitObstacle {
 	switch {

@@ -21,7 +21,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
 	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
 	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
-	crossing := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
+	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	for _, tc := range []struct {
 		name         string
 		nodes, width int
@@ -34,14 +34,14 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
 		{"20 nodes, 32 partitions", 20, all / 32, 0, nil, SplitVerdict{}},
 		{"7 nodes, 8 partitions", 7, all / 8, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
-		{"some requests cross", 5, all, 0, crossing(39), SplitVerdict{ForBalance, NoObstacle, half}},
-		{"many requests cross", 5, all, 0, crossing(40), SplitVerdict{ForBalance, RequestsCross, 0}},
+		{"some requests cross", 5, all, 0, crossPartition(39), SplitVerdict{ForBalance, NoObstacle, half}},
+		{"many requests cross", 5, all, 0, crossPartition(40), SplitVerdict{ForBalance, RequestsCross, 0}},
 		{"not observed yet", 5, all, 0, func(u *Usage) { u.Observed = false }, SplitVerdict{ForBalance, Unobserved, 0}},
 		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
 		{"room for a quarter", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
 		{"no room", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
 		{"large", 3, all, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{ForSize, NoObstacle, half}},
-		{"large, and requests cross", 3, all, 0, func(u *Usage) { crossing(100)(u); u.Bytes = 1000 },
+		{"large, and requests cross", 3, all, 0, func(u *Usage) { crossPartition(100)(u); u.Bytes = 1000 },
 			SplitVerdict{ForSize, NoObstacle, half}},
 		{"large, one hash tag", 3, all, 0, func(u *Usage) { u.Bytes, u.Slots = 1000, spread(1) }, SplitVerdict{}},
 		{"large, few slots", 3, 16, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{}},

@@ -14,7 +14,7 @@ func replicated(t tb, partitions int) *machine {
 	for g := range uint64(partitions) {
 		m.must(t, m.target(g+1, m.Placements[g].Target[0], Replica{nodeID(1), 2, Voter}))
 	}
-	m.settle(t)
+	m.converge(t)
 	return m
 }
 
@@ -67,7 +67,7 @@ func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
 	}
 	m.must(t, m.target(2, m.Placements[1].Target[0]))
 	m.refused(t, NotNow, &Split{1, last}) // it moves
-	m.settle(t)
+	m.converge(t)
 	m.refused(t, NotNow, &Split{1, last}) // it has one replica
 	m = replicated(t, 1)
 	m.Placements = slices.Repeat(m.Placements, ring.MaxPartitions)

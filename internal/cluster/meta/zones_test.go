@@ -32,7 +32,7 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 		for n := range 3 { // one of each zone, so that partitions need several steps
 			s.must(t, &Drain{nodeID(n)})
 		}
-		s.settled()
+		s.converged()
 		if len(s.Placements) < 8 {
 			t.Fatalf("%d partitions", len(s.Placements))
 		}

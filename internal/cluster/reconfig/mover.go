@@ -43,7 +43,7 @@ const (
 	// preferred leader. A group often gets several new replicas one after the other, and a new
 	// leader would begin with an election.
 	transferDelay = time.Second
-	// emptyTransferDelay replaces it for a partition without keys, so that a new cluster is at rest soon.
+	// emptyTransferDelay replaces it for a partition without keys, so that a new cluster converges soon.
 	emptyTransferDelay = Every
 )
 

@@ -20,7 +20,7 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
 
-// noteRetentionHold says that the nodes keep more change log than usual.
+// noteRetentionHold adds a note if the nodes keep the change log for longer than usual.
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }

@@ -23,8 +23,8 @@ func (v Verdict) String() string { return [...]string{"healthy", "degraded", "un
 type Health struct {
 	Verdict Verdict
 	Reasons []Reason
-	// Problems name the safety nets that cannot be used. They do not change the verdict, because
-	// a rolling restart must not wait for an object store.
+	// Problems name the means of recovery (undo, archive, standby) that cannot be used. They do not change the
+	// verdict, because a rolling restart must not wait for an object store.
 	Problems []string
 	Notes    []string
 }
@@ -76,7 +76,7 @@ func Judge(st *wire.ClusterStatus) Health {
 	return h
 }
 
-// Passes reports whether nothing needs a person: the cluster is healthy, and its safety nets work.
+// Passes reports whether nothing needs a person: the cluster is healthy, and has no Problems.
 func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
 
 func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {

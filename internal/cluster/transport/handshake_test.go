@@ -323,13 +323,13 @@ func TestHandshake_ConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.NonMemberCalls, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
-	stranger := validHello(z, purposeCall)
-	stranger.cluster = ring.NodeID{}
+	outsider := validHello(z, purposeCall)
+	outsider.cluster = ring.NodeID{}
 	call := validHello(z, purposeCall)
 	for i, step := range []struct {
 		h    hello
 		want RefusalCode
-	}{{h, 0}, {h, Busy}, {stranger, 0}, {stranger, Busy}, {call, 0}, {call, Busy}} {
+	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
 		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want || a.code == Busy && !strings.Contains(a.text, "limit") {
 			t.Errorf("step %d: %v %q", i, a.code, a.text)
 		}

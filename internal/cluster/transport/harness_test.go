@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-// patience is for what must happen in the end; nothing waits so long unless it fails.
-const patience = 30 * time.Second
+// waitLimit is for what must happen in the end; nothing waits so long unless it fails.
+const waitLimit = 30 * time.Second
 
 var testCluster = ring.NodeID{0xc1}
 
@@ -211,7 +211,7 @@ func dialRaw(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitLimit))
 	return c
 }
 

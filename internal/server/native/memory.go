@@ -5,7 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// RequestCost is RequestCost for a native request.
+// requestCost is RequestCost for a native request.
 func (s *frontEnd) requestCost(req *wire.Request) int {
 	cost := session.RequestCost(len(req.Body), 1)
 	switch req.Op { // a malformed body has no items, and is refused later

@@ -179,12 +179,12 @@ func TestTLS_DamagedRecordEndsTheConnection(t *testing.T) {
 }
 
 func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
-	impatient := func(o *Options) {
+	shortTimeout := func(o *Options) {
 		settings := config.Default()
 		settings.HandshakeTimeout = 10 * time.Millisecond
 		o.Settings = config.NewLive(settings)
 	}
-	onTLS(t, impatient, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	onTLS(t, shortTimeout, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
 		socket.Write([]byte{22})
 		if out, err := io.ReadAll(socket); len(out) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -195,11 +195,11 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 
 func TestTLS_ClientNeedsItsCertificate(t *testing.T) {
 	cert, pool := selfSigned(t)
-	stranger, _ := selfSigned(t)
+	outsider, _ := selfSigned(t)
 	require := func(o *Options) { o.TLS.ClientAuth, o.TLS.ClientCAs = tls.RequireAndVerifyClientCert, pool }
 	onTLS(t, require, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		settings := trusting()
-		for _, settings.Certificates = range [][]tls.Certificate{nil, {stranger}} {
+		for _, settings.Certificates = range [][]tls.Certificate{nil, {outsider}} {
 			conn := tls.Client(dial(t, addr), settings)
 			io.WriteString(conn, "hello")
 			if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || errors.Is(err, os.ErrDeadlineExceeded) {

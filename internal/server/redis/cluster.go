@@ -53,7 +53,7 @@ func (s *Service) MyRedisID() string {
 	return redisNodeID(id)
 }
 
-// clusterView returns the cluster as the client is shown it.
+// viewOf returns the cluster as the client is shown it.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
 	return clusterView{Topology: s.conn.RedisTopology(), Self: self, TLS: s.shared.Options.TLS != nil}

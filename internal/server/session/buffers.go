@@ -18,7 +18,7 @@ import (
 // (backpressure), which keeps the other half for requests that cannot be divided.
 func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Limit()/2 }
 
-// TakeBuffers charges n bytes to an account. If there is no room, it ends a connection or script
+// TakeBuffers charges n bytes to an account. If the budget is used up, it ends a connection or script
 // that holds much more than this account would. Otherwise one client could keep the whole budget.
 func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	if account.Take(n) {
@@ -68,7 +68,7 @@ func (s *Shared) evictAbove(least, lack int64) bool {
 		return false
 	}
 	if !largest.Disconnecting.Swap(true) {
-		s.noteClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, most))
+		s.recordClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, most))
 		go largest.evict() // it may lock the session, and the caller may have locked another one
 	}
 	return most >= lack

@@ -48,7 +48,7 @@ func (h *driverHost) Accept(conn netloop.Socket, remote, local netip.AddrPort) (
 	c := &Connection{Socket: conn}
 	ses, refused := h.srv.Admit(remote, local, c)
 	if ses == nil {
-		h.srv.noteRefusal(remote, refused)
+		h.srv.recordRefusal(remote, refused)
 		return nil, h.srv.refusal(refused)
 	}
 	c.Session = ses
@@ -61,7 +61,7 @@ func (h *driverHost) Accept(conn netloop.Socket, remote, local netip.AddrPort) (
 
 func (h *driverHost) Remove(c netloop.Session) {
 	ses := c.(*Connection).Session
-	h.srv.noteEnd(ses)
+	h.srv.recordEnd(ses)
 	h.srv.Remove(ses)
 }
 
@@ -73,7 +73,7 @@ func (h *driverHost) Background() (loading, perRequest bool) {
 	return !h.srv.Local.Ready(), h.srv.Local.Clustered() || !h.srv.HasNode()
 }
 
-// Connection joins a session and its driver. It implements netloop.Session, and link.
+// Connection joins a session and its driver. It implements netloop.Session and Link.
 type Connection struct {
 	Session *Session
 	Socket  netloop.Socket
@@ -130,7 +130,7 @@ func (c *Connection) Output() (out []byte, heldUntil uint64) {
 
 func (c *Connection) Unsent(u netloop.Unsent) {
 	s := c.Session
-	s.noteUnsent(u.Bytes)
+	s.recordUnsent(u.Bytes)
 	if u.Bytes == 0 && c.unsent == 0 {
 		return
 	}

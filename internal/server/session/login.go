@@ -99,7 +99,7 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 	status.hashing.Store(false)
 	if err != nil && err != auth.ErrLoading {
 		shared.Counters.AuthFailures.Add(1)
-		l.noteRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
+		l.recordRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
 	}
 	return user, err
 }

@@ -10,7 +10,7 @@ type Memory struct {
 
 	Request int // the request that is being executed
 	waiting int // requests that have no reply yet
-	buffers int // the session's own buffers, at the last call of needed
+	buffers int // the session's own buffers, at the last call of Needed
 	Charged int // the part of the account that covers these and the transaction
 }
 
@@ -22,7 +22,7 @@ const (
 	// SmallRequest is the cost up to which a request that leaves nothing behind is never refused.
 	SmallRequest = 4 << 10
 
-	// ArgBytes is the memory of an argument beside its bytes: slices, its place, its copy's header.
+	// ArgBytes is the memory of an argument beside its bytes: its slice headers, and the header of its copy.
 	ArgBytes = 96
 	// ItemBytes is the same for an item of a native batch, or a command in a transaction.
 	ItemBytes = 256
@@ -81,11 +81,11 @@ func (m *Memory) Recount() {
 	}
 }
 
-// Charge charges n bytes until the reply of the pending reply is in the output.
+// Charge charges n bytes until the reply is in the output.
 func (w *PendingReply) Charge(n int) {
 	w.cost += n
 	w.s.Memory.waiting += n
 }
 
-// release ends the charge of keep.
+// release returns the request's memory to the budget.
 func (w *PendingReply) release() { w.Charge(-w.cost) }

@@ -63,9 +63,9 @@ func (m *UnreadMessages) Wrote(n int) {
 	}
 }
 
-// noteUnsent records the size of all output that the client has not received. The driver calls it
+// recordUnsent records the size of all output that the client has not received. The driver calls it
 // after each attempt to send.
-func (s *Session) noteUnsent(size int) {
+func (s *Session) recordUnsent(size int) {
 	n := int64(size)
 	if unsent := &s.Status.Activity.Unsent; unsent.Load() != n {
 		unsent.Store(n)

@@ -23,9 +23,9 @@ type PendingReply struct {
 	Reply request.Reply
 	Buf   resp.Writer // reply.W, unless a read writes directly to the output
 
-	Done        bool // the reply is sent when it is its turn
+	Done        bool // the reply is sent as soon as all earlier ones are
 	Muted       bool // the client does not want the reply
-	cost        int  // memory of the request, see keep
+	cost        int  // memory of the request, see Charge
 	queuedBytes int  // size of a reply that waits for earlier ones
 	Began       time.Time
 	parent      *otlp.Parent     // trace that the command belongs to
@@ -35,7 +35,7 @@ type PendingReply struct {
 
 	// Then runs on the session's goroutine when the reply is done. It may be nil.
 	Then func()
-	// Detached is set if the pending reply is not in the queue, and then takes its reply.
+	// Detached is set if the pending reply is not in the queue, and only Then uses its reply.
 	Detached bool
 	// signal is set if the pending reply is no request, but something that the session's goroutine must call.
 	signal func()
@@ -62,12 +62,12 @@ func (w *PendingReply) reset() {
 }
 
 // ReplyQueue holds the requests of a connection that have no reply yet. For RESP, they are in the order
-// of the requests. A native request enters it only if its reply needs room in the output.
+// of the requests. A native request enters it only if its reply has to wait for space in the output.
 type ReplyQueue struct {
 	Head, Tail  *PendingReply
 	Open        int  // number of requests without a reply
 	QueuedBytes int  // bytes of large replies that wait for earlier ones
-	stalled     bool // it is a read's turn, but there is no room for its reply
+	stalled     bool // a read is first in the queue, but the output is full
 
 	spare     *PendingReply // for Client.Defer
 	Free      *PendingReply // finished pending replies for reuse
@@ -144,7 +144,7 @@ const (
 	fewFreeReplies = 4    // while Shared.LowOnBuffers
 )
 
-// endPending ends the counting of a pending reply, and keeps it for reuse.
+// endPending removes a pending reply from the counters of open requests, and keeps it for reuse.
 func (s *Session) endPending(w *PendingReply) {
 	q := &s.Queue
 	q.Open--
@@ -193,7 +193,7 @@ func (s *Session) receive(w *PendingReply) {
 	s.MarkDone(w)
 }
 
-// MarkDone marks a pending reply as done. The caller must call drain.
+// MarkDone marks a pending reply as done. The caller must call Drain.
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
 	if w.Then != nil && !s.Closed() {
@@ -214,7 +214,7 @@ func (s *Session) MarkDone(w *PendingReply) {
 
 // chargeQueuedReply counts a large reply if it has to wait for a slow earlier request.
 func (s *Session) chargeQueuedReply(w *PendingReply) {
-	if w.cost == 0 { // drain has sent it
+	if w.cost == 0 { // Drain has sent it
 		return
 	}
 	w.queuedBytes = len(w.Buf.Buf)
@@ -223,8 +223,8 @@ func (s *Session) chargeQueuedReply(w *PendingReply) {
 	s.limitOutput(s.Queue.QueuedBytes)
 }
 
-// Drain moves the finished replies at the front of the queue to the output. It also executes reads when
-// it is their turn. If there is no room for the reply of a read, it stops until the driver has sent some
+// Drain moves the finished replies at the front of the queue to the output. It also executes reads when they
+// reach the front. If the output is too full for the reply of a read, it stops until the driver has sent some
 // output.
 func (s *Session) Drain() {
 	q := &s.Queue

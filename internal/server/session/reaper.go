@@ -19,9 +19,9 @@ const TrimAfter = 3 * time.Second
 // are dropped.
 const refusedTimeout = 5 * time.Second
 
-// noteRefusal counts a refused connection. It logs at most one line per second, so that an attacker cannot
+// recordRefusal counts a refused connection. It logs at most one line per second, so that an attacker cannot
 // fill the disk.
-func (s *Shared) noteRefusal(remote netip.AddrPort, reason metrics.CloseReason) {
+func (s *Shared) recordRefusal(remote netip.AddrPort, reason metrics.CloseReason) {
 	count := s.Counters.Closed[reason].Add(1)
 	if !s.Sessions.WorthLogging(s.NowMs()) {
 		return
@@ -41,8 +41,8 @@ func (s *Shared) refusal(reason metrics.CloseReason) []byte {
 	return nil
 }
 
-// noteClose counts and logs a connection that the server closes.
-func (s *Shared) noteClose(ses *Session, reason metrics.CloseReason, err error) {
+// recordClose counts and logs a connection that the server closes.
+func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error) {
 	s.Counters.Closed[reason].Add(1)
 	if reason == metrics.ClosedByPeer {
 		return // QUIT is normal, so it is not logged
@@ -51,8 +51,8 @@ func (s *Shared) noteClose(ses *Session, reason metrics.CloseReason, err error) 
 		"remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
 }
 
-// noteEnd counts a connection that ends without a call of noteClose.
-func (s *Shared) noteEnd(ses *Session) {
+// recordEnd counts a connection that ends without a call of recordClose.
+func (s *Shared) recordEnd(ses *Session) {
 	switch {
 	case ses.Closing, ses.Disconnecting.Load():
 	case s.Sessions.Closed():
@@ -106,7 +106,7 @@ func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string
 	if ses.Disconnecting.Swap(true) {
 		return // the driver will close it soon
 	}
-	s.noteClose(ses, reason, errors.New(why))
+	s.recordClose(ses, reason, errors.New(why))
 	go ses.Link.Disconnect() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
 }
 

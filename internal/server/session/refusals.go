@@ -45,10 +45,10 @@ func (l *Login) NoteDenial(d *auth.Denial, context string) {
 	case auth.NoDatabase:
 		counts.Databases.Add(1)
 	}
-	l.noteRefusal(Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
+	l.recordRefusal(Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
 }
 
-func (l *Login) noteRefusal(r Refusal) {
+func (l *Login) recordRefusal(r Refusal) {
 	s := l.session.Shared
 	r.Object = strings.Clone(r.Object[:min(len(r.Object), AuditBytes)]) // a key or name can be very long
 	r.User = strings.Clone(r.User[:min(len(r.User), AuditBytes)])

@@ -57,7 +57,7 @@ type Session struct {
 	Switched bool
 	State    request.ClientState
 
-	// Values that refresh has read.
+	// Values that Refresh has read.
 	Now              int64 // unix ms
 	Ready, Clustered bool
 	Busy             Busy
@@ -102,7 +102,7 @@ type Status struct {
 	Info       atomic.Pointer[ClientInfo]
 	user       atomic.Pointer[auth.User] // login.user; see LoadUser
 	Activity   ClientActivity
-	// trimmed is the time of the last call of trim.
+	// trimmed is the time of the last call of Trim.
 	trimmed atomic.Int64
 }
 
@@ -130,7 +130,7 @@ func (s *Session) Refresh() {
 func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.Paused && len(s.Gate.Delayed) == 0 }
 
 // Trim gives back what the session keeps for reuse. A connection that is idle
-// then holds little more than its place in the tables of connections.
+// then holds little more than its entry in the tables of connections.
 func (s *Session) Trim() {
 	if !s.Idle() || s.input.off < len(s.input.buf) {
 		return
@@ -152,7 +152,7 @@ func (s *Session) Fail(reason metrics.CloseReason, err error) {
 		return
 	}
 	s.Closing = true
-	s.Shared.noteClose(s, reason, err)
+	s.Shared.recordClose(s, reason, err)
 }
 
 // Closed reports whether the driver has closed the connection. It is safe for concurrent use.

@@ -37,14 +37,14 @@ type collectionModel struct {
 	mem      *Memory
 	table    *Table
 	want     map[string]*plain
-	views    []runningImage
+	views    []runningView
 	c        Collection
 	span     int // of different keys of elements
 	deleting bool
 	op       uint64
 }
 
-type runningImage struct {
+type runningView struct {
 	img  *TableView
 	want map[string]*plain
 	into *Table // what the view has returned
@@ -77,9 +77,9 @@ func (m *collectionModel) step() {
 		for name, p := range m.want {
 			want[name] = p.clone()
 		}
-		m.views = append(m.views, runningImage{m.table.NewView(), want, New(Options{Stripes: 1})})
+		m.views = append(m.views, runningView{m.table.NewView(), want, New(Options{Stripes: 1})})
 	case n < 60 && len(m.views) > 0:
-		m.readImage(m.rng.IntN(len(m.views)))
+		m.readView(m.rng.IntN(len(m.views)))
 	case n < 100:
 		m.table.Sweep(0, 50)
 	case n < 104:
@@ -289,8 +289,8 @@ func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
 	}
 }
 
-// readImage reads a part of a running view, and compares the whole view at its end.
-func (m *collectionModel) readImage(n int) {
+// readView reads a part of a running view, and compares the whole view at its end.
+func (m *collectionModel) readView(n int) {
 	r := &m.views[n]
 	got := r.img.Next(nil)
 	for i := range got {

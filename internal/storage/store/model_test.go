@@ -22,7 +22,7 @@ type tableModel struct {
 	t     *Table
 	mem   *Memory
 	want  map[string]modelEntry
-	views []*imageModel
+	views []*viewModel
 	scan  *scanModel
 	clock int64
 	time  int64  // what the table was told
@@ -31,8 +31,8 @@ type tableModel struct {
 
 func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
 
-// imageModel is a view with what it has to give.
-type imageModel struct {
+// viewModel is a view with what it has to give.
+type viewModel struct {
 	img  *TableView
 	want map[string]modelEntry
 }
@@ -277,7 +277,7 @@ func (m *tableModel) view(t *rapid.T) {
 	if len(m.views) == 4 {
 		return
 	}
-	i := &imageModel{img: m.t.NewView(), want: map[string]modelEntry{}}
+	i := &viewModel{img: m.t.NewView(), want: map[string]modelEntry{}}
 	for key, e := range m.want {
 		i.want[key] = e
 	}
@@ -287,7 +287,7 @@ func (m *tableModel) view(t *rapid.T) {
 	m.views = append(m.views, i)
 }
 
-func (m *tableModel) imageNext(t *rapid.T) {
+func (m *tableModel) viewNext(t *rapid.T) {
 	if len(m.views) == 0 {
 		return
 	}
@@ -313,7 +313,7 @@ func (m *tableModel) imageNext(t *rapid.T) {
 	}
 }
 
-func (m *tableModel) imageClose(t *rapid.T) {
+func (m *tableModel) viewClose(t *rapid.T) {
 	if len(m.views) > 0 && rapid.IntRange(0, 3).Draw(t, "seldom") == 0 {
 		m.views[0].img.Close()
 		m.views = m.views[1:]
@@ -367,8 +367,8 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		m.t.SetTime(m.time)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
-			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "view": m.view, "view next": m.imageNext, "view on": m.imageNext,
-			"view close": m.imageClose, "": m.checkAll,
+			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,
+			"view close": m.viewClose, "": m.checkAll,
 		})
 		for _, i := range m.views {
 			i.img.Close()

@@ -99,7 +99,7 @@
 // The blocks of a segment are allocated before the segment is used, so an accepted append always has space.
 // On a full disk, [Log.Append] leaves the last part of that space to [Log.AppendReserved]. The log also
 // leaves Options.SpareBytes of the disk free for other files, such as snapshots. [Log.FreeBytes] returns the
-// remaining space. Before it gives up, it asks Options.MakeRoom for space.
+// remaining space. Before it gives up, it asks Options.FreeDiskSpace for space.
 //
 // # Assumptions about the disk
 //

@@ -163,13 +163,13 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 func TestGroupIndexes_AreAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var g, lowWatermarks groupIndexes
-		model, floorModel := map[uint32]uint64{}, map[uint32]uint64{}
+		model, watermarkModel := map[uint32]uint64{}, map[uint32]uint64{}
 		group := rapid.OneOf(rapid.Uint32Range(0, 20), rapid.Uint32Range(denseGroups-2, denseGroups+2))
 		for range rapid.IntRange(0, 40).Draw(t, "n") {
 			n, i := group.Draw(t, "group"), rapid.Uint64Range(1, 9).Draw(t, "index")
 			if rapid.Bool().Draw(t, "floor") {
 				lowWatermarks.set(n, i)
-				floorModel[n] = i
+				watermarkModel[n] = i
 			} else {
 				g.set(n, i)
 				model[n] = i
@@ -180,7 +180,7 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 			if g.get(n) != i {
 				t.Fatalf("group %d: %d, want %d", n, g.get(n), i)
 			}
-			if i > floorModel[n] {
+			if i > watermarkModel[n] {
 				want = append(want, n)
 			}
 		}

@@ -46,7 +46,7 @@ func (f *Follower) applyWhole(u *unit) error {
 		}
 	}
 	s := sent{unit: *u, replies: len(u.requests)}
-	var all []place
+	var all []databaseKey
 	repeat := true
 	for i := range u.requests {
 		r := &u.requests[i]
@@ -82,7 +82,7 @@ func (f *Follower) send(s sent) {
 }
 
 // fetchLater marks keys as wrong after the command that ends at an offset. Omitted keys stay so.
-func (f *Follower) fetchLater(places []place, end int64) {
+func (f *Follower) fetchLater(places []databaseKey, end int64) {
 	for _, p := range places {
 		if !f.omitted.has(p) {
 			f.repairs.add(p, end)
@@ -92,7 +92,7 @@ func (f *Follower) fetchLater(places []place, end int64) {
 
 // examine returns the keys of a command that this Follower is responsible for. repeatable is false
 // if the command would have another result in VegaDB.
-func (f *Follower) examine(r *request) (places []place, repeatable bool, err error) {
+func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, err error) {
 	places, known := placesOf(r)
 	if !known {
 		if places, err = f.askPlaces(r); err != nil {
@@ -122,24 +122,24 @@ func (f *Follower) examine(r *request) (places []place, repeatable bool, err err
 }
 
 // placesOf returns the keys of a command. known is false if VegaDB does not have the command.
-func placesOf(r *request) (places []place, known bool) {
+func placesOf(r *request) (places []databaseKey, known bool) {
 	spec, err := types.Table().Resolve(r.args)
 	if err != nil {
 		return nil, false
 	}
 	list := spec.KeysOf(r.args)
 	for i := range list.Len() {
-		places = append(places, place{r.db, string(list.At(i))})
+		places = append(places, databaseKey{r.db, string(list.At(i))})
 	}
 	if db := r.otherDatabase(); db >= 0 && len(places) > 0 {
-		places = append(places[:1], place{db, places[len(places)-1].key})
+		places = append(places[:1], databaseKey{db, places[len(places)-1].key})
 	}
 	return places, true
 }
 
 // askPlaces asks the old server for the keys of a command that VegaDB does not have. Without keys,
 // the effect of the command is unknown: it may be FLUSHALL under another name.
-func (f *Follower) askPlaces(r *request) (places []place, err error) {
+func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
 	c, err := f.repairs.source.connect(f.ctx)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (f *Follower) askPlaces(r *request) (places []place, err error) {
 		return nil, err
 	}
 	for _, key := range answer.Elements {
-		places = append(places, place{r.db, string(key.Bulk)})
+		places = append(places, databaseKey{r.db, string(key.Bulk)})
 	}
 	switch {
 	case len(places) > 0:
@@ -222,13 +222,13 @@ func (f *Follower) restoreDue() {
 		if !ok {
 			return
 		}
-		f.expiries.store(v.place, v.soonest(), rdb.FieldsExpire(v.payload))
-		if f.repairs.refused[v.place] && v.payload != nil {
+		f.expiries.store(v.databaseKey, v.soonest(), rdb.FieldsExpire(v.payload))
+		if f.repairs.refused[v.databaseKey] && v.payload != nil {
 			f.loadValue(&v)
 			continue
 		}
-		delete(f.repairs.refused, v.place)
-		f.target.send(sent{restored: &v, places: []place{v.place}, replies: 1}, v.db, v.write)
+		delete(f.repairs.refused, v.databaseKey)
+		f.target.send(sent{restored: &v, places: []databaseKey{v.databaseKey}, replies: 1}, v.db, v.write)
 		f.target.repaired = f.target.pushed
 	}
 }
@@ -249,20 +249,20 @@ func (f *Follower) loadValue(v *restored) {
 	}
 	if err != nil {
 		f.o.Tell("key %.100q is not stored yet: %v", v.key, err)
-		f.restoreAgain(v.place)
+		f.restoreAgain(v.databaseKey)
 		return
 	}
-	delete(f.repairs.refused, v.place)
+	delete(f.repairs.refused, v.databaseKey)
 	if refusal != nil {
-		f.omitKey(v.place, refusal)
-		outdated := &restored{place: v.place} // an old value would look like the right one
+		f.omitKey(v.databaseKey, refusal)
+		outdated := &restored{databaseKey: v.databaseKey} // an old value would look like the right one
 		f.target.send(sent{restored: outdated, replies: 1}, v.db, outdated.write)
 		f.target.repaired = f.target.pushed
 	}
 }
 
 // restoreAgain fetches a key once more, after a pause.
-func (f *Follower) restoreAgain(p place) {
+func (f *Follower) restoreAgain(p databaseKey) {
 	f.repairs.refused[p] = true
 	f.repairs.add(p, unfetched-1)
 	f.pause = time.Now().Add(100 * time.Millisecond)
@@ -282,8 +282,8 @@ func (f *Follower) handleFailures() error {
 			if err := f.unitFailed(&x); err != nil {
 				return err
 			}
-		case !f.omitted.has(x.restored.place):
-			f.restoreAgain(x.restored.place)
+		case !f.omitted.has(x.restored.databaseKey):
+			f.restoreAgain(x.restored.databaseKey)
 		}
 	}
 	return nil

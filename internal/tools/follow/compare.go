@@ -133,7 +133,7 @@ func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 // shardOf returns the old server that has a key.
 func (c *comparison) shardOf(key string) int {
 	for i := range c.shards {
-		if c.shards[i].Slots == nil || covers(c.shards[i].Slots, place{key: key}.slot()) {
+		if c.shards[i].Slots == nil || covers(c.shards[i].Slots, databaseKey{key: key}.slot()) {
 			return i
 		}
 	}

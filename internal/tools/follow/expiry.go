@@ -46,9 +46,9 @@ func (e *expiries) flush(db int) {
 
 func (e *expiries) swap(a, b int) { e.times[a], e.times[b] = e.times[b], e.times[a] }
 
-func (e *expiries) get(p place) int64 { return e.times[p.db][maphash.String(e.seed, p.key)] }
+func (e *expiries) get(p databaseKey) int64 { return e.times[p.db][maphash.String(e.seed, p.key)] }
 
-func (e *expiries) set(p place, at int64) {
+func (e *expiries) set(p databaseKey, at int64) {
 	if hash := maphash.String(e.seed, p.key); at == 0 {
 		delete(e.times[p.db], hash)
 	} else {
@@ -57,7 +57,7 @@ func (e *expiries) set(p place, at int64) {
 }
 
 // store sets when a whole value, or the first of its fields, expires.
-func (e *expiries) store(p place, at int64, fieldsExpire bool) {
+func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 	if fieldsExpire {
 		at = -at
 	}
@@ -74,7 +74,7 @@ func sooner(a, b int64) int64 {
 }
 
 // note updates the times for a command. It returns until when VegaDB must execute it; 0: at any time.
-func (e *expiries) note(r *request, places []place) (before int64) {
+func (e *expiries) note(r *request, places []databaseKey) (before int64) {
 	if len(places) == 0 {
 		return 0
 	}

@@ -48,7 +48,7 @@ func TestExpiry_TellsUntilWhenCommandsMustArrive(t *testing.T) {
 	}
 	e.flush(0)
 	e.swap(3, 4)
-	if at := e.get(place{4, "c"}); at != 2000 {
+	if at := e.get(databaseKey{4, "c"}); at != 2000 {
 		t.Errorf("the copy in another database expires at %d", at)
 	}
 }

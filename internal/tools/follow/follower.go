@@ -77,7 +77,7 @@ func New(o Options) *Follower {
 		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
 		repairs: repairs{
 			source: lazyConn{server: &o.Source},
-			wrong:  map[place]int64{}, refused: map[place]bool{}, cluster: o.Slots != nil,
+			wrong:  map[databaseKey]int64{}, refused: map[databaseKey]bool{}, cluster: o.Slots != nil,
 		},
 	}
 }

@@ -38,33 +38,33 @@ const omissionFormat = "%d %q %.200q"
 // omissions are what a Follower has left out. They are a part of its state, so the switch-over and
 // the next Follower know them.
 type omissions struct {
-	keys   map[place]string // with the reason
+	keys   map[databaseKey]string // with the reason
 	others map[string]bool
 	text   string // for the state; empty: it must be built
 }
 
 func newOmissions() omissions {
-	return omissions{keys: map[place]string{}, others: map[string]bool{}}
+	return omissions{keys: map[databaseKey]string{}, others: map[string]bool{}}
 }
 
-func (o *omissions) has(p place) bool {
+func (o *omissions) has(p databaseKey) bool {
 	_, has := o.keys[p]
 	return has
 }
 
-func (o *omissions) remove(p place) {
+func (o *omissions) remove(p databaseKey) {
 	delete(o.keys, p)
 	o.text = ""
 }
 
 // flush forgets the keys of a database, or of all (database.All).
 func (o *omissions) flush(db int) {
-	maps.DeleteFunc(o.keys, func(p place, _ string) bool { return db == database.All || db == p.db })
+	maps.DeleteFunc(o.keys, func(p databaseKey, _ string) bool { return db == database.All || db == p.db })
 	o.text = ""
 }
 
 func (o *omissions) swap(a, b int) {
-	swapped := make(map[place]string, len(o.keys))
+	swapped := make(map[databaseKey]string, len(o.keys))
 	for p, reason := range o.keys {
 		switch p.db {
 		case a:
@@ -120,7 +120,7 @@ func parseOmission(line string) (o Omission, err error) {
 }
 
 // omitKey records and reports a key that VegaDB cannot store.
-func (f *Follower) omitKey(p place, err error) {
+func (f *Follower) omitKey(p databaseKey, err error) {
 	reason := err.Error()
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Message != "" {
 		reason = refusal.Message

@@ -16,23 +16,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// place is a key in its database.
-type place struct {
+// databaseKey is a key in its database.
+type databaseKey struct {
 	db  int
 	key string
 }
 
 // placeOf returns the place of a key as VegaDB's native protocol has it.
-func placeOf(stored []byte) place {
+func placeOf(stored []byte) databaseKey {
 	db, key := database.Split(stored)
-	return place{db, string(key)}
+	return databaseKey{db, string(key)}
 }
 
-func (p place) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
+func (p databaseKey) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
 
 // restored is the value of a key at an offset of the old server's stream.
 type restored struct {
-	place
+	databaseKey
 	offset   int64
 	payload  []byte // of DUMP; nil: the key does not exist
 	expireAt int64  // unix ms; 0: never
@@ -55,10 +55,10 @@ type repairs struct {
 	source   lazyConn
 	relative bool // the server has no PEXPIRETIME
 
-	wrong   map[place]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
-	wanted  []place         // those with unfetched
+	wrong   map[databaseKey]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
+	wanted  []databaseKey         // those with unfetched
 	fetched []restored      // by ascending offset
-	refused map[place]bool  // keys whose RESTORE has failed: see Follower.loadValue
+	refused map[databaseKey]bool  // keys whose RESTORE has failed: see Follower.loadValue
 	cluster bool            // a transaction may only have the keys of one slot
 }
 
@@ -68,7 +68,7 @@ const (
 )
 
 // add marks a key as wrong after the command that ends at an offset.
-func (r *repairs) add(p place, end int64) {
+func (r *repairs) add(p databaseKey, end int64) {
 	if at, known := r.wrong[p]; known && at >= end {
 		return
 	}
@@ -77,7 +77,7 @@ func (r *repairs) add(p place, end int64) {
 }
 
 // spread marks all keys of a unit as wrong if one of them is.
-func (r *repairs) spread(u *unit, keys []place) {
+func (r *repairs) spread(u *unit, keys []databaseKey) {
 	if len(r.wrong) == 0 {
 		return
 	}
@@ -106,14 +106,14 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 		return v, false
 	}
 	v, r.fetched = r.fetched[0], r.fetched[1:]
-	if r.wrong[v.place] == v.offset {
-		delete(r.wrong, v.place)
+	if r.wrong[v.databaseKey] == v.offset {
+		delete(r.wrong, v.databaseKey)
 	}
 	return v, true
 }
 
 // nextBatch returns the first wanted keys that one transaction can read.
-func (r *repairs) nextBatch() []place {
+func (r *repairs) nextBatch() []databaseKey {
 	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
 	for i, p := range batch {
 		if r.cluster && p.slot() != batch[0].slot() {
@@ -145,8 +145,8 @@ func (r *repairs) fetch(ctx context.Context) error {
 		return fmt.Errorf("the old server refuses to read key %.100q: %w", batch[0].key, err)
 	}
 	for i, v := range values {
-		v.place, v.offset = batch[i], offset
-		r.wrong[v.place] = offset
+		v.databaseKey, v.offset = batch[i], offset
+		r.wrong[v.databaseKey] = offset
 		r.fetched = append(r.fetched, v)
 	}
 	r.wanted = r.wanted[len(batch):]
@@ -154,7 +154,7 @@ func (r *repairs) fetch(ctx context.Context) error {
 }
 
 // ask reads keys in one transaction.
-func (r *repairs) ask(keys []place) (values []restored, offset int64, err error) {
+func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err error) {
 	c := r.source.conn
 	db := -1
 	asked := []int{}

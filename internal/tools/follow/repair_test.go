@@ -57,8 +57,8 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.close()
-	key := place{0, "k"}
-	f.repairs.wrong[key], f.repairs.fetched = 150, []restored{{place: key, offset: 150, payload: []byte("value")}}
+	key := databaseKey{0, "k"}
+	f.repairs.wrong[key], f.repairs.fetched = 150, []restored{{databaseKey: key, offset: 150, payload: []byte("value")}}
 	f.target.applied.Store(f.offset)
 	f.restoreDue()
 	f.target.flush()

@@ -78,7 +78,7 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 func isState(key string) bool { return strings.HasPrefix(key, statePrefix) }
 
 // foreign reports whether a key belongs to another primary. Valkey 9.1 stores such keys for MSETEX.
-func (f *Follower) foreign(p place) bool { return !covers(f.o.Slots, p.slot()) }
+func (f *Follower) foreign(p databaseKey) bool { return !covers(f.o.Slots, p.slot()) }
 
 // slotsSum returns a checksum of the slots, or "" without a cluster.
 func slotsSum(slots []SlotRange) string {

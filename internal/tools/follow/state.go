@@ -140,7 +140,7 @@ func (f *Follower) readState() error {
 		if o.Database == noKey {
 			f.omitOther("%s", o.Reason)
 		} else { // a limit of VegaDB may have been raised
-			f.repairs.add(place{o.Database, o.Key}, f.offset)
+			f.repairs.add(databaseKey{o.Database, o.Key}, f.offset)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 // sent is something that VegaDB was asked to execute, until its reply is there.
 type sent struct {
 	unit               // of the old server's stream; without requests: something else
-	places   []place   // the keys that it uses
+	places   []databaseKey   // the keys that it uses
 	restored *restored // the value that was written; nil: none
 	state    bool      // the state of this follower
 	replies  int       // that belong to it
@@ -47,7 +47,7 @@ type target struct {
 	failed []failure // guarded by mu
 	// suspects are the keys of failed. Commands that were sent before a failure was known pass the
 	// fault on: after a lost list, LMOVE leaves its destination without an element. Guarded by mu.
-	suspects map[place]bool
+	suspects map[databaseKey]bool
 	err      error // guarded by mu; why the connection has ended
 	done     chan struct{}
 }
@@ -65,7 +65,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, inFlight: make(chan sent, maxInFlight),
+	t := &target{conn: conn, applied: applied, suspects: map[databaseKey]bool{}, inFlight: make(chan sent, maxInFlight),
 		done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
@@ -146,7 +146,7 @@ var errSuspect = errors.New("an earlier command on one of its keys has failed")
 func (t *target) record(s *sent, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil && len(s.places) > 1 && slices.ContainsFunc(s.places, func(p place) bool { return t.suspects[p] }) {
+	if err == nil && len(s.places) > 1 && slices.ContainsFunc(s.places, func(p databaseKey) bool { return t.suspects[p] }) {
 		err = errSuspect
 	}
 	if err == nil {

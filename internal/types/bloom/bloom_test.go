@@ -130,10 +130,10 @@ func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 	x := start(t)
 	x.Line("BF.RESERVE k 0.01 1000000")
 	before := x.dump("k")
-	image := x.Data.NewView()
-	defer image.Close()
+	view := x.Data.NewView()
+	defer view.Close()
 	x.Line("BF.ADD k item")
-	entries := image.Next(nil)
+	entries := view.Next(nil)
 	if len(entries) != 1 || !bytes.Equal(x.Commands.Dump(&entries[0]), before) {
 		t.Error("the image has changed")
 	}

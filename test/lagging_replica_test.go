@@ -32,9 +32,9 @@ func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 	}
 }
 
-// laggard makes a cluster of three of which the third node has slept while the others have written more than their
+// lagging makes a cluster of three of which the third node has slept while the others have written more than their
 // logs keep.
-func laggard(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
+func lagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	options := three
 	options.Fsync = "everysec"
@@ -42,7 +42,7 @@ func laggard(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map
 	c = clustertest.Start(t, options)
 	n = c.Node(3)
 	n.Kill()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	cl := c.Client(t)
 	mustPut(t, cl, "fill-0", "") // somebody leads again
@@ -58,7 +58,7 @@ func laggard(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map
 
 func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	t.Parallel()
-	c, n, all := laggard(t)
+	c, n, all := lagging(t)
 	rng := rand.New(rand.NewPCG(23, 1))
 	for range 4 { // somewhere between the start and the last snapshot that is installed
 		if err := n.Launch(); err != nil {
@@ -82,7 +82,7 @@ func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
-	c, n, all := laggard(t)
+	c, n, all := lagging(t)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}

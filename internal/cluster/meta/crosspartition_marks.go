@@ -6,8 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// A split cannot be undone. So the cluster remembers the partitions whose requests would cross a new border:
-// a program that is stopped for a while, or a restart of all nodes, does not lead to their split.
+// A split cannot be undone. So the cluster marks the partitions in which many requests use keys of both halves,
+// because after a split those requests would need the coordinator. The mark is replicated. So such a partition
+// is not split just because its clients pause for a while, or because all nodes have restarted and lost their
+// counters.
 
 // crossedSetting has a bit for each such partition, in hexadecimal. Only the controller changes it.
 const crossedSetting = "crossed-partitions"

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// stranger listens and does with each connection what answer says, until the test ends.
-func stranger(t *testing.T, answer func(c net.Conn)) (addr string) {
+// outsider listens and does with each connection what answer says, until the test ends.
+func outsider(t *testing.T, answer func(c net.Conn)) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -25,7 +25,7 @@ func stranger(t *testing.T, answer func(c net.Conn)) (addr string) {
 			if err != nil {
 				return
 			}
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(waitLimit))
 			answer(c)
 			c.Close()
 		}
@@ -60,7 +60,7 @@ func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		"another server":                  {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr := stranger(t, test.answer)
+			addr := outsider(t, test.answer)
 			_, err := a.Call(t.Context(), addr, 1, nil)
 			if !errors.As(err, new(*NotAPeerError)) || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), addr) {
 				t.Error(err)
@@ -73,7 +73,7 @@ func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		"a node with a secret that takes time": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
 		"a node that takes time":               func(c net.Conn) { untilLineEnd(c); c.Write((&answer{version: 1, node: nodeID(3)}).append(nil)) },
 	} {
-		if _, err := a.Call(t.Context(), stranger(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
+		if _, err := a.Call(t.Context(), outsider(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
 			t.Errorf("%s: %v: that may be a node in trouble", name, err)
 		}
 	}
