@@ -65,7 +65,6 @@ code is 9. The load continues while the server restarts.`,
   vega-client bench --protocol resp --addr 127.0.0.1:6379 --callers 50 --pipeline 16
   vega-client bench --batch 100 --value-size 64-1024
   vega-client bench --workload a --duration 1m --verify      kill the server during the run`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b.durationWasDefault = !cmd.Flags().Changed("duration")
 			if !cmd.Flags().Changed("seed") {
@@ -176,7 +175,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	line := a.statusLine()
 	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
 	if !a.json {
-		fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d",
+		a.note(a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d",
 			b.config.Mix.Name, a.session.conn.address, b.protocol, b.config.Seed)))
 	}
 	report, err := workload.Run(ctx, target, b.config)
@@ -243,7 +242,7 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 	case line.on:
 		line.show(text)
 	case !a.json && !t.Last:
-		fmt.Fprintln(a.env.Err, strings.TrimRight(text, " "))
+		a.note(strings.TrimRight(text, " "))
 	}
 }
 

@@ -112,7 +112,7 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 		writeJSON(a.env.Out, fields)
 	case a.env.OutTerminal:
 		s := a.outStyle()
-		_, err = fmt.Fprintf(a.env.Out, "%s  %s  %s\n",
+		err = a.printf("%s  %s  %s\n",
 			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
 			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
 	default:

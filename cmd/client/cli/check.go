@@ -77,7 +77,6 @@ check finds a problem with them.`,
   vega-client check --consistency local --judge linearizable --duration 1m
   vega-client check --rate 0 --callers 64 --keys 32 --history history.json
   vega-client check --duration 0                        until Ctrl-C`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("seed") {
 				f.seed = a.env.Seed() >> 12 // small enough to be exact in JSON and easy to type
@@ -157,7 +156,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 		if line.on {
 			line.show(text)
 		} else if !a.json {
-			fmt.Fprintln(a.env.Err, strings.TrimRight(text, " "))
+			a.note(strings.TrimRight(text, " "))
 		}
 	}
 	o.OnTick = func(t checker.Tick) { note(a.checkTick(t, f.duration)) }
@@ -167,7 +166,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 		}
 	}
 	if !a.json {
-		fmt.Fprintln(a.env.Err,
+		a.note(
 			a.errStyle().dim(fmt.Sprintf("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks",
 				a.session.conn.address, f.consistency, f.prefix, f.seed)))
 	}
@@ -179,7 +178,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 	if a.json {
 		writeJSON(a.env.Out, checkJSON(f, r))
 	} else {
-		fmt.Fprint(a.env.Out, checkText(f, r, a.outStyle()))
+		a.print(checkText(f, r, a.outStyle()))
 	}
 	if err := f.writeFiles(r); err != nil {
 		return err

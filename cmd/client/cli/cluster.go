@@ -36,17 +36,14 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	for _, c := range []*cobra.Command{
+	cmd.AddCommand(
 		a.clusterStatusCommand(), a.clusterNodesCommand(), a.clusterPartitionsCommand(),
 		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
 		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
 		a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterHistoryCommand(), a.clusterUndoCommand(),
-	} {
-		c.Flags().SortFlags = false
-		cmd.AddCommand(c)
-	}
+	)
 	return cmd
 }
 

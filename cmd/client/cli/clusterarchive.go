@@ -48,7 +48,6 @@ verify lists the timelines, and cluster status names that of a running cluster.
 It needs no server, and deletes nothing: --timeline reaches the others until archive-keep
 has passed. Stop their nodes first, or the fork returns.`,
 		Example: `  vega-client cluster backup choose s3://my-bucket/vegadb 9f3c01aa`,
-		Args:    exactly("PLACE", "TIMELINE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.backupFolder(cmd.Context(), args[0])
 			if err == nil {
@@ -107,7 +106,7 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 		return nil, err
 	}
 	if warning := plan.Warning(); warning != "" {
-		a.notef("%s %s", a.errStyle().yellow("warning:"), warning)
+		a.warnf("%s", warning)
 	}
 	return plan, nil
 }
@@ -131,7 +130,7 @@ func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Ba
 		return nil, func() {}, err
 	}
 	if !a.json {
-		fmt.Fprintln(a.env.Err, "restoring", plan.Describe())
+		a.note("restoring", plan.Describe())
 	}
 	return a.temporaryBackup(ctx, plan, undo.Selection{})
 }

@@ -45,7 +45,6 @@ them are left. The systemd timer vega-backup.timer uses this.
   vega-client cluster backup /backups --keep 14
   vega-client cluster backup s3://my-bucket/vegadb --keep 14
   vega-client cluster backup verify /backups/2030-01-31`,
-		Args: exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job.dir = args[0]
 			switch {
@@ -208,7 +207,6 @@ The result names the last moment that all partitions have.
 
 ` + s3Help,
 		Example: `  vega-client cluster backup verify /backups/2030-01-31`,
-		Args:    exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			b, r, err := a.openBackupOrArchive(ctx, args[0])
@@ -279,7 +277,7 @@ func (a *app) reportProblems(problems []error, text, hint string) error {
 			break
 		}
 		if !a.json {
-			fmt.Fprintln(a.env.Err, problem)
+			a.note(problem)
 		}
 	}
 	if a.json {

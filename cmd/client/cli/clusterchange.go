@@ -23,20 +23,8 @@ work, so you may interrupt this command; undrain cancels the drain. To remove a 
 use remove.`,
 		Example: `  vega-client cluster drain 3f2a --wait
   vega-client cluster drain 10.0.0.3:8342`,
-		Args: exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := cmd.Context()
-			v, n, err := a.findNode(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			request := wire.AdminRequest{Op: wire.AdminDrain, Node: n.ID}
-			a.warn(v, &request)
-			if wait.on {
-				return a.changeAndWait(ctx, request, v.Name(n.ID), wait.within)
-			}
-			return a.begin(ctx, request, v.Name(n.ID)+" is being drained:", v.Name(n.ID)+" was being drained already",
-				"it is empty", "drain "+v.ID(n.ID)+" --wait")
+			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminDrain}, wait)
 		},
 	}
 	wait.bind(cmd, "wait until the node has no replicas")
@@ -49,7 +37,7 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 		return
 	}
 	for _, text := range v.Warnings(request) {
-		a.notef("%s %s", a.errStyle().yellow("warning:"), text)
+		a.warnf("%s", text)
 	}
 }
 
@@ -151,7 +139,6 @@ func (a *app) clusterUndrainCommand() *cobra.Command {
 		Use:     "undrain NODE",
 		Short:   "Cancel a drain: the node may hold replicas again",
 		Example: `  vega-client cluster undrain 3f2a`,
-		Args:    exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			v, n, err := a.findNode(cmd.Context(), args[0])
 			if err != nil {
@@ -178,19 +165,8 @@ waits until that is done. If a partition has no majority left, this does not hel
 again, or restore a backup.`,
 		Example: `  vega-client cluster remove 3f2a --wait
   vega-client cluster remove 10.0.0.3:8342 --force     its disk is lost`,
-		Args: exactly("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := cmd.Context()
-			v, n, err := a.findNode(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			request := wire.AdminRequest{Op: wire.AdminRemove, Node: n.ID, Force: force}
-			a.warn(v, &request)
-			if wait.on {
-				return a.changeAndWait(ctx, request, v.Name(n.ID), wait.within)
-			}
-			return a.remove(ctx, request, v)
+			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminRemove, Force: force}, wait)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "at once: the node is down and will not come back")
@@ -209,15 +185,27 @@ func (a *app) seemsDown(ctx context.Context, node string) bool {
 	return n != nil && n.State == wire.NodeDown
 }
 
-// remove requests a removal and prints what happens next.
-func (a *app) remove(ctx context.Context, request wire.AdminRequest, v *view) error {
-	name := v.Name(request.Node)
-	if request.Force {
+// emptyNode sends a request that drains or removes the node that the user has named.
+func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequest, wait waitFlags) error {
+	v, n, err := a.findNode(ctx, node)
+	if err != nil {
+		return err
+	}
+	request.Node = n.ID
+	a.warn(v, &request)
+	switch name := v.Name(n.ID); {
+	case wait.on:
+		return a.changeAndWait(ctx, request, name, wait.within)
+	case request.Op == wire.AdminDrain:
+		return a.begin(ctx, request, name+" is being drained:", name+" was being drained already",
+			"it is empty", "drain "+v.ID(n.ID)+" --wait")
+	case request.Force:
 		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
 			"all replicas exist again", "status --wait")
+	default:
+		return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
+			"it is no longer a member", "remove "+v.ID(n.ID)+" --wait")
 	}
-	return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
-		"it is no longer a member", "remove "+v.ID(request.Node)+" --wait")
 }
 
 func (a *app) clusterTransferCommand() *cobra.Command {
@@ -228,7 +216,6 @@ func (a *app) clusterTransferCommand() *cobra.Command {
 may move the leadership again to balance the nodes.`,
 		Example: `  vega-client cluster transfer 12 3f2a
   vega-client cluster transfer 12 10.0.0.3:8342`,
-		Args: exactly("PARTITION", "NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := strconv.Atoi(args[0])
 			if err != nil || p < 0 {
@@ -259,7 +246,6 @@ work. The nodes copy the entries in the background, and requests only wait for a
 election. A split cannot be undone. A cluster that began without --partitions splits them
 by itself: see "vega-client cluster settings auto-split".`,
 		Example: `  vega-client cluster split 3 --wait`,
-		Args:    exactly("PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			p, err := strconv.Atoi(args[0])
@@ -308,7 +294,6 @@ The cluster does this automatically at regular intervals and when nodes come and
 starts it now.`,
 		Example: `  vega-client cluster rebalance
   vega-client cluster rebalance --wait`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			st, err := a.clusterStatus(ctx)
@@ -390,7 +375,6 @@ func (a *app) clusterPauseCommand() *cobra.Command {
 		Long: `Move no replicas until resume, not even for drains. Leaders still change when nodes come and go,
 so reads and writes work.`,
 		Example: `  vega-client cluster pause`,
-		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
 				"placement is paused", "placement was already paused")
@@ -403,7 +387,6 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 		Use:     "resume",
 		Short:   "Continue moves after a pause",
 		Example: `  vega-client cluster resume`,
-		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
 				"placement continues", "placement was not paused")

@@ -30,7 +30,6 @@ The state before a flush in a script or transaction is the state before all its 
 With --archive, no server is needed, and the gaps of the archive are listed, too.`,
 		Example: `  vega-client cluster history
   vega-client cluster history --archive s3://my-bucket/vegadb`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context(), place) },
 	}
 	cmd.Flags().StringVar(&place, "archive", "", archiveFlagHelp)

@@ -35,7 +35,6 @@ With --wait, the command waits until the cluster is healthy. With --check, the e
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      before you restart the next node
   vega-client --json cluster status | jq '.nodes[].state'`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !wait.on {
 				st, err := a.clusterStatus(cmd.Context())
@@ -103,7 +102,6 @@ memory, and how many log entries it has not applied yet (lag). With --json, each
 object with more fields, such as its peer address and admin address.`,
 		Example: `  vega-client cluster nodes
   vega-client --json cluster nodes | jq -r 'select(.state == "down") | .id'`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {
@@ -129,7 +127,6 @@ has no vote yet. ! marks a replica on a node that is down.`,
   vega-client cluster partitions --problems
   vega-client cluster partitions --node 10.0.0.3:8342
   vega-client --json cluster partitions | jq -r 'select(.moving) | .number'`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {

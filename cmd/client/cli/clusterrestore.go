@@ -44,7 +44,6 @@ written to the directory for temporary files (TMPDIR).
 ` + s3Help,
 		Example: `  vega-client cluster restore /backups/2030-01-31 --into-other-cluster    into a new cluster
   vega-client cluster restore /backups/2030-01-31 --overwrite             back to what it was`,
-		Args: exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.concurrency < 1 {
 				return usagef("--concurrency must be at least 1")
@@ -92,8 +91,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	_, err = loader.Announce(ctx, db, "restore a backup of cluster "+b.ClusterID, b.NextVersionOffset(a.env.Now()))
 	if errors.Is(err, client.ErrPermission) {
-		a.notef("%s only an administrator can raise the versions of keys, so fencing tokens may fall",
-			a.errStyle().yellow("warning:"))
+		a.warnf("only an administrator can raise the versions of keys, so fencing tokens may fall")
 	} else if err != nil {
 		return fmt.Errorf("raise the versions of keys: %w", err)
 	}
@@ -116,8 +114,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}, &p)
 	end()
 	if err != nil {
-		var bad *loader.LineError
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			err = bad.Err // a backup has no lines to name
 		}
 		if n := p.Loaded.Load(); n > 0 && !a.json {
@@ -173,21 +170,13 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 	n, expired := p.Loaded.Load(), p.Expired.Load()
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
 		"gone": gone, "bytes": p.Bytes.Load()}
-	return a.summary(fields, n, took, func(rate string) string {
-		text := fmt.Sprintf("%s: restored %s (%s)%s",
-			dir, countOf(n, "entry"), byteSize(p.Bytes.Load()), rate)
-		if libraries > 0 {
-			text += "; " + countOf(libraries, "function library")
-		}
-		if expired > 0 {
-			text += fmt.Sprintf("; %s left out: expired", status.Thousands(expired))
-		}
-		if gone > 0 {
-			text += fmt.Sprintf("; but %s gone meanwhile: evicted at the memory limit, expired or deleted",
-				status.Thousands(gone))
-		}
-		return text
-	})
+	tail := mention(expired, "%s left out: expired") +
+		mention(gone, "but %s gone meanwhile: evicted at the memory limit, expired or deleted")
+	if libraries > 0 {
+		tail = "; " + countOf(libraries, "function library") + tail
+	}
+	return a.summary(fields, n, took,
+		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
 }
 
 // backupReader returns the entries of a backup as records.

@@ -18,7 +18,6 @@ func (a *app) clusterTokenCommand() *cobra.Command {
 With this secret and access to a peer port, a person can read and write all data. Protect the
 file like an administrator's password.`,
 		Example: "  (umask 077; vega-client cluster token > cluster.secret)",
-		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var reply wire.AdminTokenReply
 			text, err := a.admin(cmd.Context(), wire.AdminRequest{Op: wire.AdminToken}, &reply)

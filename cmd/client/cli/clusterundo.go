@@ -193,7 +193,7 @@ func (a *app) writePlan(
 		return nil, err
 	}
 	for _, err := range plan.Unreadable {
-		a.notef("%s another base snapshot was used: %v", a.errStyle().yellow("warning:"), err)
+		a.warnf("another base snapshot was used: %v", err)
 	}
 	return backup.Open(dir)
 }

@@ -24,7 +24,6 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 		Example: `  vega-client cluster users
   vega-client cluster users --set users.acl
   generate-users | vega-client cluster users --set -`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request := wire.AdminRequest{Op: wire.AdminUsers}
 			if file != "" {
@@ -116,7 +115,7 @@ func (a *app) tellUsers(ctx context.Context) {
 	}
 	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine([]byte(reply.Summary)))
 	if reply.Open {
-		fmt.Fprintln(a.env.Err, "warning: clients can use this data without a password; "+
+		a.note("warning: clients can use this data without a password; " +
 			"vega-client cluster users --set FILE changes that")
 	}
 }

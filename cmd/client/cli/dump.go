@@ -117,9 +117,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 			"Valkey 9 needs --format valkey", version)
 	}
 	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.Now().Sub(begin),
-		func(rate string) string {
-			return fmt.Sprintf("dumped %s to %s%s", countOf(n, "entry"), name, rate)
-		})
+		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 
 func (a *app) dumpEntries(
@@ -150,7 +148,7 @@ func (a *app) dumpEntries(
 }
 
 // summary ends dump and load with one line of text on standard error, or with JSON.
-func (a *app) summary(fields map[string]any, n int64, took time.Duration, words func(rate string) string) error {
+func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
 	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
 	if a.json {
 		fields["seconds"], fields["per_s"] = math.Round(took.Seconds()*1000)/1000, perSecond
@@ -162,7 +160,14 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, words 
 		writeJSON(w, fields)
 		return nil
 	}
-	rate := fmt.Sprintf(" in %s: %s per second", span(took), status.Thousands(int64(perSecond)))
-	fmt.Fprintln(a.env.Err, words(rate))
+	a.notef("%s in %s: %s per second%s", head, span(took), status.Thousands(int64(perSecond)), tail)
 	return nil
+}
+
+// mention returns "; 3 bad" for a summary, or nothing if n is 0.
+func mention(n int64, format string) string {
+	if n == 0 {
+		return ""
+	}
+	return "; " + fmt.Sprintf(format, status.Thousands(n))
 }

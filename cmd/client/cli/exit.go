@@ -168,9 +168,7 @@ func explain(err error, address string) explanation {
 	if errors.As(err, &failed) {
 		e.Status = failed.Status.String()
 	}
-	var opErr *net.OpError
-	var dnsErr *net.DNSError
-	if e.Exit == exitError && (errors.As(err, &opErr) || errors.As(err, &dnsErr)) {
+	if e.Exit == exitError && (errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))) {
 		e.Exit = exitUnreachable
 	}
 	if e.Exit == exitUnreachable {
@@ -307,7 +305,7 @@ func (a *app) report(err error) int {
 		if partial, ok := errors.AsType[*loader.PartialError](err); ok {
 			text += "; " + partial.Advice
 		}
-		fmt.Fprintln(a.env.Err, text)
+		a.note(text)
 		return e.Exit
 	}
 	name := "vega-client: "

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,13 +80,12 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
   vega-client follow redis://old:6379 --verify
   vega-client follow redis://old:6379 --switch
   vega-client --addr standby:8342 follow vega://first:8342`,
-		Args: exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if switching.Force && !change {
 				return usagef("--force needs --switch")
 			}
-			if isVegaURL(args[0]) {
+			if strings.HasPrefix(args[0], "vega://") {
 				if verify || switching.Force {
 					return usagef("--verify and --force are for a Redis or Valkey")
 				}
@@ -197,12 +197,12 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	case err != nil:
 		return err
 	}
-	old, out := r.Fences[0].Address, a.env.Out
+	old := r.Fences[0].Address
 	verdict := "VegaDB has every write of " + old
 	if len(r.Missing) > 0 {
 		verdict = "VegaDB has replaced " + old + " WITHOUT the data above"
 	}
-	fmt.Fprintf(out, `%s. Its clients could not write for %v.
+	a.printf(`%s. Its clients could not write for %v.
 
 Now change the address in your applications:
   %s  →  %s
@@ -216,26 +216,24 @@ Now change the address in your applications:
 
 func (a *app) printMissing(missing []follow.Omission) {
 	for _, omission := range missing {
-		fmt.Fprintln(a.env.Out, "missing:", omission)
+		a.printf("missing: %v\n", omission)
 	}
 }
 
 // printFence says whether an old primary refuses writes, and what would end that.
 func (a *app) printFence(f *follow.Fence) {
-	out := a.env.Out
 	if f.Err != nil {
-		fmt.Fprintf(out, "%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+
+		a.printf("%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+
 			"use it.\n", f.Address, f.Err)
 		return
 	}
-	fmt.Fprintf(out, "%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n", f.Address)
+	a.printf("%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n", f.Address)
 	for _, setting := range f.Undo {
-		fmt.Fprintf(out, "  redis-cli -u redis://%s config set %s %s\n", f.Address, setting[0], setting[1])
+		a.printf("  redis-cli -u redis://%s config set %s %s\n", f.Address, setting[0], setting[1])
 	}
-	fmt.Fprintln(out, "A restart of that server also lifts the fence, unless you send it CONFIG REWRITE.")
+	a.print("A restart of that server also lifts the fence, unless you send it CONFIG REWRITE.\n")
 	if f.Replicas {
-		fmt.Fprintln(out,
-			"So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.")
+		a.print("So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.\n")
 	}
 }
 
@@ -248,14 +246,14 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 	line.wipe()
 	const most = 20
 	for _, d := range r.Differences[:min(most, len(r.Differences))] {
-		fmt.Fprintf(a.env.Out, "database %d, %q: %s\n", d.Database, d.Key, d.What)
+		a.printf("database %d, %q: %s\n", d.Database, d.Key, d.What)
 	}
 	a.printMissing(r.Missing)
 	if err != nil {
 		return err
 	}
 	if r.Busy > 0 {
-		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n",
+		a.printf("%s not compared: the old server writes them all the time\n",
 			countOf(r.Busy, "key"))
 	}
 	if len(r.Missing) > 0 {
@@ -268,6 +266,6 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 			"follow the old server until its writes are here, or load it again",
 		)
 	}
-	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(r.Keys, "key"))
+	a.printf("%s compared: all are equal\n", countOf(r.Keys, "key"))
 	return nil
 }

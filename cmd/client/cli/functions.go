@@ -35,7 +35,7 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 			loaded++
 		case !replace && strings.HasPrefix(err.Error(), "ERR Library ") &&
 			strings.HasSuffix(err.Error(), " already exists"):
-			fmt.Fprintln(a.env.Err, "left out:", strings.TrimPrefix(err.Error(), "ERR "))
+			a.note("left out:", strings.TrimPrefix(err.Error(), "ERR "))
 		default:
 			return fmt.Errorf("all records are loaded, but not all functions: %w", err)
 		}

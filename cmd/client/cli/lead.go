@@ -20,7 +20,6 @@ machines reach needs one.`,
 		Example: `  REDISCLI_AUTH=secret vega-client lead 10.0.0.5:6390
   redis-cli -h old config set masterauth secret
   redis-cli -h old replicaof 10.0.0.5 6390`,
-		Args: exactly("HOST:PORT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, password := cmd.Context(), a.env.Getenv("REDISCLI_AUTH")
 			host, _, err := net.SplitHostPort(args[0])

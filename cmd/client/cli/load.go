@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -191,7 +190,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
 		for _, what := range snapshot.LeftOut() {
-			fmt.Fprintln(a.env.Err, "left out:", what)
+			a.note("left out:", what)
 		}
 		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
 	}
@@ -212,20 +211,9 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 		"present": present,
 		"bytes":   p.Bytes.Load(),
 	}
-	return a.summary(fields, n, took, func(rate string) string {
-		text := fmt.Sprintf("%s: loaded %s (%s)%s",
-			name, countOf(n, "record"), byteSize(p.Bytes.Load()), rate)
-		if bad > 0 {
-			text += fmt.Sprintf("; %s bad", status.Thousands(bad))
-		}
-		if expired > 0 {
-			text += fmt.Sprintf("; %s left out: expired", status.Thousands(expired))
-		}
-		if present > 0 {
-			text += fmt.Sprintf("; %s left out: the keys exist", status.Thousands(present))
-		}
-		return text
-	})
+	return a.summary(fields, n, took,
+		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
+		mention(bad, "%s bad")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
 }
 
 // badLines prints invalid lines, up to a limit.

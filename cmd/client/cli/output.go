@@ -98,3 +98,11 @@ func createFile(name string, write func(io.Writer) error) error {
 	}
 	return errors.Join(write(file), file.Close())
 }
+
+// note prints its values as a line on standard error.
+func (a *app) note(values ...any) { fmt.Fprintln(a.env.Err, values...) }
+
+// warnf prints a warning on standard error.
+func (a *app) warnf(format string, args ...any) {
+	a.note(a.errStyle().yellow("warning:"), fmt.Sprintf(format, args...))
+}

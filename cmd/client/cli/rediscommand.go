@@ -119,7 +119,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 			defer r.close() // it takes no other commands any more
 			_ = r.conn.SetDeadline(time.Time{})
 			if a.env.OutTerminal && a.env.ErrTerminal {
-				fmt.Fprintln(a.env.Err, a.errStyle().dim("Reading messages. Ctrl-C stops it."))
+				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
 			}
 		}
 		for part := range slices.Chunk(a.formatReply(spec, &reply), printBytes) {

@@ -82,7 +82,7 @@ the lines of standard input as commands.`,
 	} {
 		for _, c := range commands {
 			c.GroupID = group
-			c.Flags().SortFlags = false
+			completeCommand(c)
 			root.AddCommand(c)
 		}
 	}
@@ -134,4 +134,16 @@ func unknownCommand(root *cobra.Command, name string) error {
 		return usagef("unknown command %q; did you mean %s?", name, strings.Join(s, " or "))
 	}
 	return usagef("unknown command %q", name)
+}
+
+// completeCommand sets what a command and its subcommands have in common. Help lists the flags in the order of
+// their declaration. Without Args, a command takes the arguments in its Use: "drain NODE" takes exactly one.
+func completeCommand(c *cobra.Command) {
+	c.Flags().SortFlags = false
+	if c.Args == nil {
+		c.Args = exactly(strings.Fields(c.Use)[1:]...)
+	}
+	for _, sub := range c.Commands() {
+		completeCommand(sub)
+	}
 }

@@ -31,7 +31,6 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
   vega-client scan --keys-only | wc -l
   vega-client scan --prefix user: --values-only
   vega-client --json scan --prefix user: | jq -r .key`,
-		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 0 || pageSize < 1 {
 				return usagef("--limit and --page-size must be above zero")

@@ -14,7 +14,6 @@ func (a *app) versionCommand() *cobra.Command {
 		Use:     "version",
 		Short:   "Print the version of this program",
 		Example: `  vega-client version`,
-		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {
 			if a.json {
 				return a.printJSON(map[string]string{
@@ -34,7 +33,6 @@ func (a *app) licensesCommand() *cobra.Command {
 		Use:     "licenses",
 		Short:   "Print the licences of this program and of its libraries",
 		Example: `  vega-client licenses`,
-		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {
 			return a.print(licenses.Text())
 		},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,9 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
-
-// isVegaURL reports whether follow gets a VegaDB as its source.
-func isVegaURL(text string) bool { return strings.HasPrefix(text, "vega://") }
 
 // openBoth connects to the source of a standby and to the standby. The caller closes source.
 func (a *app) openBoth(ctx context.Context, url string, flags *sourceFlags) (source, target *client.Client, err error) {
@@ -128,7 +124,6 @@ func (a *app) promoteCommand() *cobra.Command {
 data. Its vega-client follow ends. The source is not asked: make sure that no application writes
 there any more. While the source works, follow --switch loses nothing.`,
 		Example: "  vega-client --addr standby:8342 promote",
-		Args:    exactly(),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.promote(cmd.Context(), force) },
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "promote although the first copy is not complete")

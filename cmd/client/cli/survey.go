@@ -24,7 +24,6 @@ needs for the same data, and how long the first copy takes. Nothing is changed, 
 needed. Of a cluster, the address of one node is enough: each primary gets a report. The exit
 code is 4 if a report says "missing".`,
 		Example: `  vega-client survey redis://old:6379`,
-		Args:    exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			size, err := config.ParseSize(maxValue)
 			if err != nil {
@@ -69,14 +68,14 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		}
 		a.printSurvey(r)
 		if len(shards) > 1 {
-			fmt.Fprintln(a.env.Out)
+			a.print("\n")
 		}
 		all.Keys += r.Keys
 		all.Needed += r.Needed
 		all.Copying += r.Copying
 	}
 	if len(shards) > 1 && !a.json && all.Keys >= 0 {
-		fmt.Fprintf(a.env.Out,
+		a.printf(
 			"The whole cluster has %s. VegaDB needs about %s for them, "+
 				"on each node that has all of them, and the first copy takes %s.\n",
 			countOf(all.Keys, "key"), byteSize(all.Needed), roughly(all.Copying))
@@ -88,19 +87,19 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 }
 
 func (a *app) printSurvey(r *survey.Report) {
-	out, s := a.env.Out, a.outStyle()
+	s := a.outStyle()
 	if r.Keys < 0 {
-		fmt.Fprintln(out, r.Program+", which does not count its keys")
+		a.print(r.Program + ", which does not count its keys\n")
 	} else {
-		fmt.Fprintf(out, "%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
+		a.printf("%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
 	}
 	if r.Sampled > 0 {
-		fmt.Fprintf(out,
+		a.printf(
 			"VegaDB needs about %s for the same data on each node that has all of it. "+
 				"The first copy takes %s.\n(from %s)\n\n",
 			byteSize(r.Needed), roughly(r.Copying), countOf(r.Sampled, "random key"))
 		for _, t := range r.Types {
-			fmt.Fprintf(out, "  %5.1f %%  %s (%s), the largest has %s as a DUMP: %.60q\n",
+			a.printf("  %5.1f %%  %s (%s), the largest has %s as a DUMP: %.60q\n",
 				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
 		}
 	}
@@ -109,10 +108,10 @@ func (a *app) printSurvey(r *survey.Report) {
 		lines []string
 	}{{s.red("missing"), r.Missing}, {s.yellow("different"), r.Differs}, {s.green("works"), r.Works}} {
 		for _, line := range part.lines {
-			fmt.Fprintf(out, "\n%s: %s", part.title, line)
+			a.printf("\n%s: %s", part.title, line)
 		}
 	}
-	fmt.Fprintln(out)
+	a.print("\n")
 }
 
 // roughly describes an estimated duration.
