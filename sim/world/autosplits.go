@@ -45,14 +45,9 @@ func (w *World) endsAutoSplits() bool {
 func (w *World) sets(key, value string) bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	for w.operator.set(key, value) != nil {
-		if !sleepAbout(ctx, w.operator.rng, 100) {
-			w.fail("the setting %s cannot be changed", key)
-			return false
-		}
-	}
+	ok := w.eventually(ctx, "the setting "+key, func() error { return w.operator.set(key, value) })
 	time.Sleep(splitPeriod)
-	return true
+	return ok
 }
 
 // countAutoSplit counts the splits in the nodes' logs, by their reason.

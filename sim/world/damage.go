@@ -5,6 +5,7 @@ package world
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -65,9 +66,8 @@ func (d *disk) damage(name string) error {
 		return err
 	}
 	defer f.Close()
-	size, _ := f.Size() // an open file in memory has one
-	content := make([]byte, size)
-	if _, err := f.ReadAt(content, 0); err != nil {
+	content, err := io.ReadAll(io.NewSectionReader(f, 0, unlimited))
+	if err != nil {
 		return err
 	}
 	before := d.batches()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
@@ -122,7 +121,7 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 		return err
 	}
 	// The meta group may be electing.
-	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+	w.operator.splitFirst()
 	time.Sleep(w.short() / 15)
 	if _, err := db.Put(ctx, key, nil); err != nil { // with it, the log records that the split is committed
 		return err

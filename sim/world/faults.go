@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
@@ -81,7 +82,7 @@ var faults = []fault{
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
-		m.disk.fails, m.disk.failAt = kinds[w.faultRand.IntN(len(kinds))], 1+w.faultRand.IntN(20)
+		m.disk.fails, m.disk.failAt = pick(w.faultRand, kinds), 1+w.faultRand.IntN(20)
 	}},
 	{kindFull, "disk full", func(w *World, m *machine) {
 		m.disk.fill(true)
@@ -153,10 +154,7 @@ func (w *World) endFaultLater(end func()) {
 
 // sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
 func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
-	select {
-	case <-time.After(time.Duration(1 + rng.Int64N(2*ms*int64(time.Millisecond)))):
-	case <-ctx.Done():
-	}
+	timeutil.Sleep(ctx, 1+upTo(rng, milliseconds(2*ms)))
 	return ctx.Err() == nil
 }
 

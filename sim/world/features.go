@@ -1,7 +1,6 @@
 package world
 
 import (
-	"hash/fnv"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,9 +18,7 @@ var features = slices.Concat(clusterFeatures, workloadFeatures)
 
 // random returns the random numbers for a purpose. More draws for one purpose do not change the others.
 func (c *Config) random(purpose string) *rand.Rand {
-	h := fnv.New64a()
-	h.Write([]byte(purpose))
-	return rand.New(rand.NewPCG(c.Seed, h.Sum64()))
+	return c.stream(hashOf([]byte(purpose)))
 }
 
 // drawFeatures returns the features of the seed.

@@ -149,3 +149,8 @@ func (o *operator) writeAboveLimit(m *machine) {
 		o.w.countEvent("value above a node's limit")
 	}
 }
+
+// splitFirst asks for a split of partition 0, which may be refused.
+func (o *operator) splitFirst() {
+	_ = o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+}

@@ -14,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // A simulated partition is small, so its split would end within milliseconds. Triggered faults wait for its steps,
@@ -78,28 +77,23 @@ const longestSplitPause = 100 * time.Millisecond
 func (w *World) drillQuietSplit(ctx context.Context, _ *client.Client, _ *machine, _ string) error {
 	slots := w.placed.Partitions[0].Slots
 	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
-	var addresses []string
-	for _, m := range w.present() {
-		addresses = append(addresses, m.at(clientPort))
-	}
-	errs := make([]error, len(addresses))
+	machines := w.present()
+	errs := make([]error, len(machines))
 	until := time.Now().Add(time.Second)
 	var callers sync.WaitGroup
-	for i, address := range addresses {
-		callers.Go(func() { errs[i] = w.callWithoutPause(ctx, address, key, until) })
+	for i, m := range machines {
+		callers.Go(func() { errs[i] = w.callWithoutPause(ctx, m, key, until) })
 	}
 	time.Sleep(100 * time.Millisecond)
 	// It is refused if the cluster has just begun another split.
-	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+	w.operator.splitFirst()
 	callers.Wait()
 	return errors.Join(errs...)
 }
 
 // callWithoutPause writes and reads a key in turn, and returns an error if a request fails or takes long.
-func (w *World) callWithoutPause(ctx context.Context, address, key string, until time.Time) error {
-	db, err := client.Open(ctx, client.Options{
-		Addresses: []string{address}, Connections: 1, Dial: w.operator.network.DialContext,
-	})
+func (w *World) callWithoutPause(ctx context.Context, m *machine, key string, until time.Time) error {
+	db, err := w.operator.connect(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -112,7 +106,7 @@ func (w *World) callWithoutPause(ctx context.Context, address, key string, until
 			_, err = db.Get(ctx, key)
 		}
 		if took := time.Since(began); err != nil || took > longestSplitPause {
-			return errors.Join(fmt.Errorf("a request at %s has taken %v", address, took), err)
+			return errors.Join(fmt.Errorf("a request at %s has taken %v", m.address, took), err)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

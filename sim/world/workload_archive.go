@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
@@ -52,7 +51,7 @@ func (l *archives) openStore(m *machine) func(context.Context, string) (backup.F
 func (l *archives) folder() backup.Folder { return backup.Local(l.store, archiveDir) }
 
 func (l *archives) switchOn() error {
-	return l.w.operator.ask(wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: "s3://archive"})
+	return l.w.operator.set("archive", "s3://archive")
 }
 
 func (l *archives) run(ctx context.Context) {
@@ -111,9 +110,9 @@ func (l *archives) usableUntil() (time.Duration, error) {
 }
 
 // restore makes the newest state. verified is true if verify has found no problem.
-func (l *archives) restore(timeline string) (c claim, verified bool, err error) {
+func (l *archives) restore() (c claim, verified bool, err error) {
 	ctx := context.Background()
-	r, err := archive.Open(ctx, l.folder(), timeline)
+	r, err := archive.Open(ctx, l.folder(), "")
 	if err != nil {
 		return c, false, err
 	}
@@ -137,13 +136,13 @@ func (l *archives) sample() {
 	trusted := time.Since(l.lostAt) > noticeLoss
 	until, unusable := l.usableUntil()
 	trusted = trusted && unusable == nil
-	c, verified, err := l.restore("")
+	c, verified, err := l.restore()
 	if err != nil && trusted {
 		// A node that does not answer delays the status by seconds, and a full disk may cause a gap meanwhile.
 		// So the status is false only if the restore fails both before and after it.
 		until, unusable = l.usableUntil()
 		trusted = unusable == nil
-		c, verified, err = l.restore("")
+		c, verified, err = l.restore()
 	}
 	if err != nil && (verified || trusted || errors.Is(err, archive.ErrFork)) {
 		l.w.fail("the archive cannot be restored (verified: %t, usable by its status: %t): %v", verified, trusted, err)
@@ -201,7 +200,7 @@ func (l *archives) checkRewind(want int64) {
 		if err != nil {
 			return err
 		}
-		if _, _, err := l.restore(""); !errors.Is(err, archive.ErrFork) {
+		if _, _, err := l.restore(); !errors.Is(err, archive.ErrFork) {
 			return fmt.Errorf("a restore gets %v", err)
 		}
 		_, named, _ := strings.Cut(s.Archive.Problem, "this cluster is on timeline ")
@@ -212,7 +211,7 @@ func (l *archives) checkRewind(want int64) {
 		w.fail("the fork of the archive does not end")
 		return
 	}
-	if c, _, err := l.restore(""); err != nil || fmt.Sprint(c.state[rewoundKey]) != "["+strconv.FormatInt(want, 10)+"]" {
+	if c, _, err := l.restore(); err != nil || fmt.Sprint(c.state[rewoundKey]) != "["+strconv.FormatInt(want, 10)+"]" {
 		w.fail("the chosen timeline of the archive has %v instead of %d: %v", c.state[rewoundKey], want, err)
 	}
 	w.countEvent("archive: forks")

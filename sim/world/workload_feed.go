@@ -53,8 +53,7 @@ func (l *feed) run(ctx context.Context) {
 func (l *feed) compareKeys() error {
 	var values []string
 	for _, key := range l.keys {
-		e, _ := l.replay.find(key)
-		values = append(values, string(e.Value))
+		values = append(values, l.replay.find(key))
 	}
 	if len(slices.Compact(slices.Clone(values))) > 1 {
 		return fmt.Errorf("at %v, it has half of a transaction: %q are %q", l.replay.merger.Position(), l.keys, values)

@@ -76,10 +76,7 @@ func (v visit) sendScripts(connection int) {
 	}
 	moved := false
 	for _, call := range calls {
-		reply := history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
-		if v.redis.conn != nil {
-			reply = v.redis.receive(deadline)
-		}
+		reply := v.redis.receive(deadline)
 		call.End(reply)
 		moved = moved || strings.HasPrefix(reply.Error, "!MOVED")
 		if reply.Outcome == history.Unknown {

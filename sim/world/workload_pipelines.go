@@ -174,18 +174,12 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		_, _ = c.conn.Write(commands) // after an error there is no reply
 		time.Sleep(u.upTo(pushGap))
 	}
-	receive := func() history.Reply {
-		if c.conn == nil {
-			return history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
-		}
-		return c.receive(deadline)
-	}
 	pushed := 0 // the length that the latest acknowledged push has returned
 	for i := range list.pushes {
 		for range list.pushes[i].ahead {
-			receive()
+			c.receive(deadline)
 		}
-		reply := receive()
+		reply := c.receive(deadline)
 		reply.Got = strings.Trim(reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
 		if strings.HasPrefix(reply.Error, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
@@ -199,8 +193,9 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		if list.pushes[i].marker == "" {
 			continue
 		}
-		list.pushes[i].marked = receive().Outcome == history.OK
-		if seen := receive(); seen.Outcome == history.OK && (integer(seen.Got) < pushed || integer(seen.Got) > i+1) {
+		list.pushes[i].marked = c.receive(deadline).Outcome == history.OK
+		seen := c.receive(deadline)
+		if seen.Outcome == history.OK && (integer(seen.Got) < pushed || integer(seen.Got) > i+1) {
 			l.w.fail("%s has the length %s behind the push of %d, after %d", list.key, seen.Got, i, pushed)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,12 +83,11 @@ func queueModel(state, request string) (reply, next string) {
 		return "nil", ""
 	}
 	if args[0] == "lpop" && len(args) == 3 {
-		n := integer(args[2])
-		n = min(n, len(list))
+		n := min(integer(args[2]), len(list))
 		return array(list[:n]...), strings.Join(list[n:], " ")
 	}
 	reply = list[at]
-	list = append(list[:at:at], list[at+1:]...)
+	list = slices.Delete(list, at, at+1)
 	switch args[0] {
 	case "lmove":
 		list = append(list, reply)

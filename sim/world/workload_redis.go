@@ -84,6 +84,9 @@ func (c *redisConn) write(deadline time.Time, args ...string) {
 
 // receive waits for a reply or a message.
 func (c *redisConn) receive(deadline time.Time) history.Reply {
+	if c.conn == nil {
+		return history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
+	}
 	_ = c.conn.SetReadDeadline(deadline) // fails only if reading does
 	text, err := readPlain(c.in)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -95,15 +94,11 @@ func (l *replay) apply(t *changelog.Transaction) error {
 }
 
 // find returns a copy of a key in the tables.
-func (l *replay) find(key string) (e backup.Entry, found bool) {
+func (l *replay) find(key string) (value string) {
 	for _, table := range l.tables {
-		withEntry(table, []byte(key), func(_ *store.Stripe, _ uint64, stored *store.Entry) {
-			e = backup.Entry{Key: []byte(key), Value: bytes.Clone(valueOf(stored))}
-			e.Typed = stored.Kind != store.KindString
-			found = true
-		})
+		withEntry(table, []byte(key), func(_ *store.Stripe, _ uint64, e *store.Entry) { value = string(valueOf(e)) })
 	}
-	return e, found
+	return value
 }
 
 // withEntry calls f if a table has a key.

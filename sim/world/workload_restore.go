@@ -19,7 +19,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -103,9 +102,7 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 		w.injectFaults(safety)
 		w.heal()
 	})
-	others.Go(func() {
-		_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
-	})
+	others.Go(w.operator.splitFirst)
 	for _, e := range large {
 		others.Go(func() { w.seesWholeOrNothing(ctx, string(e.Key)) })
 	}
