@@ -94,7 +94,7 @@ func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testi
 		n.Order(faultfs.Orders{Rules: []faultfs.Rule{
 			{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", After: true, Skip: rng.Int64N(50), Action: faultfs.Kill},
 		}})
-		if err := n.ExpectEnd(within(t)); err != nil {
+		if _, err := n.ExpectExit(within(t)); err != nil {
 			t.Fatal(err)
 		}
 		c.Event("%s was killed after an fsync", n)

@@ -23,7 +23,7 @@ func TestMembers_NodeThatLostItsLogRefusesToStart(t *testing.T) {
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.ExpectEnd(within(t)); err != nil {
+	if _, err := n.ExpectExit(within(t)); err != nil {
 		t.Error(err)
 	}
 	t.Log(n.Log(1))

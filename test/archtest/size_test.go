@@ -17,9 +17,9 @@ import (
 // commit, and say why in the message.
 var ceilings = map[string]int{
 	".":                  1_770,
-	"bench":              12_000,
+	"bench":              11_870,
 	"client":             53_560,
-	"cmd":                55_670,
+	"cmd":                55_290,
 	"examples":           350,
 	"internal/app":       7_840,
 	"internal/auth":      17_370,
@@ -40,9 +40,9 @@ var ceilings = map[string]int{
 	"lab":                22_200,
 	"packaging":          10,
 	"scripts":            940,
-	"sim":                74_870,
-	"test":               14_920,
-	"testkit":            31_700,
+	"sim":                74_610,
+	"test":               14_860,
+	"testkit":            31_440,
 	"vegadbtest":         500,
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -45,13 +44,10 @@ func (b *balancer) serve(client net.Conn) {
 		return
 	}
 	defer server.Close()
-	var both sync.WaitGroup
-	pass := func(to, from net.Conn) {
-		io.Copy(to, from)
-		to.Close()
-		from.Close()
-	}
-	both.Go(func() { pass(server, client) })
-	both.Go(func() { pass(client, server) })
-	both.Wait()
+	// When one side ends, both connections are closed, which ends the other copy too.
+	go func() {
+		io.Copy(server, client)
+		server.Close()
+	}()
+	io.Copy(client, server)
 }

@@ -18,12 +18,9 @@ import (
 )
 
 func main() {
-	if len(os.Args) == 3 && os.Args[1] == goProgram {
-		golang.Run(os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
-		return
-	}
-	if len(os.Args) == 3 && os.Args[1] == goQueue {
-		golang.Queue(os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
+	children := map[string]func(name, addr string){goProgram: golang.Run, goQueue: golang.Queue}
+	if len(os.Args) == 3 && children[os.Args[1]] != nil {
+		children[os.Args[1]](os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
 		return
 	}
 	var o options

@@ -57,9 +57,10 @@ func program(t testing.TB, built func() (string, error)) string {
 
 // build compiles a program from the present source tree.
 func build(name, source string) (string, error) {
-	root, err := moduleRoot()
+	// The test may be in another module, such as bench.
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/prakashpandey/vegadb").Output()
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("go list -m: %w", err)
 	}
 	dir, err := builtDir()
 	if err != nil {
@@ -73,20 +74,11 @@ func build(name, source string) (string, error) {
 	// The command of the README, with the tests' environment, so that their compiled packages serve.
 	// Without debug information (-w), the linker is faster.
 	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", path, "-tags", tags, "./"+source+"/main.go")
-	cmd.Dir = root
+	cmd.Dir = strings.TrimSpace(string(root))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./%s: %w\n%s", source, err, out)
 	}
 	return path, nil
-}
-
-// moduleRoot returns the root directory of the product's module. The test may be in another one.
-func moduleRoot() (string, error) {
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/prakashpandey/vegadb").Output()
-	if err != nil {
-		return "", fmt.Errorf("go list -m: %w", err)
-	}
-	return strings.TrimSpace(string(out)), nil
 }
 
 // buildOnce returns a function that builds a program at its first call.

@@ -83,8 +83,7 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 	for _, n := range nodes {
 		err = errors.Join(err, n.CutPower(rng))
 	}
-	return func(ctx context.Context) error {
-		var err error
+	return func(ctx context.Context) (err error) {
 		for _, n := range nodes { // a node becomes ready only when a majority is running
 			err = errors.Join(err, n.Launch())
 		}

@@ -15,14 +15,9 @@ import (
 
 // Drain moves all replicas and leaderships away from a node, and waits until it is empty.
 func (c *Cluster) Drain(ctx context.Context, n *Node) error {
-	id, err := n.ID()
+	id, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminDrain})
 	if err != nil {
 		return err
-	}
-	c.Event("drain %s", n)
-	err = Poll(ctx, func() error { return c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: id}, nil) })
-	if err != nil {
-		return fmt.Errorf("drain %s: %w", n, err)
 	}
 	return Poll(ctx, func() error {
 		s, err := c.Status(ctx)
@@ -40,18 +35,18 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 
 // Remove removes a node from the cluster. force is for a node that still has replicas or is dead.
 func (c *Cluster) Remove(ctx context.Context, n *Node, force bool) error {
-	id, err := n.ID()
-	if err != nil {
-		return err
+	_, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminRemove, Force: force})
+	return err
+}
+
+// commandAbout repeats a command about a node until the cluster accepts it, and returns the node's id.
+func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminRequest) (id string, err error) {
+	c.Event("%s %s", req.Op, n)
+	req.Node, err = n.ID()
+	if err == nil {
+		err = Poll(ctx, func() error { return c.Command(ctx, req, nil) })
 	}
-	c.Event("remove %s", n)
-	err = Poll(ctx, func() error {
-		return c.Command(ctx, wire.AdminRequest{Op: wire.AdminRemove, Node: id, Force: force}, nil)
-	})
-	if err != nil {
-		return fmt.Errorf("remove %s: %w", n, err)
-	}
-	return nil
+	return req.Node, err
 }
 
 // Replace starts a new node, drains and removes a node chosen by pick, and stops it.
@@ -76,7 +71,7 @@ func (c *Cluster) Replace(ctx context.Context, pick Pick, rng *rand.Rand) error 
 func Replacement(pick Pick) Fault {
 	return Fault{
 		Name: "replace a node",
-		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
+		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			// It must not be interrupted halfway.
 			return func(ctx context.Context) error { return c.Replace(ctx, pick, rng) }, nil
 		},

@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,10 +44,7 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 		return 0, nil
 	}
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
-	pause := n.Pause
-	if pause == 0 {
-		pause = 500 * time.Millisecond
-	}
+	pause := cmp.Or(n.Pause, 500*time.Millisecond)
 	for n.Count == 0 || struck < n.Count {
 		if !timeutil.Sleep(ctx, around(rng, pause)) {
 			return struck, nil

@@ -169,19 +169,15 @@ func (n *Node) Wipe() error { return os.RemoveAll(n.dataDir) }
 // Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
 // an error.
 func (n *Node) Terminate(ctx context.Context) error {
-	p := n.current(true)
+	n.current(true)
 	if err := n.signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	select {
-	case <-p.done:
-	case <-ctx.Done():
-		return fmt.Errorf("%s does not stop after SIGTERM: %w", n, context.Cause(ctx))
+	code, err := n.ExpectExit(ctx)
+	if code != 0 {
+		return fmt.Errorf("%s: exit code %d after SIGTERM", n, code)
 	}
-	if p.err != nil {
-		return fmt.Errorf("%s: after SIGTERM: %w", n, p.err)
-	}
-	return nil
+	return err
 }
 
 // Restart kills the process and starts a new one.
@@ -217,13 +213,8 @@ func (n *Node) endedByItself() (string, bool) {
 	return fmt.Sprint(n.process.cmd.ProcessState), true
 }
 
-// ExpectEnd waits until the process ends without a request, for example because its disk fails.
-func (n *Node) ExpectEnd(ctx context.Context) error {
-	_, err := n.ExpectExit(ctx)
-	return err
-}
-
-// ExpectExit is ExpectEnd, and returns the exit code. -1 means that the process was killed by a signal.
+// ExpectExit waits until the process ends without a request, for example because its disk fails, and returns the exit
+// code. -1 means that the process was killed by a signal.
 func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 	p := n.current(true)
 	if p == nil {

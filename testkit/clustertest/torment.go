@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -134,24 +135,14 @@ func (c *Cluster) keep(t testing.TB, r history.Report) {
 	}
 	base := filepath.Join(dir, fmt.Sprintf("%s-%d", filepath.Base(t.Name()), time.Now().Unix()))
 	data, err := r.JSON()
-	if err == nil {
-		err = os.WriteFile(base+".json", data, 0o600)
-	}
+	err = errors.Join(err, os.WriteFile(base+".json", data, 0o600))
 	for i, p := range r.Problems {
-		if err == nil {
-			err = writeHTML(fmt.Sprintf("%s-%d.html", base, i+1), p)
-		}
+		var page bytes.Buffer
+		err = errors.Join(err, p.WriteHTML(&page))
+		err = errors.Join(err, os.WriteFile(fmt.Sprintf("%s-%d.html", base, i+1), page.Bytes(), 0o600))
 	}
 	if err != nil {
 		t.Errorf("clustertest: %v", err)
 	}
 	t.Logf("see %s.json", base)
-}
-
-func writeHTML(path string, p history.Problem) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(p.WriteHTML(f), f.Close())
 }
