@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -142,9 +141,7 @@ func (a *absences) stop() {
 }
 
 // isWatch reports whether a VEGA VERSION is the read of a WATCH, here or at a proxy.
-func isWatch(r *request.Request) bool {
-	return r.AtLeader || r.Frame != nil && r.Frame.OpFlags&wire.CommandWatch != 0
-}
+func isWatch(r *request.Request) bool { return r.AtLeader || r.ForWatch }
 
 // watch answers VEGA VERSION with tickets for the absent keys. Their stripes are locked.
 func (rd *reader) watch(keys [][]byte) {

@@ -36,7 +36,7 @@ var (
 func (c *Conn) Admit(r *request.Request) error {
 	c.plan = plan{}
 	c.plan.Slot, c.plan.Slots = request.NoSlot, c.engine.Slots.Load()
-	if r.Form != request.Single && r.Form != request.Queued || r.Frame != nil || r.AtLeader || c.pending > 0 {
+	if r.Form != request.Single && r.Form != request.Queued || r.Native || r.AtLeader || c.pending > 0 {
 		return c.admit(r)
 	}
 	// The rest is admit for the most frequent case: a command with one key. In a cluster, it must be a read.
@@ -61,8 +61,8 @@ func (c *Conn) Admit(r *request.Request) error {
 
 func (c *Conn) admit(r *request.Request) error {
 	e := c.engine
-	if r.Frame != nil {
-		if err := c.admitFrame(r); err != nil {
+	if r.Native {
+		if err := c.admitOptions(r); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (c *Conn) checkMemory(r *request.Request) error {
 		return nil // the node also asks the followers when it gets the entry
 	case whole && !n.OverMemoryLimitIn(c.plan.Partition):
 		return nil
-	case r.Frame == nil || r.Form == request.AllOrNothing:
+	case !r.Native || r.Form == request.AllOrNothing:
 		return request.ErrOutOfMemory
 	case r.Form == request.Transaction:
 		return request.Aborted(request.ErrOutOfMemory)
@@ -113,10 +113,10 @@ func (c *Conn) checkMemory(r *request.Request) error {
 	return errCommandMemoryLimit
 }
 
-// admitFrame checks the options in the header of a native request.
-func (c *Conn) admitFrame(r *request.Request) error {
+// admitOptions checks the request.Options of a native request.
+func (c *Conn) admitOptions(r *request.Request) error {
 	e := c.engine
-	if e.wantsSync(r.Frame) {
+	if e.wantsSync(&r.Options) {
 		switch {
 		case !e.Node.Persistent():
 			return errNotDurable
@@ -124,15 +124,14 @@ func (c *Conn) admitFrame(r *request.Request) error {
 			return errClusterDurability
 		}
 	}
-	key, ok := r.IdempotencyKey()
-	switch {
-	case !ok:
+	switch key := &r.Session; {
+	case !r.Repeatable:
 	case key.Seq == 0 || key.Acked >= key.Seq:
 		return errSequence
 	case key.CreatedAt() > r.Now+command.SessionLifetime.Milliseconds():
 		return errSessionAhead // the partition would have to remember the session until then
 	}
-	if r.Frame.Flags&wire.FlagAfter != 0 {
+	if r.NamesPredecessor {
 		return c.admitToStream(r)
 	}
 	return nil
@@ -141,21 +140,19 @@ func (c *Conn) admitFrame(r *request.Request) error {
 // admitToStream checks the predecessor of a native write. In a cluster, the partition does that when it
 // applies the write, because the predecessor is mostly not committed yet.
 func (c *Conn) admitToStream(r *request.Request) error {
-	e, after := c.engine, r.Frame.After
+	e, key := c.engine, r.Session
 	own, _ := r.Locate(c.plan.Slots)
-	partition := int(r.Frame.AfterPartition)
-	key, ok := r.IdempotencyKey()
+	partition := int(r.PredecessorPartition)
 	switch {
-	case !ok, own < 0, r.Frame.Op != wire.OpCommand, !r.Frame.Writes():
+	case !r.Repeatable, own < 0, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor
-	case after >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
+	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
 	case partition >= c.plan.Slots.Len(): // this node learns of a split in a moment
 		return errPredecessorMissing
-	case r.Clustered || after == 0:
+	case r.Clustered || key.After == 0:
 		return nil
 	}
-	key.After = after
 	if result, isNew := e.Node.Outcome(e.Partitions[partition], key); !isNew && result.Status == wire.Busy {
 		return errPredecessorMissing
 	}
@@ -182,14 +179,14 @@ func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partitio
 // locateAnywhere is locate for a request that may also use several partitions.
 func (c *Conn) locateAnywhere(r *request.Request) error {
 	e := c.engine
-	forCoordinator := r.ForCoordinator() && isJob(r, e.specs.migrate)
+	forCoordinator := r.ForCoordinator && isJob(r, e.specs.migrate)
 	if !forCoordinator {
 		err := c.locate(r)
 		switch {
 		case err != request.ErrOnePartition:
 			return err
 		case isJob(r, e.specs.migrate):
-		case r.Frame == nil:
+		case !r.Native:
 			return request.ErrCrossSlot
 		default:
 			return err
@@ -201,7 +198,7 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 	case !forCoordinator && r.OnlyReads():
 		c.plan.Scope = optimistic.TwoStep
 		return nil
-	case !forCoordinator && (r.Frame == nil || !e.Node.Leads(e.Partitions[0])):
+	case !forCoordinator && (!r.Native || !e.Node.Leads(e.Partitions[0])):
 		return request.ErrNeedsCoordinator
 	}
 	c.plan.Scope = optimistic.Coordinated
@@ -214,9 +211,8 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
 	}
 	spec := r.Commands[0].Spec
-	awaits := r.Frame != nil && r.Frame.OpFlags&wire.CommandAwait != 0
 	hasKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
-	return !awaits && !isWatch(r) && (hasKeys || spec == migrate || r.IsReplay())
+	return !r.Awaits && !isWatch(r) && (hasKeys || spec == migrate || r.IsReplay())
 }
 
 // locate finds the one partition of a request in a cluster, and checks that this node leads it. A
@@ -235,7 +231,7 @@ func (c *Conn) locate(r *request.Request) error {
 	if c.plan.Partition == nil {
 		return nil
 	}
-	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads()
+	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
 		return nil
 	}

@@ -195,7 +195,7 @@ func (a *await) keepTime() time.Duration {
 func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool) {
 	const margin = 10 * time.Millisecond // for the way back
 	cmd := &r.Commands[0]
-	if cmd.Spec.Wait == nil || r.Frame.Flags&wire.FlagDeadline == 0 {
+	if cmd.Spec.Wait == nil || r.Timeout == 0 {
 		out.Err = errNoAwait
 		return false
 	}
@@ -213,7 +213,7 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 	a.later.Step = a
 	a.later.Waited = true
 	a.observe()
-	limit := max(time.Duration(r.Frame.DeadlineMs)*time.Millisecond-margin, time.Millisecond)
+	limit := max(r.Timeout-margin, time.Millisecond)
 	a.timer = time.AfterFunc(limit, a.stop)
 	c.awaits.add(a)
 	if named {

@@ -33,15 +33,12 @@ type changeLogReader struct {
 // readChangeLog executes a native HISTORY.
 func (c *Conn) readChangeLog(r *request.Request) (pending bool, err error) {
 	e := c.engine
-	body, err := r.DecodeHistory()
-	if err != nil {
-		return false, err
-	}
+	body := r.Query.ChangeLog
 	p, err := e.numbered(body.Partition, r.Clustered)
 	if err != nil {
 		return false, err
 	}
-	h := &changeLogReader{engine: e, partition: p, flags: r.Frame.OpFlags, HistoryBody: body}
+	h := &changeLogReader{engine: e, partition: p, flags: r.Query.Flags, HistoryBody: body}
 	if !c.client.Take(feedRequestBytes) {
 		return false, errFeedMemory
 	}

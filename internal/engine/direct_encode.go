@@ -199,7 +199,7 @@ func (w *write) finishEntries() []partition.Part {
 // requests share the limits on growth and reply.
 func (w *write) limitsOf(s *sink) command.Limits {
 	limits := w.conn.engine.WriteLimits()
-	if w.frame.Op != 0 {
+	if w.options.Native {
 		limits.Reply = min(limits.Reply, w.conn.engine.MaxNativeReplyBytes())
 	}
 	if !s.mayGrow {

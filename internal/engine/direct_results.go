@@ -90,13 +90,12 @@ func (s *sink) Failed(err error) {
 // LeaderAcks reports whether only the leader must acknowledge the write.
 func (s *sink) LeaderAcks() bool {
 	w := s.write
-	return w != nil && w.frame.Flags&wire.FlagDurability != 0 &&
-		w.frame.Acks == wire.AcksLeader && w.form != request.MultiOp
+	return w != nil && w.options.LeaderAcks && w.form != request.MultiOp
 }
 
 // Stream implements partition.StreamWaiter: the writes of a RESP connection do not overtake one that waits for a lock.
 func (s *sink) Stream() any {
-	if w := s.write; w != nil && w.ordered {
+	if w := s.write; w != nil && w.options.Ordered() {
 		return w.conn
 	}
 	return nil
@@ -259,9 +258,7 @@ func (w *write) finish() {
 	if w.tracker != nil && out.Err == nil {
 		w.reportWritten()
 	}
-	if w.frame.Op != 0 {
-		w.conn.engine.addReceipt(&w.frame, out, w.receipt)
-	}
+	w.conn.engine.addReceipt(&w.options, out, w.receipt)
 }
 
 // writeTransaction writes the reply of EXEC, and sends the transaction's messages.
@@ -269,7 +266,7 @@ func (w *write) writeTransaction() {
 	c := w.conn
 	out := w.out
 	messages := w.messages
-	if w.frame.Op != 0 {
+	if w.options.Native {
 		w.fitIntoFrame()
 	}
 	out.W.Array(len(w.items))

@@ -67,13 +67,10 @@ type feedReader struct {
 // readFeed executes a native WATCH.
 func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, err error) {
 	e := c.engine
-	body, err := r.DecodeWatch(e.Limits)
-	if err != nil {
-		return false, err
-	}
+	body, flags := &r.Query.Watch, r.Query.Flags
 	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
 	f.timeline = changelog.Timeline(body.Timeline)
-	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
+	if flags&wire.WatchPrefix != 0 {
 		f.prefix = true
 		f.partition, err = e.numbered(body.Partition, r.Clustered)
 		if err != nil {
@@ -85,7 +82,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 			return false, err
 		}
 	}
-	if r.Frame.OpFlags&wire.WatchBegin != 0 {
+	if flags&wire.WatchBegin != 0 {
 		appendOp := func(entry []byte) []byte { return f.appendBegin(entry, r.Now) }
 		return c.writeOp(r, out, f.partition, item{code: wire.OpWatch}, appendOp), nil
 	}
@@ -96,7 +93,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		return false, errFeedMemory
 	}
 	read := f.read
-	if r.Frame.OpFlags&wire.WatchEvents != 0 {
+	if flags&wire.WatchEvents != 0 {
 		read = f.readEvents
 	}
 	c.inBackground(func(later *request.Reply) (err error) {

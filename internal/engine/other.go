@@ -17,9 +17,9 @@ import (
 func (c *Conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
 	var err error
 	switch {
-	case r.Form == request.FrameOnly:
-		pending, err = c.executeFrame(r, out)
-	case r.Frame != nil && r.Frame.OpFlags&wire.CommandAwait != 0:
+	case r.Form == request.NativeQuery:
+		pending, err = c.executeQuery(r, out)
+	case r.Awaits:
 		return c.startAwait(r, out)
 	default:
 		pending, err = c.executeCommand(r, out)
@@ -30,21 +30,16 @@ func (c *Conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	return pending
 }
 
-func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending bool, err error) {
-	e := c.engine
-	if r.Frame.Op == wire.OpWatch {
+func (c *Conn) executeQuery(r *request.Request, out *request.Reply) (pending bool, err error) {
+	switch r.Query.Code {
+	case wire.OpWatch:
 		return c.readFeed(r, out)
-	}
-	if r.Frame.Op == wire.OpHistory {
+	case wire.OpHistory:
 		return c.readChangeLog(r)
-	}
-	if r.Frame.Op == wire.OpCount {
+	case wire.OpCount:
 		return c.afterBatches(r, out, c.count)
 	}
-	db, err := wire.DecodeDatabase(r.Frame.Body)
-	if err != nil {
-		return false, err
-	}
+	e, db := c.engine, r.Query.Database
 	c.inBackground(func(*request.Reply) error { return e.Node.Flush(e.Ctx, db) })
 	return true, nil
 }
@@ -53,10 +48,7 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 // a partition, or none does. So a client that adds up the nodes lists the partitions for each.
 func (c *Conn) count(r *request.Request, out *request.Reply) error {
 	e := c.engine
-	db, listed, err := wire.DecodeCount(r.Frame.OpFlags, r.Frame.Body)
-	if err != nil {
-		return err
-	}
+	db, listed := r.Query.Database, r.Query.Partitions
 	counted := make(map[int]bool, len(listed))
 	for _, number := range listed {
 		counted[number] = false
@@ -70,7 +62,7 @@ func (c *Conn) count(r *request.Request, out *request.Reply) error {
 		return counted[p.Number]
 	}
 	reply := out.W.Buf
-	if r.Frame.OpFlags&wire.CountByDatabase != 0 {
+	if r.Query.Flags&wire.CountByDatabase != 0 {
 		reply = wire.AppendDatabaseCounts(reply, e.DatabasesIn(includes))
 	} else {
 		reply = wire.AppendInt(reply, e.CountKeys(db, includes))

@@ -58,10 +58,10 @@ const maxLocated = 128
 
 // read executes a request that changes nothing.
 func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
-	if r.Clustered && (c.plan.Partition != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
+	if r.Clustered && (c.plan.Partition != nil || len(r.Ops) > 0 || r.Form == request.NativeQuery) {
 		return c.readAfterBarrier(r, out)
 	}
-	began := timingStart(r.Frame)
+	began := timingStart(r)
 	c.reader.begin(r, &c.plan, nil, out)
 	p := c.runRead(r, c.plan.Partition)
 	if c.reader.stopped {
@@ -70,9 +70,7 @@ func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
 		rd.postpone(r)
 		return true
 	}
-	if r.Frame != nil {
-		c.engine.addReceipt(r.Frame, out, receipt{partition: p, began: began})
-	}
+	c.engine.addReceipt(&r.Options, out, receipt{partition: p, began: began})
 	return false
 }
 
@@ -94,7 +92,7 @@ func (c *Conn) runRead(r *request.Request, partition *partition.Partition) *part
 		partition = rd.get(r, c.client)
 	case request.MultiOp:
 		partition = rd.getBatch(r, c.client)
-	case request.FrameOnly:
+	case request.NativeQuery:
 		return c.scanPage(r, rd.out)
 	default:
 		partition = rd.lock(r, partition)
@@ -163,7 +161,7 @@ func (rd *reader) runSingle(r *request.Request) {
 	} else {
 		rd.runCommand(cmd)
 	}
-	if r.Frame != nil {
+	if r.Native {
 		if keys := cmd.Spec.KeysOf(cmd.Args); keys.Len() == 1 {
 			rd.out.Head.Version = rd.version
 		}

@@ -148,7 +148,7 @@ func (c *Conn) AwaitReadBarriers(later *request.Reply) { c.inputWait.await(c.bar
 func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.Consistency, arg uint64) {
 	level, arg = r.Level, r.LevelArg
 	switch {
-	case r.Form == request.Transaction && !r.DeclaresReads():
+	case r.Form == request.Transaction && !r.DeclaresReads:
 		return wire.Linearizable, 0
 	case r.AtLeader: // Admit has checked that. An old version can only make EXEC fail.
 		return wire.Local, 0
@@ -165,7 +165,7 @@ func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.C
 			return wire.Lease, 0
 		}
 	}
-	if level == wire.SessionReads && r.Frame == nil {
+	if level == wire.SessionReads && !r.Native {
 		if c.forwarded {
 			return wire.Linearizable, 0
 		}

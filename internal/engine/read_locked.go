@@ -26,7 +26,7 @@ func (p *readBarrier) isLocked(r *request.Request) bool {
 }
 
 func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
-	if r.Form == request.FrameOnly {
+	if r.Form == request.NativeQuery {
 		return l.WritesAny() && !mutant.On(mutant.ScanPastLock)
 	}
 	for key := range r.Keys() {
@@ -51,7 +51,7 @@ func (rd *reader) meetsLock(r *request.Request) bool {
 // findEarlierBatches finds the batches that a scan or a GETBATCH must wait for. Such a read does not show
 // one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
-	once := r.Form == request.MultiOp || r.Form == request.FrameOnly
+	once := r.Form == request.MultiOp || r.Form == request.NativeQuery
 	if once && rd.waited || !once && !mutant.On(mutant.CheckBeforeRead) {
 		return
 	}

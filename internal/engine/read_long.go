@@ -104,9 +104,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 		if l.stopped {
 			out.Err = cmp.Or(out.Err, l.whyStop())
 		}
-		if r.Frame != nil {
-			l.engine.addReceipt(r.Frame, out, info)
-		}
+		l.engine.addReceipt(&r.Options, out, info)
 		out.Charge(l.account)
 		out.Done()
 	})

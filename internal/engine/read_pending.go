@@ -42,7 +42,7 @@ func (c *Conn) newPendingRead(r *request.Request) *pendingRead {
 	rd := pendingReads.Get().(*pendingRead)
 	rd.conn = c
 	rd.plan = c.plan
-	rd.began = timingStart(r.Frame)
+	rd.began = timingStart(r)
 	rd.since = r.Now
 	rd.isLong = false
 	return rd
@@ -120,12 +120,8 @@ func (rd *pendingRead) requestBarriers(r *request.Request) error {
 				add(e.Partitions[n])
 			}
 		}
-	case request.FrameOnly:
-		var scan wire.ScanBody
-		if err := scan.Decode(r.Frame.Body, e.Limits); err != nil {
-			return err
-		}
-		n := request.CursorPartition(scan.Cursor)
+	case request.NativeQuery:
+		n := request.CursorPartition(r.Query.Scan.Cursor)
 		if n >= slots.Len() {
 			return e.unknownPartition(n, errCursor)
 		}
@@ -171,7 +167,7 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 // batches or isLong. If started is true, a long read owns out.
 func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	c := rd.conn
-	info := receipt{began: timingStart(r.Frame)}
+	info := receipt{began: timingStart(r)}
 	if !rd.began.IsZero() && rd.later != nil {
 		info.waited = time.Since(rd.began)
 	}
@@ -199,8 +195,8 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	rd.isLong = c.reader.stopped
 	if rd.isLong || !rd.confirm(r, out, &info) {
 		out.W.Buf = out.W.Buf[:start]
-	} else if r.Frame != nil {
-		c.engine.addReceipt(r.Frame, out, info)
+	} else {
+		c.engine.addReceipt(&r.Options, out, info)
 	}
 	return false
 }
@@ -240,8 +236,7 @@ func (rd *pendingRead) refusal(r *request.Request) error {
 	if rd.lockErr != nil {
 		return rd.lockErr
 	}
-	f := r.Frame
-	if f != nil && f.Flags&wire.FlagDeadline != 0 && r.Now-rd.since > int64(f.DeadlineMs) {
+	if r.Timeout > 0 && r.Now-rd.since > r.Timeout.Milliseconds() {
 		return request.ErrDeadline
 	}
 	return nil

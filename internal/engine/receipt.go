@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// receipt describes how a native request was executed. A client can ask for that with the flags
-// wire.FlagReceipt and wire.FlagTiming.
+// receipt describes how a native request was executed. A client asks for that with Options.WantsReceipt,
+// WantsIndex and WantsTiming.
 type receipt struct {
 	partition  *partition.Partition // nil: several
 	level      wire.Consistency
@@ -20,32 +20,33 @@ type receipt struct {
 }
 
 // timingStart returns the present time if the client wants to know how long its request takes.
-func timingStart(frame *wire.Request) time.Time {
-	if frame == nil || frame.Flags&wire.FlagTiming == 0 {
+func timingStart(r *request.Request) time.Time {
+	if !r.WantsTiming {
 		return time.Time{}
 	}
 	return time.Now()
 }
 
-// addReceipt completes the header of a native reply, whose version is a log index so far. Call it
-// once, after the execution and without locks, so that the index includes everything that was read.
-// A client uses it as the token of its session.
-func (e *Engine) addReceipt(frame *wire.Request, out *request.Reply, r receipt) {
-	const wishes = wire.FlagReceipt | wire.FlagTiming | wire.FlagConsistency
-	head, offset := &out.Head, e.Node.VersionOffset()
-	head.Version = offset.Version(head.Version)
-	if frame.Flags&wishes == 0 || out.Err != nil {
+// addReceipt completes the header of a native reply, and does nothing for RESP. It also converts the version in
+// the header from a log index to the number that clients see. Call it once, after the execution and without
+// locks, so that the index in the receipt includes everything that was read.
+func (e *Engine) addReceipt(o *request.Options, out *request.Reply, r receipt) {
+	if !o.Native {
 		return
 	}
-	if frame.Flags&wire.FlagTiming != 0 {
+	head, offset := &out.Head, e.Node.VersionOffset()
+	head.Version = offset.Version(head.Version)
+	if out.Err != nil {
+		return
+	}
+	if o.WantsTiming {
 		head.Flags |= wire.ReplyTiming
 		head.SyncNs = uint64(r.waited)
 		if !r.began.IsZero() {
 			head.ApplyNs = uint64(time.Since(r.began))
 		}
 	}
-	wantsReceipt := frame.Flags&wire.FlagReceipt != 0
-	if wantsReceipt {
+	if o.WantsReceipt {
 		head.Flags |= wire.ReplyReceipt
 		head.Consistency = cmp.Or(r.level, wire.Linearizable)
 		head.Acks = wire.AcksQuorum
@@ -53,30 +54,29 @@ func (e *Engine) addReceipt(frame *wire.Request, out *request.Reply, r receipt) 
 			head.Acks = wire.AcksLeader
 		}
 		head.Durability = e.durability
-		if frame.Writes() && e.wantsSync(frame) {
+		if o.DeclaresWrite && e.wantsSync(o) {
 			head.Durability = wire.DurabilityAlways
 		}
 	}
-	wantsIndex := frame.Flags&wire.FlagConsistency != 0 && frame.Consistency == wire.SessionReads
-	if !wantsReceipt && !wantsIndex {
+	if !o.WantsIndex {
 		return
 	}
 	head.Flags |= wire.ReplyIndex
 	if p := r.partition; p != nil {
 		head.Term = e.Node.Term(p)
 		head.Index = max(offset.Version(e.Node.Applied(p)), head.Version)
-		out.Position = max(out.Position, p.Latest()) // after a power cut, the index could name another write
+		// The reply waits until that index is durable. After a power cut, it could otherwise name another write.
+		out.Position = max(out.Position, p.Latest())
 	}
 }
 
 // wantsSync reports whether a native write needs a stricter durability than the node's fsync policy.
-func (e *Engine) wantsSync(frame *wire.Request) bool {
-	return frame.Flags&wire.FlagDurability != 0 && frame.Durability != wire.DurabilityDefault &&
-		frame.Durability < e.durability
+func (e *Engine) wantsSync(o *request.Options) bool {
+	return o.Durability != wire.DurabilityDefault && o.Durability < e.durability
 }
 
-// awaitsSync reports whether the reply to a native write is made after the log is durable: because the
-// client has asked for that, or to tell it how long the sync took.
-func (e *Engine) awaitsSync(frame *wire.Request) bool {
-	return e.wantsSync(frame) || frame.Flags&wire.FlagTiming != 0 && e.durability == wire.DurabilityAlways
+// awaitsSync reports whether the reply to a native write is built only after the log is durable. Either the
+// client has asked for that, or it wants to know how long the sync has taken.
+func (e *Engine) awaitsSync(o *request.Options) bool {
+	return e.wantsSync(o) || o.WantsTiming && e.durability == wire.DurabilityAlways
 }

@@ -44,13 +44,9 @@ type page struct {
 func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Partition {
 	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
 	e := c.engine
-	var scan wire.ScanBody
-	if err := scan.Decode(r.Frame.Body, e.Limits); err != nil {
-		out.Err = err
-		return nil
-	}
+	scan := &r.Query.Scan
 	only := store.Filter{Database: database.All}
-	if r.Frame.OpFlags&wire.ScanOneDatabase != 0 {
+	if r.Query.Flags&wire.ScanOneDatabase != 0 {
 		only.Database, _ = database.Split(scan.Prefix)
 	}
 	start, frameBytes := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
@@ -109,7 +105,7 @@ func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Parti
 
 // visit adds an entry to the page, if the client wants it.
 func (p *page) visit(e *store.Entry) {
-	flags := p.request.Frame.OpFlags
+	flags := p.request.Query.Flags
 	p.visited++
 	if p.full || !bytes.HasPrefix(e.Key, p.prefix) || !wire.ScanWants(flags, e.Kind) ||
 		command.Expired(e.ExpireAt, p.request.Now) ||
@@ -125,7 +121,7 @@ func (p *page) visit(e *store.Entry) {
 
 func (p *page) add(e *store.Entry) {
 	const head = 24
-	flags := p.request.Frame.OpFlags
+	flags := p.request.Query.Flags
 	keysOnly, isString := flags&wire.ScanKeysOnly != 0, e.Kind == command.KindString
 	var value []byte
 	switch {

@@ -1,14 +1,10 @@
 package request
 
-import (
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-)
-
 // Copy is a Request with its own bytes. A backend makes one if it needs the request after Execute
 // has returned. The zero value is ready to use, and a Copy can be used again. It must not be moved.
 type Copy struct {
 	Request
-	frame wire.Request
+	query *Query // is allocated at its first use
 	arena Arena
 	// A read of one short key needs no other memory. With thousands of them waiting, each further
 	// allocation is a cache miss.
@@ -17,7 +13,7 @@ type Copy struct {
 }
 
 // Set replaces the contents with a copy of r. The copied ops have only their keys: writes are
-// encoded before Execute returns.
+// encoded before Execute returns. The copy has no Frame, and must not be one of a WATCH.
 func (c *Copy) Set(r *Request) {
 	if c.arena.bytes == nil {
 		c.arena.bytes = c.fewBytes[:]
@@ -25,6 +21,7 @@ func (c *Copy) Set(r *Request) {
 	}
 	c.arena.Reset()
 	c.Form = r.Form
+	c.Options = r.Options
 	c.Caller = r.Caller
 	c.Commands = append(c.Commands[:0], r.Commands...)
 	for i := range c.Commands {
@@ -40,16 +37,16 @@ func (c *Copy) Set(r *Request) {
 		key := c.arena.CopyBytes(op.Key)
 		c.Ops = append(c.Ops, Op{Code: op.Code, Flags: op.Flags, Key: key, Hint: op.Hint})
 	}
-	c.Frame = nil
-	if r.Frame == nil {
+	c.Query = nil
+	if r.Query == nil {
 		return
 	}
-	c.frame = *r.Frame
-	c.frame.Body = nil
-	if r.Form == FrameOnly {
-		c.frame.Body = c.arena.CopyBytes(r.Frame.Body)
+	if c.query == nil {
+		c.query = new(Query)
 	}
-	c.Frame = &c.frame
+	c.Query = c.query
+	*c.Query = *r.Query
+	c.Query.Scan.Prefix = c.arena.CopyBytes(r.Query.Scan.Prefix)
 }
 
 // Size returns the number of copied bytes.

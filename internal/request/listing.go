@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // The arguments and replies of commands that list keys. Both backends need them.
@@ -191,32 +190,4 @@ func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 		return 0, ErrOnePartition
 	}
 	return SlotOfKey(prefix), nil
-}
-
-// maxWatchedKeyBytes limits a key or prefix of the change feed. Every replica keeps up to 4,096 of
-// them for each partition, so they take at most 8 MiB, as their changes do.
-const maxWatchedKeyBytes = 2 << 10
-
-var (
-	errWatchedKey = wire.Errorf(wire.TooLarge, "a watched key or prefix may have 2 KiB")
-	// ErrNoPartition refuses a native WATCH of a partition that does not exist. Never change it.
-	ErrNoPartition = wire.Errorf(wire.InvalidArgument, "there is no such partition")
-)
-
-// DecodeWatch decodes a native WATCH, and checks the caller's right to all keys that it can show.
-func (r *Request) DecodeWatch(limits *wire.Limits) (body wire.WatchBody, err error) {
-	err = body.Decode(r.Frame.Body, limits)
-	switch {
-	case err != nil:
-		return body, err
-	case !mayWatch(r.Rights(), body.Key, r.Frame.OpFlags&wire.WatchPrefix != 0):
-		return body, ErrKeyDenied
-	case len(body.Key) > maxWatchedKeyBytes:
-		return body, errWatchedKey
-	}
-	flags := r.Frame.OpFlags
-	if flags&wire.WatchEvents != 0 && (flags != wire.WatchEvents|wire.WatchPrefix || len(body.Key) > 0) {
-		return body, wire.ErrConflict
-	}
-	return body, nil
 }

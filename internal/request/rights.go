@@ -111,18 +111,6 @@ func mayWatch(user *auth.User, key []byte, isPrefix bool) bool {
 	return user.MayOnKey(auth.Get, key, 0)
 }
 
-// DecodeHistory decodes a native HISTORY, and checks the caller's right to read all keys.
-func (r *Request) DecodeHistory() (body wire.HistoryBody, err error) {
-	if user := r.Rights(); !user.MayOnPrefix(auth.Get, nil) || !user.MayOnPrefix(auth.Dump, nil) {
-		return body, ErrKeyDenied
-	}
-	if r.Frame.OpFlags&(wire.HistoryInventory|wire.HistoryBase|wire.HistoryUndo) != 0 && !r.Rights().MayAdmin() {
-		return body, ErrKeyDenied
-	}
-	err = body.Decode(r.Frame.Body)
-	return body, err
-}
-
 // MayStillWatch checks a client's right to a key or prefix again, after its native WATCH has waited.
 func MayStillWatch(client Client, key []byte, isPrefix bool) error {
 	user := client.PresentUser()

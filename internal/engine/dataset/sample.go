@@ -34,7 +34,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 		return
 	}
 	// The keys of a batch or a bundle do not belong together, so the first one stands for all.
-	bundled := r.Form == request.Transaction && r.Frame != nil && r.Bundled
+	bundled := r.Form == request.Transaction && r.Native && r.Bundled
 	keys := 0
 	for key := range r.Keys() {
 		if keys == 0 || !bundled && r.Form != request.MultiOp {

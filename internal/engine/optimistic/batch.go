@@ -239,7 +239,7 @@ func (b *batch) attempt() (n int, again bool) {
 		return 0, true
 	}
 	began, limit := time.Now(), b.timeLimit
-	if b.taken[0].request.InStream() {
+	if b.taken[0].request.InStream {
 		limit = longBatchTime
 	}
 	for ; n < min(b.maxJobs, len(b.taken)); n++ {

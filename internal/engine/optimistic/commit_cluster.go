@@ -207,7 +207,7 @@ func (c *clusterCommitter) lookUpSessions() (err error) {
 		own.Session.After = 0
 		lookups, asking = append(lookups, own), append(asking, i)
 		if j.key.After != 0 && !mutant.On(mutant.OrphanAcross) {
-			other := c.runner.Partitions[j.request.Frame.AfterPartition]
+			other := c.runner.Partitions[j.request.PredecessorPartition]
 			lookups, asking = append(lookups, remote.Lookup{Partition: other, Session: j.key}), append(asking, i)
 		}
 	}

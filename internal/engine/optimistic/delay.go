@@ -142,7 +142,7 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 		needed = append(needed, partition)
 	}
 	if j.key.After != 0 {
-		needed = append(needed, int(j.request.Frame.AfterPartition))
+		needed = append(needed, int(j.request.PredecessorPartition))
 	}
 	if j.scope == Coordinated { // no batch can begin before partition 0 has the coordinator's FENCE
 		needed = append(needed, 0)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -17,7 +16,7 @@ import (
 //
 //   - math.random gives the same numbers in all attempts.
 //   - TIME, RANDOMKEY, PUBLISH, os.clock and the like cannot. If a job uses one of them before its first
-//     key, a retry (wire.CommandRetry) is not executed. It gets the stored reply, or an error.
+//     key, a retry (request.Options.MayBeRetry) is not executed. It gets the stored reply, or an error.
 
 // errMayHaveRun is not stored, so the client reports an unknown outcome. Never change it.
 var errMayHaveRun = resp.Err(
@@ -48,8 +47,7 @@ func (ws *workspace) noteVaryingInput() {
 // mayHaveRunElsewhere reports whether another partition may have executed an earlier attempt of a job
 // that has just run.
 func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
-	return k.firstKeyVaries && j.session != nil && j.request.Frame.OpFlags&wire.CommandRetry != 0 &&
-		!j.readOnly && j.request.Clustered
+	return k.firstKeyVaries && j.session != nil && j.request.MayBeRetry && !j.readOnly && j.request.Clustered
 }
 
 // answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it

@@ -119,7 +119,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	case wire.OpCommand:
 		return s.serveCommand(req)
 	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory:
-		return s.submit(s.newRequest(request.FrameOnly, req))
+		return s.serveQuery(req)
 	case wire.OpPing:
 		s.writeReply(req.Body)
 		return nil

@@ -25,6 +25,7 @@ type frontEnd struct {
 	id    frameID
 	calls *metrics.Calls
 	op    [1]request.Op
+	query request.Query
 }
 
 func (s *frontEnd) WriteFinalError(err error) {

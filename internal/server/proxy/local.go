@@ -108,15 +108,13 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	defer argsPool.Put(args)
 	cmd, err := c.commandOf(p.req.Body, args[:0])
 	e.command[0] = cmd
-	*r = request.Request{Commands: e.command[:], Frame: &p.req}
+	*r = request.Request{Commands: e.command[:]}
+	r.SetFrame(&p.req)
 	r.Now = c.nowMs
 	r.Clustered = true
 	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
-	switch {
-	case p.suitsFollower() && !c.nodeBackend.Leads(p.partition):
+	if p.suitsFollower() && !c.nodeBackend.Leads(p.partition) {
 		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower
-	case p.req.Flags&wire.FlagConsistency != 0:
-		r.Level, r.LevelArg = p.req.Consistency, p.req.ConsistencyArg
 	}
 	if err == nil && request.IsEnvelope(cmd.Spec) {
 		err = r.Unwrap(c.proxy.Commands, c.proxy.Users)

@@ -1,0 +1,152 @@
+package request
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file translates a frame of the native protocol into plain fields of a Request. The engine reads only
+// these fields, so it does not depend on how the protocol packs its header.
+
+// Options are the demands of a native client beyond the commands themselves. They are all zero for RESP.
+type Options struct {
+	// Timeout is how long the client waits for the reply. 0 means without a limit.
+	Timeout time.Duration
+
+	// Session is the idempotency key, if Repeatable is set: see IdempotencyKey.
+	Session    command.Session
+	Repeatable bool
+	// MayBeRetry is set for a command without declared keys of which an earlier attempt may have been executed.
+	MayBeRetry bool
+	// InStream is set if the request is one of a sequence that must take effect in order, although its sender does
+	// not wait for each reply. With NamesPredecessor, Session.After is the request before it (0 for the first one),
+	// and PredecessorPartition has the first key of that request.
+	InStream, NamesPredecessor bool
+	PredecessorPartition       uint16
+
+	// Native is set for every request of the native protocol. Its reply must fit into a frame, and gets a header.
+	Native bool
+	// DeclaresWrite is set unless the client has said that the request changes nothing.
+	DeclaresWrite bool
+	// DeclaresReads is set if the client has said that its commands only read. A transaction then gets the
+	// consistency level that it asks for, like a single read.
+	DeclaresReads bool
+	// Awaits asks for a reply as soon as a blocking command would find something. The command is not executed.
+	Awaits bool
+	// ForWatch marks a VEGA VERSION that a proxy sends for its client's WATCH: see FirstAbsenceToken.
+	ForWatch bool
+	// ForCoordinator asks the leader of partition 0 to execute the request, in whatever partitions its keys are.
+	ForCoordinator bool
+	// AsksForJob lets the request run like a script, so that it stays behind the earlier scripts of its stream.
+	AsksForJob bool
+
+	// Durability may ask for more than the node's fsync policy. LeaderAcks asks for the reply as soon as the
+	// leader has the write, before the followers.
+	Durability wire.Durability
+	LeaderAcks bool
+
+	// The client wants these beside the reply: the guarantees that the request has got, the log index that the
+	// reply reflects, the time of the execution, the UsedKeys, and the MonitorLines of its scripts.
+	WantsReceipt, WantsIndex, WantsTiming, WantsUsedKeys, WantsScriptCalls bool
+}
+
+// SetFrame makes r a native request. It sets Frame, Options and the consistency level.
+func (r *Request) SetFrame(f *wire.Request) {
+	r.Frame = f
+	r.Options = Options{Native: true, DeclaresWrite: f.Writes()}
+	r.Level, r.LevelArg = wire.ConsistencyDefault, 0
+	if f.Op == wire.OpCommand {
+		r.Awaits = f.OpFlags&wire.CommandAwait != 0
+		r.DeclaresReads = !r.DeclaresWrite && !r.Awaits
+		r.ForWatch = f.OpFlags&wire.CommandWatch != 0
+		r.ForCoordinator = f.OpFlags&wire.CommandAcross != 0
+		r.AsksForJob = f.OpFlags&wire.CommandJob != 0
+		r.MayBeRetry = f.OpFlags&wire.CommandRetry != 0
+		r.WantsUsedKeys = f.OpFlags&wire.CommandUsedKeys != 0
+		r.WantsScriptCalls = f.OpFlags&wire.CommandScriptCalls != 0
+	}
+	if f.Flags&wire.FlagDeadline != 0 {
+		r.Timeout = time.Duration(f.DeadlineMs) * time.Millisecond
+	}
+	if f.Flags&wire.FlagConsistency != 0 {
+		r.Level, r.LevelArg = f.Consistency, min(f.ConsistencyArg, wire.AtFollower-1)
+	}
+	if f.Flags&wire.FlagDurability != 0 {
+		r.Durability, r.LeaderAcks = f.Durability, f.Acks == wire.AcksLeader
+	}
+	if f.Flags&wire.FlagSession != 0 {
+		r.Repeatable = true
+		r.Session = command.Session{ID: f.Session, Seq: f.Sequence, Acked: f.Acknowledged}
+	}
+	if f.Flags&wire.FlagAfter != 0 {
+		r.NamesPredecessor = true
+		r.Session.After, r.PredecessorPartition = f.After, f.AfterPartition
+	}
+	r.InStream = r.AsksForJob || r.NamesPredecessor
+	r.WantsTiming = f.Flags&wire.FlagTiming != 0
+	r.WantsReceipt = f.Flags&wire.FlagReceipt != 0
+	r.WantsIndex = r.WantsReceipt || r.Level == wire.SessionReads // the index is the token of such a session
+}
+
+// Query is a decoded native operation that is not a command, and not a plain read or write of given keys. Code
+// says which of the bodies is valid.
+type Query struct {
+	Code  wire.Op
+	Flags uint8 // the options of that operation, such as wire.ScanKeysOnly
+
+	Scan      wire.ScanBody
+	Watch     wire.WatchBody
+	ChangeLog wire.HistoryBody
+	// Database is for COUNT and FLUSH, and may be database.All. A COUNT with Partitions counts only these.
+	Database   int
+	Partitions []int
+}
+
+// maxWatchedKeyBytes limits a key or prefix of the change feed. Every replica keeps up to 4,096 of them for
+// each partition, so they take at most 8 MiB, as their changes do.
+const maxWatchedKeyBytes = 2 << 10
+
+// These errors are shared, so never change them.
+var (
+	errWatchedKey = wire.Errorf(wire.TooLarge, "a watched key or prefix may have 2 KiB")
+	// ErrNoPartition refuses a native WATCH or HISTORY of a partition that does not exist.
+	ErrNoPartition = wire.Errorf(wire.InvalidArgument, "there is no such partition")
+)
+
+// Decode decodes a SCAN, COUNT, FLUSH, WATCH or HISTORY. For the last two, it also checks the user's right to
+// all keys that they can show.
+func (q *Query) Decode(f *wire.Request, user *auth.User, limits *wire.Limits) (err error) {
+	*q = Query{Code: f.Op, Flags: f.OpFlags}
+	switch f.Op {
+	case wire.OpScan:
+		return q.Scan.Decode(f.Body, limits)
+	case wire.OpWatch:
+		return cmp.Or(q.Watch.Decode(f.Body, limits), q.checkWatch(user))
+	case wire.OpHistory:
+		const forAdmins = wire.HistoryInventory | wire.HistoryBase | wire.HistoryUndo
+		readsAll := user.MayOnPrefix(auth.Get, nil) && user.MayOnPrefix(auth.Dump, nil)
+		if !readsAll || q.Flags&forAdmins != 0 && !user.MayAdmin() {
+			return ErrKeyDenied
+		}
+		return q.ChangeLog.Decode(f.Body)
+	}
+	q.Database, q.Partitions, err = wire.DecodeCount(q.Flags, f.Body) // a FLUSH is a COUNT without flags
+	return err
+}
+
+func (q *Query) checkWatch(user *auth.User) error {
+	key := q.Watch.Key
+	switch {
+	case !mayWatch(user, key, q.Flags&wire.WatchPrefix != 0):
+		return ErrKeyDenied
+	case len(key) > maxWatchedKeyBytes:
+		return errWatchedKey
+	case q.Flags&wire.WatchEvents != 0 && (q.Flags != wire.WatchEvents|wire.WatchPrefix || len(key) > 0):
+		return wire.ErrConflict
+	}
+	return nil
+}

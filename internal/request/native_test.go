@@ -1,0 +1,50 @@
+package request
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// A front end decodes all frames into the same memory, so a field without its flag has an old value.
+func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
+	frame := wire.Request{
+		Op: wire.OpPut, DeadlineMs: 30, Consistency: wire.SessionReads, Acks: wire.AcksLeader,
+		Durability: wire.DurabilityAlways, Sequence: 7, Acknowledged: 5, After: 6, AfterPartition: 3,
+		Flags: wire.FlagDeadline | wire.FlagConsistency | wire.FlagDurability | wire.FlagSession | wire.FlagAfter,
+	}
+	var r Request
+	r.SetFrame(&frame)
+	want := Options{
+		Native: true, DeclaresWrite: true, Timeout: 30 * time.Millisecond, WantsIndex: true,
+		Durability: wire.DurabilityAlways, LeaderAcks: true,
+		Repeatable: true, Session: command.Session{Seq: 7, Acked: 5, After: 6},
+		InStream: true, NamesPredecessor: true, PredecessorPartition: 3,
+	}
+	if r.Options != want {
+		t.Errorf("with flags: got %+v, want %+v", r.Options, want)
+	}
+
+	frame.Flags = 0
+	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
+	r.SetFrame(&frame)
+	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.ConsistencyDefault {
+		t.Errorf("without flags: got %+v at the level %d, want %+v", r.Options, r.Level, want)
+	}
+}
+
+func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
+	input := []byte("shop:")
+	var c Copy
+	c.Set(&Request{Form: NativeQuery, Query: &Query{Code: wire.OpScan, Scan: wire.ScanBody{Prefix: input}}})
+	clear(input)
+	if got := string(c.Query.Scan.Prefix); got != "shop:" {
+		t.Errorf("the prefix is %q", got)
+	}
+	c.Set(&Request{})
+	if c.Query != nil {
+		t.Error("the copy of a command has kept the earlier query")
+	}
+}
