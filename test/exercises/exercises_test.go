@@ -21,8 +21,8 @@ type change struct{ from, to string }
 var changes = map[string]change{
 	"Log.syncSegment":      {"err = f.Sync()", "_ = f"},
 	"Partition.Found":      {"return p.positions.of(version)", "return 0"},
-	"soloWriter.safe":      {"return w.log.WrittenPos() >= pos", "return true"},
-	"Group.Prepare":        {"t.StampEntry(entry, now, t.Ahead(now))", "command.SetStamp(entry, now)"},
+	"Log.Safe":             {"return l.wal.WrittenPos() >= pos", "return true"},
+	"Group.Prepare":        {"g.LogTime().SetTimestamp(entry, now)", "command.SetTimestamp(entry, now)"},
 	"inputBuffer.keep":     {"b.buf = append(b.buf[:0], rest...)", "b.buf = rest"},
 	"frontEnd.Consume":     {"if s.conn.Barrier {", "if false {"},
 	"handleExec":           {"r.Checks = t.watched", ""},

@@ -126,24 +126,24 @@ func (t LogTime) Ahead(now int64) bool { return int64(t)-now > monoclock.Toleran
 // Behind reports whether an entry with the stamp now would be a leap: see command.MarkLeap.
 func (t LogTime) Behind(now int64) bool { return now-int64(t) > leapMs && t != 0 }
 
-// StampEntry gives entry its log time. This is now, in unix ms, or the newest log time if now is
-// before it. With stepBack, log time goes back to now: see command.StepBack.
-func (t LogTime) StampEntry(entry []byte, now int64, stepBack bool) {
-	if stepBack {
+// SetTimestamp gives the next entry its timestamp. That is now, in unix ms, but not less than t, so that log time
+// does not follow a clock that goes back a little. If t is Ahead of now, the entry sets the log time back: see
+// command.StepBack.
+func (t LogTime) SetTimestamp(entry []byte, now int64) {
+	if t.Ahead(now) {
 		command.StepBack(entry, now)
-		return
+	} else {
+		command.SetTimestamp(entry, max(now, int64(t)))
 	}
-	command.SetTimestamp(entry, max(now, int64(t)))
+	if t.Behind(now) {
+		command.MarkClockJump(entry)
+	}
 }
 
 // Prepare sets the log time of an entry in a single node's group, and rec to the record to append.
 // The group does not change before Accept.
 func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
-	t := g.LogTime()
-	t.StampEntry(entry, now, t.Ahead(now))
-	if t.Behind(now) {
-		command.MarkClockJump(entry)
-	}
+	g.LogTime().SetTimestamp(entry, now)
 	rec.Group = g.id
 	rec.Type = raftgroup.RecordEntry
 	rec.Term = g.term
@@ -162,7 +162,7 @@ func (g *Group) Accept(entry []byte) {
 // effect, because another group has its keys now or a batch has locked them. After any other error
 // nothing has changed, and the node must stop. A shared entry is never refused as a whole.
 //
-// After an entry with command.AppendSplit, call Fork.
+// The four steps of a write are in applyWrite. After an entry with command.AppendSplit, call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
 	waiters, _ := sink.(*sharedWaiter)
 	if witnessed {
@@ -179,7 +179,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if command.IsShared(entry) {
 		err = g.applyMembers(t, index, term, entry, sink, waiters)
 	} else {
-		err = g.execute(t, index, term, entry, sink)
+		err = g.applyWrite(t, index, term, entry, sink)
 	}
 	if err == nil || Refused(err) {
 		g.Advance(index, term, nil)
@@ -187,6 +187,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if err != nil {
 		return err
 	}
+	// The group keeps the time of the entry only now, because a refused entry must not move its clock.
 	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
 	g.appliedStamp = max(g.appliedStamp, command.Timestamp(entry))
 	t.SetTime(g.tableTime())
@@ -199,96 +200,144 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	return nil
 }
 
-// execute applies an entry that is not shared, or a member, if the borders, locks and sessions of the group
-// allow it.
-func (g *Group) execute(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
+// write is an entry, or a member of a shared entry, on its way through the four steps of applyWrite.
+type write struct {
+	table       *store.Table
+	index, term uint64
+	entry       []byte
+	sink        command.Sink
+
+	logTime    int64           // set by advanceClock
+	session    command.Session // set by deduplicate, if hasSession
+	hasSession bool
+}
+
+// applyWrite applies an entry that is not shared, or one member of a shared entry.
+func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
+	if err := g.refuse(entry); err != nil {
+		return err
+	}
+	w := write{table: t, index: index, term: term, entry: entry, sink: sink}
+	if err := g.advanceClock(&w); err != nil {
+		return err
+	}
+	if isNew := g.deduplicate(&w); !isNew {
+		return nil
+	}
+	return g.execute(&w)
+}
+
+// refuse is step 1. It returns an error if the group must not execute a write now, although the write is in its
+// log. The leader could not know that when it admitted the write, because the reason is an earlier entry that was
+// not applied yet. A refused write changes nothing, not even its session, so the client can send it again.
+//
+// A new refusal goes here, and into Refused. It may depend only on the entry and the replicated state, because all
+// replicas must decide alike. Limits of a single node belong to admit in package partition.
+func (g *Group) refuse(entry []byte) error {
 	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
 		return ErrMoved
 	}
-	message, isMessage := command.TransactionOf(entry)
-	locks := g.Locks()
-	if locks != nil && !isMessage && locks.blocks(g.applier, entry) {
-		return ErrLocked
-	}
-	if command.StepsBack(entry) && command.Timestamp(entry) < g.appliedStamp && locks == nil {
-		if err := g.applier.Commands().Validate(entry); err != nil {
-			return err
+	if locks := g.Locks(); locks != nil {
+		// The messages of transactions pass, because only they can end the pending batch.
+		if _, isMessage := command.TransactionOf(entry); !isMessage && locks.blocks(g.applier, entry) {
+			return ErrLocked
 		}
-		t.SetTime(g.appliedStamp) // so that every replica removes the same entries
-		g.appliedStamp = command.Timestamp(entry)
-		t.SetTime(g.appliedStamp)
-		g.sessions.stepBack(g.appliedStamp)
-		g.outline.Changed = index
-		if g.watches != nil { // keys have disappeared without an entry of their own
-			g.watches.end()
-			g.watches = nil
-		}
-	}
-	if command.HasClockJump(entry) {
-		g.sessions.leap(g.appliedStamp, command.Timestamp(entry))
-	}
-	if len(entry) >= command.HeaderBytes {
-		g.sessions.tick(entry, term, max(command.Timestamp(entry), g.appliedStamp))
-	}
-	execute := !isMessage
-	if isMessage {
-		stamp := max(command.Timestamp(entry), g.appliedStamp)
-		if err := g.applyTransaction(t, index, term, stamp, message, sink); err != nil {
-			return err
-		}
-	}
-	session, sent := command.EntrySession(entry)
-	sent = sent && !mutant.On(mutant.RetryWithoutSession) // treat every entry as a new write
-	if sent {
-		sink, execute = g.beginWrite(t, index, entry, session, sink)
-	}
-	if execute {
-		once, stamp := command.HasOnce(entry), g.appliedStamp
-		if once {
-			stamp = max(stamp, command.Timestamp(entry))
-			g.sessions.purge(stamp)
-			g.applier.SetRefused(!g.sessions.allNew(entry, stamp) && !mutant.On(mutant.RepeatedScript))
-		}
-		if err := g.applyWatched(t, index, entry, sink); err != nil {
-			return err
-		}
-		if once && !g.applier.Refused() {
-			g.sessions.recordAll(entry, stamp)
-		}
-	}
-	if sent && execute {
-		g.endWrite(session)
 	}
 	return nil
 }
 
-// beginWrite is Sessions.begin for an entry. It also refuses the write if there is no room for its reply.
-func (g *Group) beginWrite(
-	t *store.Table, index uint64, entry []byte, id command.Session, sink command.Sink,
-) (record command.Sink, execute bool) {
-	s := g.sessions
-	stamp := max(command.Timestamp(entry), g.appliedStamp)
-	count := command.Count(entry)
-	record, execute = s.begin(id, stamp, count, sink)
-	if !execute {
-		return record, execute
+// advanceClock is step 2. It finds the log time of a write, and lets the sessions expire by that time. Replicas
+// never read a clock here: they use the timestamp that the leader has put into the entry.
+func (g *Group) advanceClock(w *write) error {
+	entry := w.entry
+	if len(entry) < command.HeaderBytes {
+		return nil // it has no timestamp, and execute reports that it is damaged
 	}
-	s.recording.at = stamp
-	status := s.refusal(id, count, func() int64 { return g.applier.ReturnedBytes(t, index, entry) })
-	if status != wire.OK {
-		s.refuseBegun(id, count, status)
+	timestamp := command.Timestamp(entry)
+	if command.StepsBack(entry) && timestamp < g.appliedStamp && g.Locks() == nil {
+		if err := g.applier.Commands().Validate(entry); err != nil {
+			return err
+		}
+		g.stepBack(w.table, w.index, timestamp)
 	}
-	return record, status == wire.OK
+	if command.HasClockJump(entry) {
+		g.sessions.leap(g.appliedStamp, timestamp)
+	}
+	w.logTime = max(timestamp, g.appliedStamp)
+	g.sessions.tick(entry, w.term, w.logTime)
+	return nil
 }
 
-// endWrite stores the results of the write that beginWrite has admitted. Results without stored
-// values, such as those of a batch of puts, were not measured. They are dropped if there is no room.
-func (g *Group) endWrite(id command.Session) {
-	s := g.sessions
-	if o := s.recording; o.at != 0 && o.extra != nil && !s.hasRoomFor(s.last, id, o.size()) {
-		o.dropResults()
+// stepBack sets the log time back, after a wrong clock has moved it far ahead.
+func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
+	t.SetTime(g.appliedStamp) // so that every replica removes the same expired keys
+	g.appliedStamp = to
+	t.SetTime(to)
+	g.sessions.stepBack(to)
+	g.outline.Changed = index
+	if g.watches != nil { // keys have disappeared without an entry of their own
+		g.watches.end()
+		g.watches = nil
 	}
-	s.end()
+}
+
+// deduplicate is step 3. It reports whether a write is new, and its result can be stored for a retry. If so, it
+// puts the session between the write and its sink. If not, the sink has got the session's answer:
+//
+//	the stored results   the write was executed before
+//	SessionExpired       the group can no longer tell whether it was
+//	Busy                 its predecessor was not executed, or the budget for replies is used up at present
+//	TooLarge             the replies of its batch can never be stored
+//
+// The budget is checked here and not in refuse, because a retry must get its stored results even if the budget
+// is used up.
+func (g *Group) deduplicate(w *write) (isNew bool) {
+	s := g.sessions
+	w.session, w.hasSession = command.EntrySession(w.entry)
+	w.hasSession = w.hasSession && !mutant.On(mutant.RetryWithoutSession) // bug: every entry is a new write
+	if w.hasSession {
+		count := command.Count(w.entry)
+		if w.sink, isNew = s.begin(w.session, w.logTime, count, w.sink); !isNew {
+			return false
+		}
+		s.recording.at = w.logTime
+		if count != 1 || !s.hasRoomForAny(s.last) { // otherwise the reply need not be measured, which is expensive
+			replyBytes := g.applier.ReturnedBytes(w.table, w.index, w.entry)
+			if status := s.replyStatus(w.session, count, replyBytes); status != wire.OK {
+				s.refuseBegun(w.session, count, status)
+				return false
+			}
+		}
+	}
+	if command.HasOnce(w.entry) {
+		// The entry has the writes of several sessions (once.go). If one is repeated, the applier executes none,
+		// and reports that like a failed check.
+		s.purge(w.logTime)
+		g.applier.SetRefused(!s.allNew(w.entry, w.logTime) && !mutant.On(mutant.RepeatedScript))
+	}
+	return true
+}
+
+// execute is step 4. It changes the table, and stores the results for retries.
+func (g *Group) execute(w *write) error {
+	if message, ok := command.TransactionOf(w.entry); ok {
+		return g.applyTransaction(w.table, w.index, w.term, w.logTime, message, w.sink)
+	}
+	if err := g.applyWatched(w.table, w.index, w.entry, w.sink); err != nil {
+		return err
+	}
+	s := g.sessions
+	if command.HasOnce(w.entry) && !g.applier.Refused() {
+		s.recordAll(w.entry, w.logTime)
+	}
+	if w.hasSession {
+		// deduplicate has not measured results without values, such as those of a batch of puts.
+		if o := s.recording; o.at != 0 && o.extra != nil && !s.hasRoomFor(s.last, w.session, o.size()) {
+			o.dropResults()
+		}
+		s.end()
+	}
+	return nil
 }
 
 // applyWatched changes the table, and records the changes that clients watch.

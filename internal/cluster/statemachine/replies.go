@@ -197,13 +197,10 @@ func (g *Group) NeedsPurge(now int64) bool {
 	return g.sessions.stored[largeReply] > 0 && now-g.stamp >= purgeEveryMs
 }
 
-// refusal returns why the write that begin has started must not be executed, or OK. returned
-// computes the size of its reply, which is as expensive as the write.
-func (s *Sessions) refusal(id command.Session, count int, returned func() int64) wire.Status {
-	if count == 1 && s.hasRoomForAny(s.last) {
-		return wire.OK
-	}
-	switch bytes := returned(); {
+// replyStatus returns OK if the reply to the write that begin has started can be stored. The write has count
+// operations, whose values have this many bytes together.
+func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.Status {
+	switch {
 	case bytes == 0:
 		return wire.OK
 	case count > 1 && bytes > s.batchLimit():

@@ -142,7 +142,7 @@ func (w *sharedWaiter) Failed(err error) {
 	}
 }
 
-// applyMembers is execute for a shared entry. w is the waiter behind sink, or nil.
+// applyMembers is applyWrite for a shared entry. w is the waiter behind sink, or nil.
 func (g *Group) applyMembers(
 	t *store.Table, index, term uint64, entry []byte, sink command.Sink, w *sharedWaiter,
 ) (err error) {
@@ -156,7 +156,7 @@ func (g *Group) applyMembers(
 
 	g.saveWatched(t, entry) // a watch gets one change for each version of a key
 	for member := range command.Members(entry) {
-		err := g.execute(t, index, term, member, sink)
+		err := g.applyWrite(t, index, term, member, sink)
 		if err != nil && !Refused(err) {
 			return err
 		}

@@ -13,7 +13,7 @@
 //
 // A larger difference means that one of the clocks is wrong. Then this clock follows the wall clock at once,
 // also backwards, and ignores stamps that are too far ahead. The log time is corrected by the next entry
-// (replica.Group.StampEntry).
+// (statemachine.LogTime.SetTimestamp).
 //
 // Let m be the time since the start by the monotonic clock. Half speed is the line (m + c) / 2. Each call
 // of Now raises c, if necessary, so that the line is not below the wall clock.

@@ -18,7 +18,8 @@ import (
 // caller has called lockWrites, so the entries reach the loop in the order of their timestamps.
 func (w *Writer) propose(part *Part, now int64, owned bool) error {
 	p, entry := part.Partition, part.Entry
-	p.stamp(entry, now)
+	logTime := p.raft.LogTime()
+	logTime.SetTimestamp(entry, w.set.c.Standby.Timestamp(logTime, now))
 	message, _ := part.Sink.(*messageWaiter)
 	if message == nil || !message.unlimited {
 		p.clients.SetBudget(entry)
@@ -38,16 +39,6 @@ func (w *Writer) propose(part *Part, now int64, owned bool) error {
 		p.writes.Add(1)
 	}
 	return nil
-}
-
-// stamp gives an entry of a Raft group its log time.
-func (p *Partition) stamp(entry []byte, now int64) {
-	logTime := p.raft.LogTime()
-	now = p.set.c.Standby.Timestamp(logTime, now)
-	logTime.StampEntry(entry, now, logTime.Ahead(now))
-	if logTime.Behind(now) {
-		command.MarkClockJump(entry)
-	}
 }
 
 // machine is the raftgroup.Machine of a partition.

@@ -1,0 +1,46 @@
+package statemachine
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// counter is a group in which one session increments keys.
+type counter struct{ *divided }
+
+// incr applies the session's write with this sequence number, and returns its result.
+func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
+	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: seq}
+	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, command.IncrOp{})
+	err = c.apply(entry, command.SinkFunc(func(_ int, result *command.Result) { r = *result }))
+	return r, err
+}
+
+func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
+	c := counter{newDivided(t)}
+	for _, step := range []struct {
+		seq  uint64
+		want int64
+	}{{1, 1}, {1, 1}, {2, 2}, {1, 1}, {2, 2}, {3, 3}} {
+		if r, err := c.incr("likes", step.seq); err != nil || r.Status != wire.OK || r.Int != step.want {
+			t.Fatalf("write %d: %+v, %v; want %d", step.seq, r, err, step.want)
+		}
+	}
+}
+
+func TestApply_RefusedWriteUsesItsIndexButNeitherTheClockNorItsSession(t *testing.T) {
+	c := counter{newDivided(t)}
+	if err := c.apply(split(1, 5), nil); err != nil { // all keys of this test move
+		t.Fatal(err)
+	}
+	before := c.State()
+	if _, err := c.incr("likes", 1); err != ErrMoved {
+		t.Fatalf("a write of a moved key: %v", err)
+	}
+	before.Index++
+	if after := c.State(); after != before || c.Sessions() != 0 || c.table.Len() != 0 {
+		t.Errorf("the state is %+v with %d sessions and %d keys, want %+v and none", after, c.Sessions(), c.table.Len(), before)
+	}
+}
