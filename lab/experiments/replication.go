@@ -73,7 +73,7 @@ func replication() *Experiment {
 			"so the next leader always has what was committed. That is the heart of **Raft**.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/proposals.go", "Host.Propose", "adds a change to the leader's log"},
-			{"internal/cluster/statemachine/group.go", "Group.Apply", "carries out what is committed"},
+			{"internal/cluster/statemachine/apply.go", "Group.Apply", "carries out what is committed"},
 		},
 		Read: []Link{
 			{"What a cluster promises", "docs/cluster.md"},

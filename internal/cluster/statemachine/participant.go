@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -14,14 +13,6 @@ import (
 
 // A group as a participant of transactions across partitions: it applies the messages of package txn.
 // testdata/participant has traces.
-
-// ErrLocked refuses an entry that uses a key or a session of the pending batch. Nothing of the entry was
-// executed. The leader normally delays such an entry until the batch ends: see gate.go.
-var ErrLocked error = raftgroup.RefusedError("a transaction across partitions has locked the key")
-
-// Refused reports whether an error of Group.Apply means that the entry counts as applied, but was not
-// executed.
-func Refused(err error) bool { return err == ErrMoved || err == ErrLocked }
 
 // participant is the replicated state for these transactions.
 type participant struct {

@@ -6,15 +6,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-// ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
-// entry was executed.
-var ErrMoved error = raftgroup.RefusedError("the key belongs to another partition now")
 
 // borders describes the slots that splits have moved to other groups. Splits cut slots off at the
 // end of a partition, so every slot from end on belongs to others. The slots before the partition's

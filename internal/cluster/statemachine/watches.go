@@ -456,3 +456,59 @@ func (g *Group) WatchStats() (watches, bytes int) {
 	}
 	return len(g.watches.keys) + len(g.watches.prefixes), g.watches.bytes
 }
+
+// applyWatched changes the table, and records the changes that clients watch.
+func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
+	if upTo, ok := command.ForgetOf(entry); ok {
+		g.forget(upTo)
+	}
+	o, begins := command.WatchOf(entry)
+	if !begins && g.watches == nil || g.inShared {
+		return g.applier.Apply(t, index, entry, sink) // nearly always
+	}
+	g.saveWatched(t, entry)
+	if err := g.applier.Apply(t, index, entry, sink); err != nil {
+		return err
+	}
+	if !begins {
+		g.recordChanges(t, index, entry)
+		return nil
+	}
+	if g.watches == nil {
+		g.watches = &watches{watchIndex: newWatchIndex(nil)}
+	}
+	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedStamp))
+	return nil
+}
+
+// saveWatched saves the state of the watched keys that an entry is about to use.
+func (g *Group) saveWatched(t *store.Table, entry []byte) {
+	if g.watches != nil && len(entry) >= command.HeaderBytes {
+		stamp := max(command.Timestamp(entry), g.appliedStamp)
+		g.watches.beforeApply(g.applier.Commands(), t, entry, stamp, g.applier.Locked())
+	}
+}
+
+// recordChanges records how an entry has changed the keys of saveWatched.
+func (g *Group) recordChanges(t *store.Table, index uint64, entry []byte) {
+	if g.watches == nil {
+		return
+	}
+	stamp := max(command.Timestamp(entry), g.appliedStamp)
+	g.watches.maxBytes = watchBytes
+	if command.ReplyBudgetOf(entry).NoMoreChanges {
+		g.watches.maxBytes = g.watches.bytes
+	}
+	g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
+	// The changes of keys are found by their names, and a flush or swap among other ops has none.
+	if g.applier.ChangedAllKeys() {
+		g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
+	}
+	g.watches.expire(stamp)
+	if g.watches.none() {
+		g.watches = nil
+	}
+}
+
+// Watches reports whether the changes of a key are recorded for clients.
+func (g *Group) Watches(key []byte) bool { return g.watches != nil && g.watches.has(key) }

@@ -5,9 +5,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
+
+// This file has the first half of a replicated write: Submit locks the partition, admit decides whether the write
+// may go on, and propose passes it to the Raft loop. apply.go has the second half.
 
 // Writer executes the writes to the partitions of a Set. Its methods are safe for concurrent use.
 type Writer struct {
@@ -53,6 +58,33 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 	return 0, w.propose(part, now, large)
 }
 
+// propose passes an admitted write to its Raft group, which keeps the entry without a copy if owned is set. The
+// caller has called lockWrites, so the entries reach the loop in the order of their timestamps.
+func (w *Writer) propose(part *Part, now int64, owned bool) error {
+	p, entry := part.Partition, part.Entry
+	logTime := p.raft.LogTime()
+	logTime.SetTimestamp(entry, w.set.c.Standby.Timestamp(logTime, now))
+	message, _ := part.Sink.(*messageWaiter)
+	if message == nil || !message.unlimited {
+		p.clients.SetBudget(entry)
+		p.admission.Reserve(p.admitted, entry, now)
+	}
+	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
+	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
+		proposal.Early = statemachine.AnswerEarly
+	}
+	if !w.set.raftLoop.Propose(proposal) {
+		return wal.ErrClosed
+	}
+	if _, flushesLater := part.Sink.(StreamWaiter); !flushesLater {
+		w.set.raftLoop.Flush()
+	}
+	if part.Sink != nil && message == nil { // the request of a client
+		p.writes.Add(1)
+	}
+	return nil
+}
+
 // FlushProposals lets the Raft groups begin with the entries that were submitted with a StreamWaiter.
 // Otherwise these may wait until the next tick.
 func (w *Writer) FlushProposals() {
@@ -72,71 +104,4 @@ type Part struct {
 	// helps to free space, and it does not wait for a Hold.
 	Internal bool
 	lock     *sync.Mutex // locked by submitAll
-}
-
-// SubmitAll is like Submit for a write to several partitions. parts must have one part per
-// partition, in ascending order.
-//
-// On a single node, the write is atomic: either all parts are on disk or none, and readers that
-// lock what they need of all partitions see all parts or none. If a check (command.AppendCheck) in
-// any part does not hold, nothing is executed, and the error is ErrCheckFailed. If the node is
-// Clustered, each part is a write of its own.
-func (w *Writer) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
-	return w.submitAll(now, parts, false)
-}
-
-// submitAll is SubmitAll. With atomically, it refuses a write that a cluster would have to divide.
-func (w *Writer) submitAll(now int64, parts []Part, atomically bool) (pos uint64, err error) {
-	for i := range parts {
-		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
-			"parts are in the order of their partitions")
-		parts[i].lock = parts[i].Partition.lockWrites()
-	}
-	var pending pendingCallbacks
-	defer func() {
-		for i := range parts {
-			parts[i].lock.Unlock()
-		}
-		pending.run(w.set.Log)
-	}()
-	if w.set.Clustered() {
-		return 0, w.submitEach(now, parts, atomically, &pending)
-	}
-	if err := w.admit(parts); err != nil || len(parts) == 0 {
-		return 0, err
-	}
-	return w.standalone.writeAll(parts, now, &pending)
-}
-
-// submitEach is submitAll for a node in a cluster, where each part is a separate write. If any part is not
-// admitted, none is executed. If a part fails later, only its own sink gets the error. The partitions are locked.
-func (w *Writer) submitEach(now int64, parts []Part, atomically bool, pending *pendingCallbacks) error {
-	// A caller may have planned its write before the first peer joined. It must plan again then.
-	for _, part := range parts {
-		switch {
-		case atomically && (len(parts) > 1 || part.Sink == nil || !part.Sink.Later()):
-			return ErrClustered
-		case part.Sink != nil && !part.Sink.Later():
-			return wal.ErrBusy
-		}
-	}
-	if err := w.admit(parts); err != nil {
-		return err
-	}
-	for i := range parts {
-		part := &parts[i]
-		var err error
-		if part.Partition.Mode() == ModeStandalone {
-			_, err = w.standalone.write(part, now, pending)
-		} else {
-			err = w.propose(part, now, false)
-		}
-		if err != nil && i == 0 {
-			return err
-		}
-		if err != nil && part.Sink != nil { // the earlier parts are already submitted
-			*pending = append(*pending, pendingCallback{waiter: part.Sink, err: err})
-		}
-	}
-	return nil
 }

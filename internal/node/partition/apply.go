@@ -8,38 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The way of a replicated write after Submit: propose passes it to the Raft loop, and the loop passes it to
-// machine.Apply when a majority has it. The loop then calls Done of the write's Waiter, which acknowledges it.
-
-// propose passes an admitted write to its Raft group, which keeps the entry without a copy if owned is set. The
-// caller has called lockWrites, so the entries reach the loop in the order of their timestamps.
-func (w *Writer) propose(part *Part, now int64, owned bool) error {
-	p, entry := part.Partition, part.Entry
-	logTime := p.raft.LogTime()
-	logTime.SetTimestamp(entry, w.set.c.Standby.Timestamp(logTime, now))
-	message, _ := part.Sink.(*messageWaiter)
-	if message == nil || !message.unlimited {
-		p.clients.SetBudget(entry)
-		p.admission.Reserve(p.admitted, entry, now)
-	}
-	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
-	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
-		proposal.Early = statemachine.AnswerEarly
-	}
-	if !w.set.raftLoop.Propose(proposal) {
-		return wal.ErrClosed
-	}
-	if _, flushesLater := part.Sink.(StreamWaiter); !flushesLater {
-		w.set.raftLoop.Flush()
-	}
-	if part.Sink != nil && message == nil { // the request of a client
-		p.writes.Add(1)
-	}
-	return nil
-}
+// This file has the second half of a replicated write. When a majority of the replicas has its entry, the Raft
+// loop of each replica calls machine.Apply. On the leader, the write's Waiter gets the results during that call,
+// and the loop then calls its Done. That is the acknowledgement: now the reply may be sent.
 
 // machine is the raftgroup.Machine of a partition.
 type machine struct {
