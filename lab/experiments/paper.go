@@ -50,7 +50,7 @@ var papers = []Paper{
 				"the value. The leader answers those, after it has made sure that it still leads.",
 		},
 		Break: []Break{
-			{"lease-checked-first", "LeaseHolds", "./internal/node", "TestLease_IsCheckedAfterTheValueIsRead"},
+			{"lease-checked-first", "LeaseHolds", "./internal/node/partition", "TestLease_IsCheckedAfterTheValueIsRead"},
 		},
 		Puzzles: []string{
 			"A page shows how many people have read it. " +

@@ -85,7 +85,7 @@ func readLevels() *Experiment {
 		Moral: "Fresh, fast, and available during a partition: every row gives up something. " +
 			"That is why VegaDB lets each read choose. The rows are called **local**, " +
 			"**bounded**, **session**, **lease** and **linearizable**.",
-		Code: []Source{{"internal/node/readstate.go", "readState.Begin", "decides who may answer which read"}},
+		Code: []Source{{"internal/node/partition/raftstate.go", "RaftState.Begin", "decides who may answer which read"}},
 		Read: []Link{
 			{"What each level promises", "docs/consistency.md"},
 			{"Session guarantees for weakly consistent replicated data (Terry et al., 1994)",

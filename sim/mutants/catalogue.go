@@ -33,7 +33,7 @@ var withinPartitions = []entry{
 		"session `Session.beginInput`",
 		"server", "TestReadBarrier_CoversNoReadThatArrivesLater"},
 	{mutant.LeaseFirst, "a lease is checked before the value is read, and not after it", "raftgroup `LeaseHolds`",
-		"node", "TestLease_IsCheckedAfterTheValueIsRead"},
+		"node/partition", "TestLease_IsCheckedAfterTheValueIsRead"},
 	{mutant.LeaseInHandover, "a leader keeps its lease while it hands over", "raftgroup `Host.Transfer`",
 		"cluster/raftgroup", "TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver"},
 	{mutant.VoteAfterRestart, "a replica that has just started gives its vote", "raftgroup `Raft.acceptable`",

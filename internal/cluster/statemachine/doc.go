@@ -11,25 +11,55 @@
 //	group.Prepare(&rec, now, entry)    // sets the timestamp and the index
 //	pos, err := log.Append(&rec)       // after an error, nothing has changed
 //	group.Accept(entry)                // the index is used
-//	… when the record is durable enough …
-//	group.Apply(table, index, term, entry, sink)
+//	group.Apply(table, index, term, entry, sink)  // at once; only the reply waits for the log
 //
 // In a cluster, package raftgroup orders and commits the entries. It knows nothing of their content, and asks
 // this package through LockGate (gate.go), EntryPacker (packer.go, shared.go) and Classify. Both kinds of
 // groups write the same log records. So a single node's group becomes a Raft group without copying data: the
 // first hard state in the log marks the change.
 //
-// # Exactly-once writes
+// # Applying an entry
 //
-// A write may contain a session and a sequence number (an idempotency key). It is then applied only once,
-// even if the client sends it several times. Sessions stores the results of such writes, and is replicated
-// with the group. A write whose reply it has no room for is refused unexecuted (replies.go). So is a
-// write that names a predecessor whose result is not stored (command.Session.After).
+// Group.Apply takes each write through four steps, which stand in apply.go:
 //
-// # Splits
+//  1. refuse: may this group execute the write at all? Not if a split has moved one of its keys away (ErrMoved),
+//     or if a pending cross-partition transaction has locked one (ErrLocked).
+//  2. advanceClock: the entry's timestamp becomes the log time. Keys, sessions and stored replies expire by it,
+//     so all replicas agree on what has expired.
+//  3. deduplicate: is this a retry of a write that was executed before?
+//  4. execute: change the table, and store the results for a retry.
 //
-// An entry with command.AppendSplit makes a new group from the upper slots of this one: see
-// Group.Fork and fork.go in package node.
+// # What keeps a retry from counting twice
+//
+// A client that gets no reply cannot know whether its write was executed, so it sends the write again. Raft does
+// not help: both attempts may be committed, as two entries. Therefore a write has an idempotency key, which is the
+// id of the client's session and a sequence number (Ongaro's thesis, section 6.3). Step 4 stores the results under
+// that key, and step 3 finds them:
+//
+//	index 7   INCR likes, session s, number 1   executed, likes = 1; the reply is lost
+//	index 9   INCR likes, session s, number 1   not executed; the client gets the stored 1
+//
+// The stored results (Sessions) are part of the replicated state, and of its snapshots. So a new leader has them,
+// and so does a node after a restart. A result is dropped when a later write of the session acknowledges it, when
+// the session expires, or at a limit. A retry that the group can no longer judge gets SessionExpired or
+// UnknownOutcome, and is never executed again. A new write whose reply cannot be stored is not executed either
+// (replies.go), and neither is one whose predecessor was not (command.Session.After).
+//
+// A write without an idempotency key skips step 3. If its leader fails, the client learns that the outcome is
+// unknown.
+//
+// # What happens to a write during a split
+//
+// A split is one entry of the log (command.AppendSplit). It gives the upper slots of this group to a new one: see
+// Group.Fork. So the order of the log decides about each write of a moving key, alike on all replicas:
+//
+//	index 7   SET a 1    executed here. The new group begins with a = 1, and with the stored result
+//	index 8   the split  the slot of a belongs to the new group, whose log goes on at index 9
+//	index 9   SET a 2    refused in step 1 with ErrMoved. It is sent again, and the new group executes it
+//
+// The new group inherits all sessions. So a retry of the first write finds its result there, and does not count
+// twice. A split that meets a pending transaction is itself refused with ErrLocked. Package node/split describes
+// how the keys reach the new table.
 //
 // # Timelines
 //

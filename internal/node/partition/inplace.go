@@ -25,8 +25,10 @@ func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok 
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	if p.Mode() != ModeStandalone || !w.set.Ready() || w.set.c.Own.AddressClaimed() || p.hold != nil || w.set.c.Standby.On() ||
-		p.group.LogTime().Ahead(now) || w.set.Limiter.UnderPressure() || p.needsTimeline() {
+	s := w.set
+	mayBeRefused := !s.Ready() || s.c.Own.AddressClaimed() || s.IsStandby() || p.hold != nil ||
+		s.Limiter.UnderPressure() // see admit
+	if p.Mode() != ModeStandalone || mayBeRefused || p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
 	}

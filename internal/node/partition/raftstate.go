@@ -31,7 +31,7 @@ import (
 //     data since Begin, or if the replica was dropped.
 //   - While a replica is being replaced or dropped, or has no data yet, it is not Readable.
 
-// RaftState is the state of one replica that decides about reads. The worker calls the methods that
+// RaftState is what the Raft loop has published about one replica. It decides about reads. The loop calls the methods that
 // change it; all other methods are safe for concurrent use. Times are in ms on the clock of the host.
 type RaftState struct {
 	nowMs         func() int64

@@ -1,0 +1,172 @@
+package partition
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// outcome is a Waiter that keeps the last result of a write.
+type outcome struct {
+	entryWaiter
+	result command.Result
+}
+
+func newOutcome() *outcome { return &outcome{entryWaiter: make(entryWaiter, 1)} }
+
+func (o *outcome) Result(_ int, r *command.Result) { o.result = *r }
+
+func incr(key string) []byte {
+	return command.AppendIncr(command.Begin(nil), []byte(key), 1, command.IncrOp{})
+}
+
+// attachLog gives s a log in memory.
+func attachLog(t *testing.T, s *Set) *wal.Log {
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", OnDurable: s.raftLoop.Durable}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Log.Attach(log)
+	return log
+}
+
+// pretendRaft makes partition 0 look like a replica of a Raft group. The loop never takes its proposals.
+func pretendRaft(s *Set, leads bool) {
+	s.SetClustered()
+	s.all[0].SetMode(ModeRaft)
+	s.all[0].raft.SetStatus(&raftgroup.Status{Term: 2, Leads: leads, Conf: raftgroup.Alone(self)})
+}
+
+func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		prepare func(s *Set)
+		want    error
+	}{
+		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
+		{"its address is claimed", func(s *Set) { s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
+		{"a standby", func(s *Set) {
+			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
+		}, standby.ErrReadOnly},
+		{"a write lock", func(s *Set) { s.Writer.HoldWrites(t.Context(), s.all[:1]) }, wal.ErrBusy},
+		{"a conversion", func(s *Set) { s.all[0].BeginConversion() }, wal.ErrBusy},
+		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
+		{"a full queue", func(s *Set) { pretendRaft(s, true); s.c.QueueBytes = 0 }, wal.ErrBusy},
+		{"a large entry", func(s *Set) { pretendRaft(s, true); s.c.MaxRecordBytes = 8 }, wal.ErrTooLarge},
+	} {
+		s := newSet(t)
+		c.prepare(s)
+		p := s.all[0]
+		if _, err := s.Writer.Submit(p, s.Now(), incr("a"), newOutcome()); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+		}
+		if p.State().Index != 0 || s.raftLoop.PendingBytes() != 0 {
+			t.Errorf("%s: the write has gone on", c.name)
+		}
+	}
+}
+
+func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
+	s := newSet(t)
+	pretendRaft(s, false)
+	s.c.Leaders.Set(GroupID(0), 2, other)
+	_, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), newOutcome())
+	if to, ok := errors.AsType[*NotLeaderError](err); !ok || to.Addr != "other:6379" {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestSubmit_StandaloneWriteIsAppliedAtOnceAndSafeLater(t *testing.T) {
+	s := newSet(t, func(c *Config) { c.Policy = wal.Always })
+	defer attachLog(t, s).Close()
+	p, o := s.all[0], newOutcome()
+	pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o)
+	if err != nil || o.result.Int != 1 || pos == 0 || p.Found(o.result.Version) != pos {
+		t.Fatalf("position %d, %+v, %v", pos, o.result, err)
+	}
+	if err := s.Log.AwaitSafe(t.Context(), pos); err != nil || !s.Log.Safe(pos) {
+		t.Errorf("the log is not safe: %v", err)
+	}
+}
+
+func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
+	s := newSet(t)
+	stale := command.AppendCheck(command.Begin(nil), []byte("b"), 7)
+	_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a")}, {Partition: s.all[1], Entry: stale}})
+	if err != ErrCheckFailed || s.all[0].Len() != 0 {
+		t.Errorf("%v, and %d keys", err, s.all[0].Len())
+	}
+}
+
+func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
+	s := newSet(t)
+	lock, err := s.Writer.HoldWrites(t.Context(), s.all[:1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	submit := func(with *Hold) error {
+		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), Hold: with}})
+		return err
+	}
+	if owner, stranger := submit(lock), submit(nil); owner != nil || stranger != wal.ErrBusy || !lock.Release() {
+		t.Errorf("with the lock: %v for its owner, %v for others", owner, stranger)
+	}
+	if owner, stranger := submit(lock), submit(nil); owner != ErrCheckFailed || stranger != nil {
+		t.Errorf("afterwards: %v for its owner, %v for others", owner, stranger)
+	}
+}
+
+// supervisor publishes the role of each group, which is all that the partitions need of a raftgroup.Supervisor.
+type supervisor struct{ *Reader }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Maintain()                       {}
+
+func (s supervisor) Changed(group uint32) {
+	status, _ := s.set.raftLoop.Host().Status(group)
+	s.set.all[group-1].Raft().SetStatus(&status)
+}
+
+func TestSubmit_PartitionKeepsItsKeysWhenItBecomesARaftGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSet(t)
+		log := attachLog(t, s)
+		defer log.Close()
+		p, loop, stop := s.all[0], s.raftLoop, make(chan struct{})
+		p.Group().SetConfiguration(raftgroup.Alone(self))
+		go loop.Run(stop, raftgroup.Environment{Log: log, Supervisor: supervisor{s.Reader}})
+		defer func() { close(stop); <-loop.Done() }()
+
+		_, err := s.Writer.Submit(p, s.Now(), incr("a"), nil)
+		if err = errors.Join(err, s.Log.AwaitSafe(t.Context(), p.BeginConversion())); err != nil {
+			t.Fatal(err)
+		}
+		loop.DoAndWait(func() {
+			var hard raftgroup.HardState
+			if hard, err = p.EndConversion(); err == nil {
+				err = p.StartRaft(raftgroup.RaftConfig{Hard: hard}, nil)
+			}
+		})
+		if synctest.Wait(); err != nil || !p.Leads() {
+			t.Fatalf("the only voter does not lead: %v", err)
+		}
+
+		o := newOutcome()
+		if pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o); pos != 0 || err != nil {
+			t.Fatalf("position %d, %v", pos, err)
+		}
+		if err := <-o.entryWaiter; err != nil || o.result.Int != 2 {
+			t.Fatalf("%+v, %v", o.result, err)
+		}
+		if err := s.Reader.AwaitRead(t.Context(), p); err != nil || s.Reader.Applied(p) < o.result.Version {
+			t.Errorf("a linearizable read: %v, at index %d", err, s.Reader.Applied(p))
+		}
+	})
+}
