@@ -10,7 +10,7 @@
 // order always produces the same story, also in a browser.
 //
 // Texts are Markdown, but use only **bold** and `code`. Orders can come from a link, so texts can
-// contain words that a stranger wrote. A page must escape them before it displays them.
+// contain words that an attacker wrote. A page must escape them before it displays them.
 //
 // The rest of the laboratory is in this folder. No product package imports it:
 //

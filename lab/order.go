@@ -54,7 +54,7 @@ type Verb struct {
 	Sentence string `json:"sentence"` // at the start
 }
 
-// Limits for an order, because a link from a stranger must not block the browser.
+// Limits for an order, because a malicious link must not block the browser.
 const (
 	maxNodes   = 7
 	maxPeople  = 6

@@ -32,7 +32,7 @@ const StagingLifetime = time.Minute
 // sumBytes is the size of the checksum at the start of the buffer.
 const sumBytes = 8
 
-// AppendStaged appends an entry of an image to the bytes for VEGA STAGE.
+// AppendStaged appends an entry of a copy-on-write view to the bytes for VEGA STAGE.
 func AppendStaged(dst []byte, e *store.Entry) []byte {
 	return AppendBytes(append(dst, e.Kind, e.Part), e.Value)
 }

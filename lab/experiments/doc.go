@@ -1,7 +1,7 @@
 // Package experiments contains the laboratory's thirteen experiments as data: their texts, and the
 // runs for the simulator.
 //
-// All have the same form. A person has a small wish. The reader predicts the outcome, watches the
+// All have the same form. A person has a small goal. The reader predicts the outcome, watches the
 // run and reads the verdict. Then the reader changes one thing at a time: each cell of a table is
 // another run with the same seed. [Experiment.Order] returns the run of a cell, and [Finding]
 // contains the text for its result. The tests execute all cells. They compare each sentence of

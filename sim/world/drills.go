@@ -87,22 +87,22 @@ func (w *World) drillLargeValue(ctx context.Context, db *client.Client, leader *
 // Then the operator starts it correctly.
 func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machine, key string) error {
 	old.decommission()
-	stranger := w.replace(old)
-	stranger.withoutJoin = true
-	stranger.start()
+	newcomer := w.replace(old)
+	newcomer.withoutJoin = true
+	newcomer.start()
 	if !w.ready() {
 		return nil // already reported
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if db, err := w.operator.connect(ctx, stranger); err == nil {
+	if db, err := w.operator.connect(ctx, newcomer); err == nil {
 		defer db.Close()
 		if _, err := db.Put(ctx, key, nil); err == nil {
 			return errors.New("a node without its disk takes writes as a cluster of its own")
 		}
 	}
-	stranger.decommission()
-	w.replace(stranger).start()
+	newcomer.decommission()
+	w.replace(newcomer).start()
 	return nil
 }
 

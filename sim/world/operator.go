@@ -77,12 +77,12 @@ func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, err
 }
 
 // with calls do with a new client of a random running member.
-func (o *operator) with(patience time.Duration, do func(context.Context, *client.Client) error) error {
+func (o *operator) with(timeout time.Duration, do func(context.Context, *client.Client) error) error {
 	running := slices.DeleteFunc(o.w.present(), func(m *machine) bool { return !m.ready() || m.leaving })
 	if len(running) == 0 {
 		return errors.New("no node is ready")
 	}
-	ctx, cancel := timeLimit(patience)
+	ctx, cancel := timeLimit(timeout)
 	defer cancel()
 	db, err := o.connect(ctx, pick(o.rng, running))
 	if err != nil {

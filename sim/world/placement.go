@@ -19,7 +19,7 @@ const placementTimeout = 90 * time.Second
 
 // awaitConvergence waits until the status shows a healthy cluster at its target, and stores that status in w.placed.
 func (w *World) awaitConvergence() bool {
-	patience := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
+	timeout := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
@@ -34,8 +34,8 @@ func (w *World) awaitConvergence() bool {
 			return true
 		}
 		w.log.Debug("not converged: " + wrong)
-		if time.Since(began) > patience {
-			w.fail("the cluster has not converged within %v: %s\n%+v", patience, wrong, *st)
+		if time.Since(began) > timeout {
+			w.fail("the cluster has not converged within %v: %s\n%+v", timeout, wrong, *st)
 		}
 	}
 	return false

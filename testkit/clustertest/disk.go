@@ -18,7 +18,7 @@ import (
 
 // disk is a separate file system for one node: ext4 in a file.
 type disk struct {
-	image, dir string
+	backingFile, dir string
 
 	mu     sync.Mutex
 	thawer *exec.Cmd // the process that will thaw it, nil while it is not frozen; guarded by mu
@@ -32,21 +32,21 @@ const mountPrefix = "vegadb-disk-"
 func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
 	d := &disk{
-		image: filepath.Join(under, "disk.img"),
+		backingFile: filepath.Join(under, "disk.img"),
 		dir:   filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
 	}
-	if err := os.WriteFile(d.image, nil, 0o600); err != nil {
+	if err := os.WriteFile(d.backingFile, nil, 0o600); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.Truncate(d.image, size), os.Mkdir(d.dir, 0o700)); err != nil {
+	if err := errors.Join(os.Truncate(d.backingFile, size), os.Mkdir(d.dir, 0o700)); err != nil {
 		return nil, err
 	}
 	// Reserve no blocks for root, and leave no initialization for later.
-	err := command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
+	err := command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.backingFile)
 	if err != nil {
 		return nil, err
 	}
-	return d, command("mount", "-o", "loop", d.image, d.dir)
+	return d, command("mount", "-o", "loop", d.backingFile, d.dir)
 }
 
 func canMount() error {

@@ -46,7 +46,7 @@ func (r *remote) closedByServer() bool {
 // nextAddressAfter is how long an address may be silent before the next one is tried, too.
 const nextAddressAfter = time.Second
 
-// dial connects to the first address that answers. With allData, a node of a cluster forwards commands
+// dial connects to the first address that answers. A node of a cluster forwards commands
 // to the others, so no command is redirected.
 func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
 	o, err := s.options(timeout)

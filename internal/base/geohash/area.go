@@ -2,7 +2,7 @@ package geohash
 
 import "math"
 
-// Area is a circle, a box or a polygon around a place.
+// Area is a circle, a box or a polygon around a location.
 type Area struct {
 	Lon, Lat      float64 // of the centre
 	Radius        float64 // in metres
@@ -11,7 +11,7 @@ type Area struct {
 	Vertices      []Point // not nil: the area is a Polygon
 }
 
-// Contains reports whether a place is in the area, and its distance from the centre in metres.
+// Contains reports whether a location is in the area, and its distance from the centre in metres.
 func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 	if a.Vertices != nil {
 		if !a.encloses(lon, lat) {
@@ -29,7 +29,7 @@ func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 // Range has the numbers from First to After-1.
 type Range struct{ First, After uint64 }
 
-// Ranges returns up to nine ranges in which all places of the area are, and others. They are the
+// Ranges returns up to nine ranges in which all locations of the area are, and others. They are the
 // cell of the centre and those around it, in the order in which Redis searches them.
 func (a *Area) Ranges() []Range {
 	if a.Vertices != nil {

@@ -7,7 +7,7 @@ const earthRadius = 6372797.560856
 
 const degree = math.Pi / 180
 
-// Distance returns the distance between two places in metres, by the haversine formula.
+// Distance returns the distance between two locations in metres, by the haversine formula.
 func Distance(lon1, lat1, lon2, lat2 float64) float64 {
 	v := sin((float64(lon2*degree) - float64(lon1*degree)) / 2)
 	if v == 0 {

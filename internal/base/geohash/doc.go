@@ -15,7 +15,7 @@
 //	bit     51  50  49  48  …  1   0
 //	        c25 r25 c24 r24 …  c0  r0
 //
-// So the places in a square of the grid with 2^step columns are a range of numbers. These are the
+// So the locations in a square of the grid with 2^step columns are a range of numbers. These are the
 // scores of Redis, bit for bit.
 //
 // # Invariants

@@ -10,12 +10,12 @@ const (
 
 const maxStep = 26
 
-// Encode returns the number of a place, which must be on the map. The place is rounded by at most
+// Encode returns the number of a location, which must be on the map. The location is rounded by at most
 // 0.3 m in each direction.
 func Encode(lon, lat float64) uint64 { return cellAt(lon, lat, maxStep).first() }
 
-// Decode returns the place with a number, which may also be any other score of a sorted set: then
-// the place is somewhere on the map.
+// Decode returns the location with a number, which may also be any other score of a sorted set: then
+// the location is somewhere on the map.
 func Decode(score float64) (lon, lat float64) {
 	if !(math.Abs(score) < 1<<63) {
 		score = 0
@@ -64,7 +64,7 @@ func (c cell) borders() (west, east, south, north float64) {
 	return at(c.column, MaxLon), at(c.column+1, MaxLon), at(c.row, MaxLat), at(c.row+1, MaxLat)
 }
 
-// first returns the lowest number of a place in the cell.
+// first returns the lowest number of a location in the cell.
 func (c cell) first() uint64 {
 	return (spread(c.column)<<1 | spread(c.row)) << (2 * (maxStep - c.step))
 }

@@ -2,7 +2,7 @@ package geohash
 
 import "math"
 
-// Point is a place in degrees.
+// Point is a location in degrees.
 type Point struct{ Lon, Lat float64 }
 
 // Polygon returns the area within these vertices. Its edges are straight on a map whose axes are
@@ -37,7 +37,7 @@ func angle(y, x float64) float64 {
 	return math.Copysign(a, y)
 }
 
-// encloses reports whether a line from a place to the east crosses an odd number of edges (the
+// encloses reports whether a line from a location to the east crosses an odd number of edges (the
 // even-odd rule; Shimrat, 1962).
 func (a *Area) encloses(lon, lat float64) (inside bool) {
 	from := a.Vertices[len(a.Vertices)-1]

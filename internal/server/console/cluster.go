@@ -28,7 +28,7 @@ type Cluster struct {
 	Alone       bool                `json:"alone"` // the node has no peers; everything else is empty
 	Now         int64               `json:"now"`   // unix ms
 	Verdict     string              `json:"verdict"`
-	Reasons     []string            `json:"reasons"`  // why the cluster is not whole
+	Reasons     []string            `json:"reasons"`  // why the cluster is not healthy
 	Problems    []string            `json:"problems"` // of undo, the archive and the standby
 	Notes       []string            `json:"notes"`
 	ID          string              `json:"id"`

@@ -35,7 +35,7 @@ type PendingReply struct {
 
 	// Then runs on the session's goroutine when the reply is done. It may be nil.
 	Then func()
-	// Detached is set if the pending reply is not in the queue, and only Then uses its reply.
+	// Detached is set if the pending reply is not in the queue, and writes nothing to the output: only Then runs.
 	Detached bool
 	// signal is set if the pending reply is no request, but something that the session's goroutine must call.
 	signal func()

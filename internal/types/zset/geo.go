@@ -19,7 +19,7 @@ func geoCommands() []*command.Spec {
 			Since:      "3.2.0",
 			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
 			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
-			Summary:    "Adds members with places on the earth to a sorted set, or changes their places.",
+			Summary:    "Adds members with coordinates to a sorted set, or changes their coordinates.",
 			Do:         doGeoAdd,
 			Event:      "zadd",
 		},

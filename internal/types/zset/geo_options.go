@@ -88,7 +88,7 @@ func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 	return err
 }
 
-// readPolygon reads the number of vertices and their places. It returns the number of its arguments.
+// readPolygon reads the number of vertices and their coordinates. It returns the number of its arguments.
 func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	n, ok := resp.ParseInt(args[0])
 	switch {

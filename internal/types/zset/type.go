@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Type returns the type of sorted sets, which also hold places on the earth.
+// Type returns the type of sorted sets, which also hold geospatial indexes.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindSorted,
@@ -18,7 +18,7 @@ func Type() *command.Type {
 		Family: command.Family{
 			Groups: []command.Group{
 				{Name: "sorted-set", Title: "Sorted sets", Category: "sortedset"},
-				{Name: "geo", Title: "Places on the earth", Category: "geo"},
+				{Name: "geo", Title: "Geospatial", Category: "geo"},
 			},
 			Commands: slices.Concat(sortedCommands(), waitingSortedCommands(), geoCommands()),
 		},

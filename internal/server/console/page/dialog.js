@@ -1,4 +1,4 @@
-// Questions before a change, and what came of it.
+// Questions before a change, and its result.
 import { $, h, put } from './dom.js';
 import { post } from './server.js';
 
