@@ -138,7 +138,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	if !n.cfg.InMemory {
-		n.users.Attach(n.node.UserStore())
+		n.users.Attach(n.node.Users())
 	}
 	n.archived = archivedNode{n.node, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0

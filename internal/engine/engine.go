@@ -73,7 +73,7 @@ func (e *Engine) Runner() *optimistic.Runner { return e.runner }
 // ScriptOverdue reports whether a script has run for longer than the setting busy-reply-threshold.
 // If anywhere is set, the scripts of other nodes count too.
 func (e *Engine) ScriptOverdue(anywhere bool) bool {
-	return e.runner.Running.Overdue() || anywhere && e.Node.PeerHasOverdueScript()
+	return e.runner.Running.Overdue() || anywhere && e.Node.Gossip().PeerHasOverdueScript()
 }
 
 // UndoneAttempts returns how many requests have become jobs after a direct attempt on the tables.

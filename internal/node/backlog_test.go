@@ -2,15 +2,20 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -36,7 +41,7 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = n.meta.Propose(ctx, &meta.UpdateMember{Node: n.cluster.network.Describe()})
+		_, _ = n.meta.Propose(ctx, &meta.UpdateMember{Node: n.network.Describe()})
 	}()
 	end := sync.OnceFunc(func() { cancel(); <-done })
 	c.t.Cleanup(end)
@@ -85,18 +90,29 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
-		release := c.holdRecords(0)
-		if err := n.cluster.markClustered(t.Context()); !errors.Is(err, wal.ErrNoSpace) || n.dir.Clustered() {
-			t.Errorf("%v, clustered: %v", err, n.dir.Clustered())
+		o := peerOptions(t, vfs.NewMem(), wal.Always)
+		asker := peers.NewNetwork(meta.Describe{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil), peers.NewStates(), nil, nil)
+		peers.NewGossip(peers.GossipConfig{Network: asker})
+		if err := asker.Listen(transport.Options{Network: o.Network, Logger: n.logger}); err != nil {
+			t.Fatal(err)
 		}
-		withoutVersion := &meta.State{Members: n.meta.View().Members}
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		if err := n.cluster.recordOwnVersion(ctx, withoutVersion); !errors.Is(err, wal.ErrNoSpace) {
-			t.Errorf("a joining node is not told that the disk is full: %v", err)
+		defer asker.Close()
+		join, _ := json.Marshal(meta.Join{
+			Cluster: n.dir.Cluster, Partitions: n.dir.Partitions,
+			Node: meta.Describe{ID: asker.Self(), Boot: 1, Addr: "asker:1", PeerAddr: "asker:2", Capacity: 1},
+		})
+		release := c.holdRecords(0)
+		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
+			_, err := asker.Call(t.Context(), n.PeerAddr(), kind, join)
+			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.Clustered() {
+				t.Errorf("call %d is not told that the disk is full: %v, clustered: %v", kind, err, n.dir.Clustered())
+			}
 		}
 		release()
-		suite.Eventually(t, "there is room, and others may come", func() bool { return n.cluster.markClustered(t.Context()) == nil })
+		suite.Eventually(t, "there is room, and others may come", func() bool {
+			_, err := asker.Call(t.Context(), n.PeerAddr(), peers.CallJoin, join)
+			return err == nil
+		})
 		if !n.dir.Clustered() {
 			t.Error("it is not noted that others rely on the node")
 		}

@@ -40,18 +40,20 @@ type clusterInfo struct {
 	Join       []string    `json:"join,omitempty"` // the --join list of a new node
 }
 
-// findCluster asks the --join addresses for the cluster that a new node must join, and stores it in want.
-// If this node must create the cluster, want does not change.
-func findCluster(opts *Options, want *datadir.Want) error {
-	o := opts.Cluster
-	if o == nil || len(o.Join) == 0 {
-		return nil
-	}
-	exists, err := datadir.Exists(opts.FS, opts.Dir)
-	if err != nil {
-		return err
-	}
-	s, err := newSearch(opts, exists)
+// Search describes a node that looks for its cluster, before it opens its data directory.
+type Search struct {
+	Seeds []string // the peer addresses of --join
+	// Addr is the address at which other nodes reach this one. Seeds may contain it.
+	Addr string
+	// Transport has the options for the connections, of which Listen, Network, Secret, TLS and Logger are needed.
+	Transport transport.Options
+	Rand      io.Reader
+}
+
+// Find asks the seeds for the cluster that a new node must join, and stores it in want. If this node must
+// create the cluster, want does not change. exists reports whether the node has a data directory.
+func (o Search) Find(exists bool, want *datadir.Want) error {
+	s, err := o.start(exists)
 	if err != nil {
 		return err
 	}
@@ -81,9 +83,18 @@ func findCluster(opts *Options, want *datadir.Want) error {
 	return nil
 }
 
+func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
+	calling, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	defer cancel()
+	reply, err := t.Call(calling, addr, kind, body)
+	if err != nil && calling.Err() != nil && ctx.Err() == nil {
+		return nil, fmt.Errorf("no answer within %v: %w", peers.CallTimeout, err)
+	}
+	return reply, err
+}
+
 // seedSearch is a new node's search for its cluster. It also answers other new nodes.
 type seedSearch struct {
-	noHandler
 	logger    *slog.Logger
 	transport *transport.Transport
 	id        ring.NodeID // temporary id for the search
@@ -92,37 +103,27 @@ type seedSearch struct {
 	failed    []error // by address: why it does not count as a new node with the same list; nil: it does
 }
 
-// newSearch listens at the peer address, unless the node already has a data directory.
-func newSearch(opts *Options, exists bool) (*seedSearch, error) {
-	o := opts.Cluster
-	s := &seedSearch{
-		logger: opts.Logger,
-		seeds:  o.Join,
-		own:    slices.Index(o.Join, o.peerAddr()),
-		failed: make([]error, len(o.Join)),
+// start listens at the peer address, unless the node already has a data directory.
+func (o Search) start(exists bool) (s *seedSearch, err error) {
+	t := o.Transport
+	s = &seedSearch{
+		logger: t.Logger,
+		seeds:  o.Seeds,
+		own:    slices.Index(o.Seeds, o.Addr),
+		failed: make([]error, len(o.Seeds)),
 	}
-	if _, err := io.ReadFull(opts.Rand, s.id[:]); err != nil {
+	if _, err := io.ReadFull(o.Rand, s.id[:]); err != nil {
 		return nil, err
 	}
-	listen := o.PeerAddr
 	if exists || s.own < 0 {
-		listen = ""
+		t.Listen = ""
 	}
-	var err error
-	s.transport, err = transport.New(transport.Options{
-		Node: s.id, Boot: 1, Listen: listen, Network: opts.Network, Secret: o.Secret, TLS: o.TLS, Logger: opts.Logger,
-		Resolve: func(ring.NodeID) (string, bool) { return "", false }, Handler: s,
-		Limits: transport.Limits{Handshake: helloTimeout},
-	})
+	t.Node, t.Boot = s.id, 1
+	t.Handler = s
+	t.Resolve = func(ring.NodeID) (string, bool) { return "", false }
+	t.Limits.Handshake = helloTimeout
+	s.transport, err = transport.New(t)
 	return s, err
-}
-
-// peerAddr returns the address at which other nodes reach this one, according to the settings.
-func (o *ClusterOptions) peerAddr() string {
-	if o.AdvertisePeer != "" {
-		return o.AdvertisePeer
-	}
-	return o.PeerAddr
 }
 
 // Call answers the seed search of another new node.
@@ -131,6 +132,15 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
 	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds})
+}
+
+// The other methods of transport.Handler ignore frames and refuse snapshots.
+
+func (*seedSearch) Frame(ring.NodeID, []byte)  {}
+func (*seedSearch) PeerUp(ring.NodeID, uint64) {}
+func (*seedSearch) PeerDown(ring.NodeID)       {}
+func (*seedSearch) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Reader) error {
+	return errors.New("not a member")
 }
 
 // run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil

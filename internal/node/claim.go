@@ -1,9 +1,7 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -16,9 +14,9 @@ import (
 // is not ready and refuses writes.
 
 const (
-	// claimWait is how long a node with a new data directory waits for such connections before it
+	// ClaimWait is how long a node with a new data directory waits for such connections before it
 	// accepts clients. Members try to connect to a missing node about once per second.
-	claimWait = 2 * time.Second
+	ClaimWait = 2 * time.Second
 	// claimDuration is how long the node refuses writes after such a connection.
 	claimDuration = 10 * time.Second
 )
@@ -26,24 +24,24 @@ const (
 // claim is the last time that another cluster expected its node here.
 type claim struct {
 	cluster, node ring.NodeID // the other cluster, and its expected node
-	at            int64       // time in NowMs
+	at            int64       // time on the clock of Peers
 }
 
-// peerOfAnotherCluster is called when a peer expects a node of another cluster here.
-func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
-	if c.set.Clustered() || other == c.dir.Former || mutant.On(mutant.SecondCluster) {
+// WrongCluster is transport.Options.WrongCluster: a peer expects a node of another cluster here.
+func (m *Member) WrongCluster(other, expected ring.NodeID) {
+	if m.Clustered() || other == m.Dir.Former || mutant.On(mutant.SecondCluster) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
-	c.claim.Store(&claim{cluster: other, node: expected, at: c.peers.NowMs()})
-	if !c.own.SetAddressClaimed(true) {
-		c.logger.Error("this node takes no writes: " + c.claimReason())
+	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
+	if !m.Own.SetAddressClaimed(true) {
+		m.Logger.Error("this node takes no writes: " + m.claimReason())
 	}
 }
 
 // claimReason returns the reason why the node must not accept clients, or "".
-func (c *cluster) claimReason() string {
-	last := c.claim.Load()
-	if !c.own.AddressClaimed() || last == nil {
+func (m *Member) claimReason() string {
+	last := m.claim.Load()
+	if !m.Own.AddressClaimed() || last == nil {
 		return ""
 	}
 	return fmt.Sprintf(
@@ -51,31 +49,14 @@ func (c *cluster) claimReason() string {
 			"If this node has lost its disk, start it with an empty data directory and --join; "+
 			"if it is to stay apart, give it another peer address or cluster secret, "+
 			"or remove the node %.8s from its cluster",
-		last.cluster, last.node, c.dir.Cluster, last.node)
+		last.cluster, last.node, m.Dir.Cluster, last.node)
 }
 
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
-func (c *cluster) expireClaim() {
-	if c.own.AddressClaimed() &&
-		(c.set.Clustered() || c.peers.NowMs()-c.claim.Load().at > claimDuration.Milliseconds()) {
-		c.own.SetAddressClaimed(false)
-		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
-	}
-}
-
-// awaitClaims gives members of another cluster time to connect to a node with a new data directory. It
-// returns at once if the port or the secret is new too, because then nobody can connect.
-func (n *Node) awaitClaims(ctx context.Context) error {
-	c := n.cluster
-	if c == nil || !n.dir.Created || c.o.SecretCreated || len(c.o.Join) > 0 ||
-		c.o.PeerAddr == "" || strings.HasSuffix(c.o.PeerAddr, ":0") {
-		return nil
-	}
-	n.progress.begin("looking for members of another cluster that expect a node here")
-	select {
-	case <-time.After(claimWait):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+func (m *Member) expireClaim() {
+	if m.Own.AddressClaimed() &&
+		(m.Clustered() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {
+		m.Own.SetAddressClaimed(false)
+		m.Logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}
 }

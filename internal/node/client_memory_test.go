@@ -66,7 +66,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			}
 		}
 		suite.Eventually(t, "all nodes know that one is full", func() bool {
-			return c.nodes[1].cluster.peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].cluster.peers.AnyHasFlag(peers.RepliesFull)
+			return c.nodes[1].peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].peers.AnyHasFlag(peers.RepliesFull)
 		})
 		used := small.Used()
 		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))

@@ -1,30 +1,26 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -68,299 +64,238 @@ type ClusterOptions struct {
 	UsersProblem func() string
 }
 
-// cluster is the state that all clusterParts share.
-type cluster struct {
-	*disk
-	logger     *slog.Logger
-	partitions []*partition.Partition
-	set        *partition.Set
-	meta       *metagroup.Replica
-	worker     *worker
-	loop       *raftgroup.Loop
-	topology   *topology
-	limit      *memory.Limiter
-	wg         *sync.WaitGroup // goroutines for which Close waits
-	fatal      func(doing string, err error)
-
-	o         ClusterOptions
-	autoSplit bool // the setting of a cluster that this node begins
-	network   *peers.Network
-	gossip    *peers.Gossip
-	self      ring.NodeID
-	peers     *peers.States
-	leaders   *peers.Leaders
-	own       *peers.Own
-	lost      lostReplicas
-	now       func() int64
-	rand      io.Reader
-
-	overdueScripts atomic.Int32 // see CountOverdueScripts
-	startedMs      int64        // when the node was opened, on the clock of peers.States
-	loadedMs       int64        // when the groups began to run; set before the node is ready
-
-	contact contact
-	claim   atomic.Pointer[claim]
-
-	wakeController chan struct{}   // wakes the controller
-	ctx            context.Context // ends with Close
-	cancel         context.CancelFunc
-	mover          *reconfig.Mover // only used by the worker
-	splitMeter     *traffic.SplitMeter
+// Archiver uploads the node's change log.
+type Archiver interface {
+	Archive
+	// Status does not block; nil: the cluster has no archive.
+	Status() *wire.ArchiveStatus
 }
 
-// clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
-// are possible.
-type clusterParts struct {
-	cluster  *cluster // shared by the other parts
-	worker   *worker
-	loop     *raftgroup.Loop     // runs the Raft groups
-	groups   *groups             // creates replicas
-	splitter *split.Splitter     // executes splits of partitions
-	remover  *remover            // deletes replicas
-	members  *membership         // this node as a member
-	admin    *admin              // requests of administrators
-	sender   *snapshots.Sender   // snapshots to other nodes
-	receiver *snapshots.Receiver // snapshots from other nodes
-
-	switchover *switchover.Switch // between standby and primary
-
-	transactions *Transactions       // across partitions
-	splitMeter   *traffic.SplitMeter // automatic splits
+// transport returns the options that all connections to other nodes have in common.
+func (o *Options) transport() transport.Options {
+	c := o.Cluster
+	return transport.Options{Listen: c.PeerAddr, Network: o.Network, Secret: c.Secret, TLS: c.TLS, Logger: o.Logger}
 }
 
-// frameMessages is the first byte of a frame with Raft messages.
-var frameMessages = []byte{peers.FrameMessages}
+// findCluster asks the --join addresses, if there are any, which cluster the data directory must belong to.
+func (o *Options) findCluster(want *datadir.Want) error {
+	c := o.Cluster
+	if c == nil || len(c.Join) == 0 {
+		return nil
+	}
+	exists, err := datadir.Exists(o.FS, o.Dir)
+	if err != nil {
+		return err
+	}
+	addr := cmp.Or(c.AdvertisePeer, c.PeerAddr)
+	return Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
+}
 
-// openCluster starts to listen for peers.
-func (n *Node) openCluster() error {
-	o := n.opts.Cluster
-	if o == nil {
+// prepareCluster chooses the number of this run and creates the Raft loop, which the lowest parts need.
+func (n *Node) prepareCluster() error {
+	if n.opts.Cluster == nil {
 		return nil
 	}
 	var boot [8]byte
 	if _, err := io.ReadFull(n.opts.Rand, boot[:]); err != nil {
 		return fmt.Errorf("draw a number for this start: %w", err)
 	}
-	n.clusterParts = newClusterParts(n, le.Uint64(boot[:])|1)
-	c := n.cluster
-	n.registerHandlers()
-	err := c.network.Listen(transport.Options{
-		Cluster:       n.dir.Cluster,
-		Listen:        o.PeerAddr,
-		Network:       n.opts.Network,
-		Secret:        o.Secret,
-		TLS:           o.TLS,
-		NewestVersion: c.newestVersion(),
-		Requests:      o.Requests,
-		Refused:       c.refusedByPeer,
-		WrongCluster:  c.peerOfAnotherCluster,
-		Lost:          c.framesLost,
-		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
-		Limits: transport.Limits{
-			FrameBytes: wal.FormatRecordBytes + raftgroup.SendBytes, QueueBytes: n.opts.messageBytes(),
-		},
-		Logger: n.logger,
-	})
-	if err != nil {
-		c.cancel()
-	}
-	return err
+	n.boot = le.Uint64(boot[:]) | 1
+	n.loop = n.newLoop(n.boot >> 8)
+	return nil
 }
 
-// newClusterParts makes all parts except for the transport. boot identifies this run of the process.
-func newClusterParts(n *Node, boot uint64) clusterParts {
-	c := &cluster{
-		disk:           &n.disk,
-		logger:         n.logger,
-		partitions:     n.partitions,
-		set:            n.Set,
-		meta:           n.meta,
-		topology:       &n.topology,
-		limit:          n.limit,
-		wg:             &n.wg,
-		fatal:          n.fatal,
-		o:              *n.opts.Cluster,
-		autoSplit:      n.byDefault,
-		peers:          n.peers,
-		leaders:        n.leaders,
-		own:            &n.own,
-		now:            n.Now,
-		rand:           n.opts.Rand,
-		startedMs:      n.peers.NowMs(),
-		self:           n.dir.Node,
-		wakeController: make(chan struct{}, 1),
-		mover:          reconfig.New(n.dir.Partitions),
+// openCluster creates the parts that deal with other nodes, and starts to listen for peers.
+func (n *Node) openCluster() error {
+	o := n.opts.Cluster
+	if o == nil {
+		return nil
 	}
-	c.mover.KeepLeaders = c.o.KeepLeaders
-	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.lost.init()
-	c.worker = newWorker(n, boot>>8)
-	c.loop = c.worker.loop
-	c.meta.SetLoop(c.loop)
-	n.SetLoop(c.loop)
-	c.network = peers.NewNetwork(meta.Describe{
-		ID: c.self, Boot: boot, PeerAddr: c.o.AdvertisePeer, Zone: c.o.Zone, Capacity: max(c.o.Capacity, 1),
-		Version: c.o.Version,
-	}, n.meta, n.peers, n.Ready, n.Joining)
-	c.gossip = peers.NewGossip(peers.GossipConfig{
-		Network: c.network, Loop: c.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: c.o.LargeFrom,
-		Standalone: c.standaloneGroups, LeadersChanged: n.topology.changed, PeerOverMemory: n.limit.Evictor.Wake,
+	n.makeClusterParts()
+	n.registerHandlers()
+	t := n.opts.transport()
+	t.Cluster = n.dir.Cluster
+	t.NewestVersion = o.NewestVersion
+	t.Requests = o.Requests
+	t.Refused, t.WrongCluster = n.member.Refused, n.member.WrongCluster
+	// After frames were lost, the leaders on this node must probe the log of the peer.
+	t.Lost = func(node ring.NodeID) { n.loop.Do(func() { n.loop.Host().Unreachable(node) }) }
+	// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
+	t.Limits.FrameBytes = wal.FormatRecordBytes + raftgroup.SendBytes
+	t.Limits.QueueBytes = n.opts.messageBytes()
+	return n.network.Listen(t)
+}
+
+// makeClusterParts creates the parts that deal with other nodes, from the lowest to the highest.
+func (n *Node) makeClusterParts() {
+	o := n.opts.Cluster
+	n.SetLoop(n.loop)
+	n.supervisor = new(Supervisor) // filled last, but earlier parts report to it
+	n.gossip = peers.NewGossip(peers.GossipConfig{
+		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
+		Standalone: n.supervisor.StandaloneGroups, LeadersChanged: n.TopologyCache.Invalidate,
+		PeerOverMemory: n.limit.Evictor.Wake,
 	})
-	parts := clusterParts{
-		cluster: c, worker: c.worker, loop: c.loop,
-		members: &membership{cluster: c},
-		remover: &remover{cluster: c, files: n.files},
+	n.users = &Users{
+		Meta: n.meta, Network: n.network, Dir: n.dir, Rand: n.opts.Rand,
+		WriteSnapshot: n.files.WriteMeta, Changed: o.UsersChanged,
 	}
-	parts.splitter = split.New(split.Config{
-		Partitions: c.set, Loop: c.loop, View: c.meta.View, Network: c.network, Peers: c.peers,
-		Replicas: &c.lost, Snapshots: n.files,
-		SlotsChanged: c.topology.changed, MaintainSoon: c.maintainSoon, BeforeDrop: c.o.BeforeDrop,
-		Context: c.ctx, Group: c.wg, Logger: c.logger, Fatal: c.fatal,
+	n.member = NewMember(MemberConfig{
+		Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
+		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Jobs: &n.jobs, Clock: n.clock, Logger: n.logger,
+		Seeds: o.Join, Clustered: n.Clustered, SyncLog: n.syncLog,
 	})
-	parts.sender = snapshots.NewSender(n.files, snapshots.SenderOptions{
-		Loop: c.loop, Transport: c.network, Peers: n.peers, Context: n.ctx, Go: n.wg.Go,
+	n.splitter = split.New(split.Config{
+		Partitions: n.Set, Loop: n.loop, View: n.meta.View, Network: n.network, Peers: n.peers,
+		Replicas: n.lost, Snapshots: n.files,
+		SlotsChanged: n.TopologyCache.Invalidate, MaintainSoon: n.supervisor.Wake, BeforeDrop: o.BeforeDrop,
+		Context: n.ctx, Group: &n.wg, Logger: n.logger, Fatal: n.fatal,
 	})
-	parts.receiver = snapshots.NewReceiver(n.files, snapshots.ReceiverOptions{
-		Loop: c.loop, Splitter: parts.splitter, Clock: &n.now, Installed: c.groupChanged,
+	n.sender = snapshots.NewSender(n.files, snapshots.SenderOptions{
+		Loop: n.loop, Transport: n.network, Peers: n.peers, Context: n.ctx, Go: n.wg.Go,
+	})
+	n.receiver = snapshots.NewReceiver(n.files, snapshots.ReceiverOptions{
+		Loop: n.loop, Splitter: n.splitter, Clock: &n.now, Installed: n.supervisor.Changed,
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
-	parts.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: c.network}
-	parts.transactions = newTransactions(n, boot)
-	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
-	meters := traffic.Config{Partitions: c.set, Meta: c.meta, Leaders: c.leaders, Network: c.network}
-	parts.transactions.Meter = traffic.NewTransactionMeter(meters, parts.transactions.Coordinator.Stats)
-	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, n.changeLog, &n.sweeper.clockJumps, &n.standby, parts.transactions.Meter}}
-	c.splitMeter = traffic.NewSplitMeter(meters, c.o.SplitPeriod)
-	parts.splitMeter = c.splitMeter
-	return parts
+	n.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: n.network}
+	n.transactions = newTransactions(n, n.boot)
+	meters := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
+	n.transactions.Meter = traffic.NewTransactionMeter(meters, n.transactions.Coordinator.Stats)
+	n.splitMeter = traffic.NewSplitMeter(meters, o.SplitPeriod)
+	n.controller = NewController(ControllerConfig{
+		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,
+		Partitions: n.Set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
+	})
+	n.makeReplicaParts()
+	n.status = &statusCollector{
+		n.dir, n.Set, n.meta, n.loop, n.network, n.peers, n.leaders, n.member, n.lost, n.splitMeter, o, n.dir.Node,
+		n.sender, n.receiver, n.changeLog, &n.sweeper.clockJumps, &n.standby, n.transactions.Meter,
+	}
+	n.admin = &Executor{
+		Meta: n.meta, Versions: n.Versions, Status: n.status.collect, Transfer: n.mover.Transfer,
+		Standby: n.switchover.Execute, Archive: o.Archiver, Secret: o.Secret,
+	}
+}
+
+// makeReplicaParts creates the parts of package replicas.
+func (n *Node) makeReplicaParts() {
+	steps := reconfig.New(n.dir.Partitions)
+	steps.KeepLeaders = n.opts.Cluster.KeepLeaders
+	n.mover = NewMover(MoverConfig{
+		Steps: steps, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
+		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.Set, Logger: n.logger, Go: n.spawn,
+	})
+	n.remover = &Remover{
+		FS: n.fs, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.Set, Lost: n.lost,
+		Logger: n.logger, DropFiles: n.files.Drop, SyncLog: n.syncLog, Go: n.spawn,
+	}
+	*n.supervisor = Supervisor{
+		Self: n.dir.Node, Loop: n.loop, Meta: n.meta, Gossip: n.gossip, Peers: n.peers, Partitions: n.Set,
+		Sideloads: n.sideloaded, Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
+		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
+	}
 }
 
 // Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
 // before Load.
 func (n *Node) Advertise(addr, redisClusterAddr, adminAddr string) {
-	if n.cluster != nil {
-		n.cluster.network.Advertise(addr, redisClusterAddr, adminAddr)
+	if n.network != nil {
+		n.network.Advertise(addr, redisClusterAddr, adminAddr)
 	}
 }
 
 // PeerAddr returns the address at which other nodes reach this one, or "" without a peer port.
 func (n *Node) PeerAddr() string {
-	if n.cluster == nil {
+	if n.network == nil {
 		return ""
 	}
-	return n.cluster.network.PeerAddr()
+	return n.network.PeerAddr()
 }
 
 // DialRequests connects to the member whose clients use an address, to forward requests to it.
 func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) {
-	return n.cluster.network.DialMember(ctx, addr)
+	return n.network.DialMember(ctx, addr)
 }
 
-// standaloneGroups returns the partitions that this node leads without Raft. On the worker.
-func (c *cluster) standaloneGroups(view *meta.State) (groups []uint32) {
-	if c.worker.onlyRaft {
-		return nil
+// Detached is Member.Detached. It returns "" while the node is not ready, or can have no peers.
+func (n *Node) Detached() string {
+	if n.member == nil || !n.Ready() {
+		return ""
 	}
-	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
-		target := view.Placements[i].Target
-		if len(target) == 1 && target[0].Node == c.self && p.Mode() == partition.ModeStandalone {
-			groups = append(groups, partition.GroupID(i))
-		}
+	return n.member.Detached()
+}
+
+// HandOver is Mover.HandOver. It does nothing while the node is not ready, or has no peers.
+func (n *Node) HandOver(ctx context.Context) {
+	if n.mover != nil && n.Ready() && n.Clustered() {
+		n.mover.HandOver(ctx)
 	}
-	return groups
 }
 
-// metaChanged is called after each change of the meta state.
-func (c *cluster) metaChanged() {
-	if view := c.meta.View(); view != nil {
-		if len(view.Members) > 1 {
-			c.set.SetClustered()
-			c.splitMeter.BeginCounting()
-		}
-	}
-	c.publishUsers()
-	c.topology.changed()
-	c.maintainSoon()
-	c.notifyController()
+// isolatedAfterMs is the time in which a node that has loaded its data would hear from a leader.
+const isolatedAfterMs = 1000
+
+// Isolated reports whether the node has loaded its data, and has not found a leader of any partition since.
+// Its replicas then have only writes from before its start.
+func (n *Node) Isolated() bool {
+	return n.gossip != nil && n.Ready() && !n.gossip.KnewLeader() && n.peers.NowMs()-n.loadedMs > isolatedAfterMs
 }
 
-// maintainSoon makes the worker do its periodic work without the usual pause.
-func (c *cluster) maintainSoon() {
-	c.worker.maintainSoon.Store(true)
-	c.loop.Wake()
-}
-
-func (c *cluster) notifyController() {
-	timeutil.Signal(c.wakeController)
-}
-
-// groupChanged processes a new role, leader or configuration. On the worker.
-func (c *cluster) groupChanged(group uint32) {
-	st, ok := c.loop.Host().Status(group)
-	if !ok {
-		return
-	}
-	if group > 0 {
-		c.partitions[group-1].Raft().SetStatus(&st)
-	}
-	c.maintainSoon()
-	c.gossip.GroupChanged(&st)
-	c.loop.Host().Redirect(group)
-}
-
-// framesLost makes the leaders on this node probe the log of a peer, because frames were lost.
-func (c *cluster) framesLost(node ring.NodeID) {
-	c.loop.Do(func() { c.loop.Host().Unreachable(node) })
-}
-
-func (c *cluster) refusedByPeer(err *transport.RefusedError) {
-	c.recordRemoval(err)
-	level := slog.LevelWarn
-	// Do not log OwnAddress: a node that has replaced a dead one finds its own address. Other errors are
-	// logged once, because they repeat with every attempt.
-	if err.Code == transport.OwnAddress || !c.contact.shouldLog(err.Addr, err.Text, time.Now()) {
-		level = slog.LevelDebug
-	}
-	c.logger.Log(c.ctx, level, "a peer refuses this node", "err", err)
-}
-
-// setUpGroups creates the groups after recovery and starts the worker.
+// setUpGroups creates the Raft groups after recovery, starts their loop, and joins the cluster if necessary.
 func (n *Node) setUpGroups(ctx context.Context) error {
 	recovered := n.recovered
 	n.recovered = nil
-	if n.cluster == nil || n.cluster.o.PeerAddr == "" {
-		if err := refusePeers(n.dir, recovered); err != nil || n.cluster == nil {
+	if o := n.opts.Cluster; o == nil || o.PeerAddr == "" {
+		if err := refusePeers(n.dir, recovered); err != nil || o == nil {
 			return err
 		}
 	}
-	if err := n.groups.restore(ctx, recovered); err != nil {
+	if err := n.restoreGroups(ctx, recovered); err != nil {
 		return err
 	}
-	n.meta.OnChange(func(view *meta.State) {
-		n.seeVersionOffset(view.VersionOffset()) // before a promoted standby takes writes
-		n.standby.Update(view)
-		n.splitter.AddSplitsFrom(view)
-		n.cluster.metaChanged()
-	})
-	n.seeVersionOffset(n.meta.View().VersionOffset())
-	n.standby.Update(n.meta.View())
-	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
+	n.meta.OnChange(n.metaChanged)
+	if view := n.meta.View(); view != nil {
+		n.applySettings(view) // before the node is ready; the next change of the meta state needs a majority
+	}
 	if n.Clustered() {
 		n.splitMeter.BeginCounting()
 	}
-	n.cluster.loadedMs = n.cluster.peers.NowMs()
-	n.wg.Go(n.worker.run)
+	n.loadedMs = n.peers.NowMs()
+	n.wg.Go(n.runLoop)
 	if n.meta.View() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
 		n.progress.begin("joining the cluster")
-		if err := n.members.join(ctx); err != nil {
+		if err := n.member.Join(ctx); err != nil {
 			return err
 		}
 	}
-	n.wg.Go(func() { n.members.run(n.stop) })
-	n.wg.Go(func() { n.transactions.Coordinator.Run(n.cluster.ctx) })
-	n.wg.Go(func() { n.transactions.Meter.Run(n.cluster.ctx, n.logger) })
-	n.wg.Go(func() { n.splitMeter.Run(n.cluster.ctx, n.cluster.notifyController) })
-	n.wg.Go(func() { (&controller{n.cluster}).run(n.stop) })
+	n.wg.Go(func() { n.member.Run(n.ctx, n.remover.BroadcastDamaged) })
+	n.spawn(n.transactions.Coordinator.Run)
+	n.wg.Go(func() { n.transactions.Meter.Run(n.ctx, n.logger) })
+	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
+	n.spawn(n.controller.Run)
 	return nil
+}
+
+// metaChanged passes a change of the meta state on to the parts that depend on it.
+func (n *Node) metaChanged(view *meta.State) {
+	if view != nil {
+		n.applySettings(view)
+		n.splitter.AddSplitsFrom(view)
+		if len(view.Members) > 1 {
+			n.SetClustered()
+			n.splitMeter.BeginCounting()
+		}
+	}
+	n.TopologyCache.Invalidate()
+	n.supervisor.Wake()
+	n.controller.Wake()
+}
+
+// applySettings takes the values from the meta state that requests check.
+func (n *Node) applySettings(view *meta.State) {
+	n.Versions.Observe(view.VersionOffset()) // before a promoted standby takes writes
+	n.standby.Update(view)
+	n.users.Publish()
 }

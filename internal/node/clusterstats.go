@@ -13,11 +13,11 @@ import (
 
 // ClusterStats returns the statistics, or nil if the node has no peer address.
 func (n *Node) ClusterStats() *stats.Cluster {
-	if n.cluster == nil {
+	if n.network == nil {
 		return nil
 	}
 	topology, _ := n.Topology()
-	s := n.admin.status.stats(topology, n.Ready())
+	s := n.status.stats(topology, n.Ready())
 	s.Detached = n.Detached()
 	return s
 }
@@ -27,17 +27,17 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 	leader, term := c.leaders.Get(0)
 	s := &stats.Cluster{
 		Clustered:  c.set.Clustered(),
-		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.updateContact()),
+		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(c.member.LastContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
 		Raft: c.loop.Stats(), Peers: c.network.Stats(), Transactions: c.transactions.Stats(),
 	}
 	s.Partitions.Total = c.set.Slots().Load().Len()
 	s.Raft.LogMemoryBytes = c.loop.LogBytes()
 	s.Raft.Busy, _ = c.set.Writer.Refused()
-	s.Snapshots.Damaged = len(c.lost.damagedGroups())
+	s.Snapshots.Damaged = len(c.lost.DamagedGroups())
 	c.sender.AddStats(&s.Snapshots)
 	c.receiver.AddStats(&s.Snapshots)
-	s.Snapshots.Dropped, s.Snapshots.Replaced = c.lost.dropped.Load(), c.lost.replaced.Load()
+	s.Snapshots.Dropped, s.Snapshots.Replaced = c.lost.Counts()
 	s.Reads.ByLevel = map[string]uint64{}
 	for _, p := range c.set.Present() {
 		p.AddReadStats(&s.Reads)
@@ -53,7 +53,7 @@ func (c *statusCollector) stats(topology *wire.Topology, ready bool) *stats.Clus
 
 // addView adds the data of the meta state.
 func (c *statusCollector) addView(s *stats.Cluster, view *meta.State, t *wire.Topology) {
-	s.Member = view.Member(c.self) != nil && !c.contact.removed.Load()
+	s.Member = view.Member(c.self) != nil && !c.member.Removed()
 	s.Epoch = view.Epoch
 	s.Replicas = view.Replicas
 	s.MovesPaused = view.Paused

@@ -79,7 +79,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		}
 		c.nodes[1], c.nodes[2] = nil, nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
-		time.Sleep(time.Until(time.UnixMilli(left.cluster.updateContact()).Add(time.Minute)))
+		time.Sleep(time.Until(time.UnixMilli(left.member.LastContact()).Add(time.Minute)))
 		if why := left.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf("out of touch for a minute: %q", why)
 		}

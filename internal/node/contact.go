@@ -1,23 +1,17 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
-// contact records whether this node hears from the leader of the meta group. If it does, it is on the side
-// of a network partition that has a majority.
-type contact struct {
-	at      atomic.Int64 // time of the last contact, in NowMs; 0: none since the start
-	removed atomic.Bool  // a peer has reported that this node is no longer a member
-
-	mu       sync.Mutex
-	refusals map[string]refusal // by address; guarded by mu
+// refusals are the recent messages of peers that have refused this node.
+type refusals struct {
+	mu     sync.Mutex
+	byAddr map[string]refusal // guarded by mu
 }
 
 // refusal is the message of a peer that has refused this node.
@@ -32,26 +26,26 @@ const (
 )
 
 // shouldLog reports whether a peer's refusal must be logged.
-func (c *contact) shouldLog(addr, text string, now time.Time) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r, known := c.refusals[addr]; known && r.text == text && now.Sub(r.at) < refusalLogInterval {
+func (r *refusals) shouldLog(addr, text string, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if before, known := r.byAddr[addr]; known && before.text == text && now.Sub(before.at) < refusalLogInterval {
 		return false
 	}
-	if c.refusals == nil || len(c.refusals) >= maxRefusals {
-		c.refusals = make(map[string]refusal)
+	if r.byAddr == nil || len(r.byAddr) >= maxRefusals {
+		r.byAddr = make(map[string]refusal)
 	}
-	c.refusals[addr] = refusal{text, now}
+	r.byAddr[addr] = refusal{text, now}
 	return true
 }
 
-// recentRefusal returns the message of a peer that has recently refused this node.
-func (c *contact) recentRefusal(now time.Time) (text string, recent bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, r := range c.refusals {
-		if now.Sub(r.at) < refusalLogInterval+contactTimeout {
-			text, recent = max(text, r.text), true // if there are several, always choose the same one
+// recent returns the message of a peer that has recently refused this node.
+func (r *refusals) recent(now time.Time) (text string, recent bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, last := range r.byAddr {
+		if now.Sub(last.at) < refusalLogInterval+contactTimeout {
+			text, recent = max(text, last.text), true // if there are several, always choose the same one
 		}
 	}
 	return text, recent
@@ -64,31 +58,24 @@ const contactTimeout = 5 * time.Second
 // Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
 // or has no contact with the leader of the meta group. It returns "" if the node is fine. The node still
 // executes the requests that it can.
-func (n *Node) Detached() string {
-	if n.cluster == nil || !n.Ready() {
-		return ""
-	}
-	return n.cluster.detached()
-}
-
-func (c *cluster) detached() string {
-	if why := c.claimReason(); why != "" {
+func (m *Member) Detached() string {
+	if why := m.claimReason(); why != "" {
 		return why
 	}
-	if !c.set.Clustered() {
+	if !m.Clustered() {
 		return ""
 	}
-	if view := c.meta.View(); c.contact.removed.Load() || view != nil && view.Tombstoned(c.self) {
+	if view := m.Meta.View(); m.removed.Load() || view != nil && view.Tombstoned(m.Network.Self()) {
 		return "this node was removed from its cluster: stop it; it can come back with a new data directory and --join"
 	}
-	at := c.updateContact()
+	at := m.LastContact()
 	if at == 0 {
 		return "waiting to hear from the leader of the meta group; are a majority of the " +
 			"cluster's nodes running, and is the network between their peer addresses open?"
 	}
-	if silent := time.Duration(c.peers.NowMs()-at) * time.Millisecond; silent > contactTimeout {
+	if silent := time.Duration(m.Peers.NowMs()-at) * time.Millisecond; silent > contactTimeout {
 		why := "this node is cut off, or a majority of the cluster's nodes is down"
-		if text, recent := c.contact.recentRefusal(time.Now()); recent {
+		if text, recent := m.refusals.recent(time.Now()); recent {
 			why = "a peer says: " + text
 		}
 		return fmt.Sprintf("no contact to the leader of the meta group for %v: %s", silent.Round(time.Second), why)
@@ -96,19 +83,30 @@ func (c *cluster) detached() string {
 	return ""
 }
 
-// updateContact checks for contact now, and returns the time of the last contact.
-func (c *cluster) updateContact() (at int64) {
-	leader, _ := c.leaders.Get(0)
-	now := c.peers.NowMs()
-	if leader == c.self || !leader.IsZero() && !c.peers.Silent(leader) {
-		c.contact.at.Store(now)
+// LastContact returns the last time at which this node has heard from the leader of the meta group, on the
+// clock of Peers. While it does, it is on the side of a network partition that has a majority.
+func (m *Member) LastContact() (at int64) {
+	leader, _ := m.Leaders.Get(0)
+	now := m.Peers.NowMs()
+	if leader == m.Network.Self() || !leader.IsZero() && !m.Peers.Silent(leader) {
+		m.contactAt.Store(now)
 	}
-	return c.contact.at.Load()
+	return m.contactAt.Load()
 }
 
-// recordRemoval marks this node as removed if err is a peer's refusal for that reason.
-func (c *cluster) recordRemoval(err error) {
-	if refused := (*transport.RefusedError)(nil); errors.As(err, &refused) && refused.Code == transport.NotAdmitted {
-		c.contact.removed.Store(true)
+// Removed reports whether a peer has said that this node is no longer a member.
+func (m *Member) Removed() bool { return m.removed.Load() }
+
+// Refused is transport.Options.Refused: it records and logs that a peer has refused this node.
+func (m *Member) Refused(err *transport.RefusedError) {
+	if err.Code == transport.NotAdmitted {
+		m.removed.Store(true)
 	}
+	log := m.Logger.Warn
+	// Do not warn of OwnAddress: a node that has replaced a dead one finds its own address. Other errors are
+	// logged once, because they repeat with every attempt.
+	if err.Code == transport.OwnAddress || !m.refusals.shouldLog(err.Addr, err.Text, time.Now()) {
+		log = m.Logger.Debug
+	}
+	log("a peer refuses this node", "err", err)
 }

@@ -2,27 +2,19 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
-
-// KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own.
-func (n *Node) KeyspaceEvents() string {
-	if n.cluster == nil {
-		return ""
-	}
-	if view := n.meta.View(); view != nil {
-		return view.Setting(metagroup.SettingEvents)
-	}
-	return ""
-}
 
 const (
 	controlEvery = 250 * time.Millisecond
@@ -32,36 +24,68 @@ const (
 	newLeaderGrace = 5 * time.Second
 )
 
-// controller executes the changes that meta.Plan proposes for the present state of the cluster. It
-// runs on every node, but only the leader of the meta group acts.
-type controller struct{ *cluster }
+// Usage measures the sizes and request rates of partitions, for automatic splits.
+type Usage interface {
+	// Take returns new measurements by partition, once. It returns nil if there are none.
+	Take(view *meta.State) map[int]*meta.Usage
+	// Wake asks for new measurements. It does not block.
+	Wake()
+}
 
-// run is the controller's goroutine. It ends when stop is closed.
-func (c *controller) run(stop <-chan struct{}) {
+// ControllerConfig has the dependencies of a Controller.
+type ControllerConfig struct {
+	Loop       *raftgroup.Loop
+	Meta       *metagroup.Replica
+	Network    *peers.Network
+	Peers      *peers.States
+	Leaders    *peers.Leaders
+	Partitions *partition.Set
+	Usage      Usage
+	Clock      timeutil.AlignedClock
+	Logger     *slog.Logger
+}
+
+// Controller executes the changes that meta.Plan proposes for the present state of the cluster. It
+// runs on every node, but only the leader of the meta group acts.
+type Controller struct {
+	ControllerConfig
+	startedMs int64 // on the clock of Peers
+	wake      chan struct{}
+}
+
+// NewController returns a controller that does nothing until Run is called.
+func NewController(c ControllerConfig) *Controller {
+	return &Controller{c, c.Peers.NowMs(), make(chan struct{}, 1)}
+}
+
+// Wake makes the controller plan again soon. It does not block.
+func (c *Controller) Wake() { timeutil.Signal(c.wake) }
+
+// Run is the controller's goroutine. It returns when ctx ends.
+func (c *Controller) Run(ctx context.Context) {
 	var since time.Time // start of this node's leadership
 	var askedAt uint64  // the epoch in which the controller has last asked for the usage
 	for {
 		select {
-		case <-stop:
+		case <-ctx.Done():
 			return
-		case <-c.worker.clock.next(controlEvery):
-		case <-c.wakeController:
-			select { // wait a moment, so that several changes are handled together
-			case <-time.After(c.pauseFor(controlDelay)):
-			case <-stop:
+		case <-c.Clock.Next(controlEvery):
+		case <-c.wake:
+			// Wait a moment, so that several changes are handled together.
+			if !timeutil.Sleep(ctx, reconfig.ScalePause(controlDelay, len(c.Partitions.Present()))) {
 				return
 			}
 		}
-		view := c.meta.View()
+		view := c.Meta.View()
 		v := meta.View{
-			NowMs:        c.now(),
+			NowMs:        c.Partitions.Now(),
 			Alive:        map[ring.NodeID]bool{},
 			SilentMs:     map[ring.NodeID]int64{},
 			Leaderless:   map[int]bool{},
 			MetaCaughtUp: map[uint64]bool{},
 		}
 		leads := false
-		if !c.loop.DoAndWait(func() { leads = c.fillView(&v) }) {
+		if !c.Loop.DoAndWait(func() { leads = c.fillView(&v) }) {
 			return
 		}
 		if !leads {
@@ -73,7 +97,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		}
 		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
 		v.MaxMoves, _ = strconv.Atoi(metagroup.Setting(view, metagroup.SettingMaxMoves))
-		v.Splits, v.Usage = metagroup.SplitRules(view), c.splitMeter.Take(view)
+		v.Splits, v.Usage = metagroup.SplitRules(view), c.Usage.Take(view)
 		v.LeadersTogether = metagroup.LeadersTogether(view)
 		if grace, err := time.ParseDuration(metagroup.Setting(view, metagroup.SettingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
@@ -81,55 +105,55 @@ func (c *controller) run(stop <-chan struct{}) {
 		plan := meta.Plan(view, &v)
 		if plan.WantsUsage && askedAt != view.Epoch { // otherwise it comes with the next period
 			askedAt = view.Epoch
-			c.splitMeter.Wake()
+			c.Usage.Wake()
 		}
-		if op := c.raiseVersion(view); op != nil {
+		if op := c.Network.RaiseVersion(view); op != nil {
 			plan.Commands = append(plan.Commands, op)
 		}
-		c.executePlan(plan)
+		c.executePlan(ctx, plan)
 	}
 }
 
-// fillView adds the state of the worker's groups, and reports whether this node leads the meta
-// group. On the worker.
-func (c *controller) fillView(v *meta.View) bool {
-	st, ok := c.loop.Host().Status(0)
+// fillView adds the state of the loop's groups, and reports whether this node leads the meta
+// group. On the loop.
+func (c *Controller) fillView(v *meta.View) bool {
+	st, ok := c.Loop.Host().Status(0)
 	if !ok || !st.Leads {
 		return false
 	}
 	v.MetaCaughtUp[st.Replica] = true
-	c.loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
-	for i, p := range c.set.Present() {
-		if leader, _ := c.leaders.Get(partition.GroupID(i)); leader.IsZero() && !p.IsStandalone() {
+	c.Loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
+	for i, p := range c.Partitions.Present() {
+		if leader, _ := c.Leaders.Get(partition.GroupID(i)); leader.IsZero() && !p.IsStandalone() {
 			v.Leaderless[i] = true
 		}
 	}
 	return true
 }
 
-func (c *controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod bool) {
-	self := c.network.Describe()
+func (c *Controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod bool) {
+	self := c.Network.Describe()
 	for i := range view.Members {
 		m := &view.Members[i]
-		if self.Is(m) || c.peers.Alive(m.ID, m.Boot) || inGracePeriod && m.Up() {
+		if self.Is(m) || c.Peers.Alive(m.ID, m.Boot) || inGracePeriod && m.Up() {
 			v.Alive[m.ID] = true
 			continue
 		}
-		v.SilentMs[m.ID] = c.peers.NowMs() - max(c.peers.LastHeard(m.ID), c.startedMs)
+		v.SilentMs[m.ID] = c.Peers.NowMs() - max(c.Peers.LastHeard(m.ID), c.startedMs)
 	}
 }
 
-func (c *controller) executePlan(d meta.Decision) {
+func (c *Controller) executePlan(ctx context.Context, d meta.Decision) {
 	for _, op := range d.Commands {
-		ctx, cancel := context.WithTimeout(c.ctx, peers.CallTimeout)
-		result, err := c.meta.Propose(ctx, op)
+		ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		result, err := c.Meta.Propose(ctx, op)
 		cancel()
 		if err != nil {
 			return // leadership or the majority is lost
 		}
 		if split, ok := op.(*meta.Split); ok && result.Code == meta.OK {
-			c.logger.Info("automatic split", "partition", split.Partition, "slot", split.At, "for", d.SplitReason)
+			c.Logger.Info("automatic split", "partition", split.Partition, "slot", split.At, "for", d.SplitReason)
 		}
-		c.logger.Debug("controller", "command", op.Type(), "result", result.Code, "text", result.Text)
+		c.Logger.Debug("controller", "command", op.Type(), "result", result.Code, "text", result.Text)
 	}
 }

@@ -85,16 +85,16 @@ func (t *Transactions) leader(number int) ring.NodeID {
 	if number >= len(t.n.partitions) {
 		return ring.NodeID{}
 	}
-	leader, _ := t.n.cluster.leaders.Get(partition.GroupID(number))
+	leader, _ := t.n.leaders.Get(partition.GroupID(number))
 	return leader
 }
 
 func (t *Transactions) send(to ring.NodeID, head, body []byte) {
 	if len(body) >= partition.LargeEntryBytes {
-		t.n.cluster.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
+		t.n.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
-	t.n.cluster.network.SendParts(to, []byte{peers.FrameExchange}, head, body)
+	t.n.network.SendParts(to, []byte{peers.FrameExchange}, head, body)
 }
 
 // handle implements exchange.Handler.
@@ -158,7 +158,7 @@ func (t *Transactions) checkClock(p *partition.Partition, head coordinator.Prepa
 	case max(ahead, -ahead) > monoclock.Tolerance:
 		return wire.Errorf(wire.InvalidArgument,
 			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
-			t.addressOfLeader(0), t.n.cluster.network.Describe().Addr, p.Number, max(ahead, -ahead)/1000)
+			t.addressOfLeader(0), t.n.network.Describe().Addr, p.Number, max(ahead, -ahead)/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return partition.ErrCheckFailed
 	}
@@ -204,8 +204,8 @@ type coordinatorNode Transactions
 
 // Epoch returns the term in which this node leads partition 0.
 func (c *coordinatorNode) Epoch() uint64 {
-	leader, term := c.n.cluster.leaders.Get(partition.GroupID(0)) // both at once, so no other node has led in this term
-	if leader != c.n.cluster.self {
+	leader, term := c.n.leaders.Get(partition.GroupID(0)) // both at once, so no other node has led in this term
+	if leader != c.n.dir.Node {
 		return 0
 	}
 	return term

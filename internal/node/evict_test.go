@@ -99,8 +99,8 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		}
 		c.stop(2)
 		for _, n := range c.nodes[:2] {
-			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.Silent(c.ids[2]) })
-			n.cluster.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
+			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.peers.Silent(c.ids[2]) })
+			n.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
 			n.limit.Evictor.SetEviction("allkeys-random")
 			n.limit.Evictor.Wake()
 		}

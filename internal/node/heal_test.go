@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	mathrand "math/rand"
@@ -11,14 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -178,15 +173,15 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			var st raftgroup.Status
 			here := false
 			n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(group) })
-			damaged := n.cluster.lost.damagedIn(group)
+			damaged := n.lost.Damaged(group).Replica
 			switch {
 			case here && st.Replica <= before.ID:
 				t.Fatalf("cut %d, before %+v: replica %d is back", at, crash.at, st.Replica)
-			case damaged != nil && (here || gone > 0 || damaged.hard.Replica != before.ID):
-				t.Fatalf("cut %d, before %+v: replica %d is set apart, after it was gone %d times", at, crash.at, damaged.hard.Replica, gone)
-			case damaged != nil:
+			case damaged != 0 && (here || gone > 0 || damaged != before.ID):
+				t.Fatalf("cut %d, before %+v: replica %d is set apart, after it was gone %d times", at, crash.at, damaged, gone)
+			case damaged != 0:
 				apart++
-			case n.cluster.lost.goneUpTo(group) < before.ID && !here:
+			case n.lost.GoneUpTo(group) < before.ID && !here:
 				t.Fatalf("cut %d, before %+v: nothing says that the replica is gone", at, crash.at)
 			default:
 				gone++
@@ -333,19 +328,19 @@ func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 			damageGroup(t, c.disks[i], group)
 			c.start(i)
 		}
-		hard := c.nodes[1].cluster.lost.damagedIn(group).hard
+		hard := c.nodes[1].lost.Damaged(group)
 		c.put("another", "partition")
 		roll(1)
 		for range 2 {
 			for _, i := range []int{1, 2} {
-				if c.nodes[i].cluster.lost.damagedIn(group) == nil {
+				if !c.nodes[i].lost.IsDamaged(group) {
 					t.Fatalf("node %d has given its replica up", i)
 				}
 				c.stop(i)
 				c.start(i)
 			}
 		}
-		if now := c.nodes[1].cluster.lost.damagedIn(group).hard; now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
+		if now := c.nodes[1].lost.Damaged(group); now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
 			t.Errorf("the hard state was %+v and is %+v", hard, now)
 		}
 		c.stop(1)
@@ -375,34 +370,6 @@ func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 		c.settled(3)
 		want["another"] = "partition"
 		c.holdEverywhere(want)
-	})
-}
-
-// A leader whose other voters have just gone does not know that yet. What it proposed would stay in its log, and remove a
-// replica after its files have been put right.
-func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := startPeers(t, 1, wal.Always)
-		n, peer := c.nodes[0], ring.NodeID{9}
-		frame := binary.LittleEndian.AppendUint64([]byte{1, 0, 0, 0}, 7)
-		told := time.Now()
-		n.cluster.receiveDamaged(peer, frame)
-		n.cluster.receiveDamaged(peer, frame) // it says so every second
-		if early := n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}); early && time.Since(told) < peers.DamageReportDelay {
-			t.Error("it was acted on at once")
-		}
-		suite.Eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) })
-		if since := time.Since(told); since < peers.DamageReportDelay {
-			t.Errorf("it was acted on after %v", since)
-		}
-		if n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 8, Node: peer}) || n.cluster.peers.IsDamaged(2, raftgroup.Replica{ID: 7, Node: peer}) {
-			t.Error("another replica counts as damaged")
-		}
-		n.cluster.receiveDamaged(peer, nil)
-		if n.cluster.peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: peer}) {
-			t.Error("it is damaged although its node does not say so any more")
-		}
 	})
 }
 
@@ -458,19 +425,6 @@ func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 		c.holdEverywhere(want)
 		if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {
 			t.Errorf("%q could not be read, and damaged/ has %q", unreadable, kept)
-		}
-	})
-}
-
-func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
-		n := c.nodes[0]
-		r := remover{cluster: n.cluster}
-		if refusal := r.checkReplaceable(partition.GroupID(len(n.Present()))); !strings.Contains(refusal, "does not know") {
-			t.Errorf("the refusal is %q", refusal)
 		}
 	})
 }

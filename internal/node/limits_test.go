@@ -25,7 +25,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		var p *partition.Partition
 		suite.Eventually(t, "the restarted node leads something for good", func() bool {
 			for _, p = range n.Present() {
-				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.cluster.self {
+				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.dir.Node {
 					return true
 				}
 			}

@@ -18,16 +18,16 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		for _, n := range c.nodes {
-			n.loop.DoAndWait(func() { n.cluster.mover.LearnerTimeout = time.Second })
+			n.loop.DoAndWait(func() { n.mover.Steps.LearnerTimeout = time.Second })
 		}
 		const group = 1
 		node, _, _ := c.follower(group - 1)
 		pl := node.meta.View().Group(group)
 		dropped := pl.NextID // what the next replica on that node is given
-		node.cluster.lost.setGone(group, dropped)
+		node.lost.SetGone(group, dropped)
 		target := make([]meta.Replica, 0, 2)
 		for _, r := range pl.Target {
-			if r.Node != node.cluster.self {
+			if r.Node != node.dir.Node {
 				target = append(target, r)
 			}
 		}
@@ -44,7 +44,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		suite.Eventually(t, "the node has another replica", func() bool {
 			pl := node.meta.View().Group(group)
 			for _, r := range pl.Actual {
-				if r.Node == node.cluster.self && r.ID > dropped && r.Role == meta.Voter {
+				if r.Node == node.dir.Node && r.ID > dropped && r.Role == meta.Voter {
 					return pl.Converged()
 				}
 			}

@@ -224,11 +224,12 @@ func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 		n := c.nodes[2]
 		suite.Eventually(t, "the seeds know of its vote", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
-				_, voter := findVote(seed.meta.View(), n.cluster.self)
-				return !voter
+				return !slices.ContainsFunc(seed.meta.View().Meta.Actual, func(r meta.Replica) bool {
+					return r.Node == n.dir.Node && r.Role == meta.Voter
+				})
 			})
 		})
-		if err := n.members.join(t.Context()); err != nil {
+		if err := n.member.Join(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	})

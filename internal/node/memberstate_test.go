@@ -10,7 +10,7 @@ import (
 )
 
 func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
-	status := &statusCollector{cluster: &cluster{self: ring.NodeID{9}, peers: peers.NewStates()}}
+	status := &statusCollector{self: ring.NodeID{9}, peers: peers.NewStates()}
 	const joined, since, down = 1_000, 50_000, 90_000
 	for _, c := range []struct {
 		name    string

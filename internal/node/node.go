@@ -14,15 +14,19 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
+	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -31,6 +35,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -113,7 +118,6 @@ const defaultQueueBytes = 64 << 20
 // Node is a running node with its data directory. Its methods are safe for concurrent use.
 type Node struct {
 	disk
-	clusterParts
 	opts      Options
 	logger    *slog.Logger
 	nodeID    string
@@ -132,17 +136,38 @@ type Node struct {
 	limit      *memory.Limiter
 	sweeper    sweeper
 	standby    standby.State
-	// versionOffset is that of the meta group. An in-memory node has only this copy.
-	versionOffset atomic.Uint64
 
 	meta      *metagroup.Replica
 	peers     *peers.States
 	leaders   *peers.Leaders
 	own       peers.Own
-	libraries localLibraries
+	libraries *Libraries
 	imported  [][]byte // see ImportedLibraries
-	soloJobs  soloJobs
-	topology  topology
+	jobs      StandaloneJobs
+	lost      *Lost
+	admin     *Executor
+	*TopologyCache
+	*Versions
+
+	// The parts that deal with other nodes are nil without Options.Cluster.
+	boot         uint64 // identifies this run of the process
+	loop         *raftgroup.Loop
+	network      *peers.Network
+	gossip       *peers.Gossip
+	member       *Member
+	controller   *Controller
+	users        *Users
+	supervisor   *Supervisor
+	mover        *Mover
+	remover      *Remover
+	splitter     *split.Splitter
+	sender       *snapshots.Sender
+	receiver     *snapshots.Receiver
+	switchover   *switchover.Switch
+	transactions *Transactions
+	splitMeter   *traffic.SplitMeter
+	status       *statusCollector
+	loadedMs     int64 // when the groups began to run, on the clock of peers; set before the node is ready
 
 	files      *snapshots.Store
 	snapshots  *snapshots.Scheduler
@@ -156,7 +181,7 @@ type Node struct {
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	lifecycle lifecycle
 
-	clock     alignedClock
+	clock     timeutil.AlignedClock
 	ctx       context.Context // ends with Close
 	cancel    context.CancelFunc
 	stop      chan struct{}
@@ -179,13 +204,16 @@ func Open(o Options) (*Node, error) {
 	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}
+	if err := n.prepareCluster(); err != nil {
+		return nil, errors.Join(err, n.dir.Close())
+	}
 	n.makeParts()
 	if err := n.openCluster(); err != nil {
 		return nil, errors.Join(err, n.dir.Close())
 	}
 	rounds := snapshots.SchedulerOptions{LogBytes: n.opts.SnapshotLogBytes, History: n.opts.History}
-	if c := n.cluster; c != nil {
-		rounds.Cluster = &snapshots.ClusterParts{Loop: c.loop, Network: c.network, Lost: &c.lost}
+	if n.network != nil {
+		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
 	}
 	n.snapshots = snapshots.NewScheduler(n.files, rounds)
 	return n, nil
@@ -216,8 +244,7 @@ func (n *Node) makeParts() {
 	}
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
 	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
-	n.meta = metagroup.New(n.opts.Rand, n.now.Now)
-	n.topology.number.Store(1)
+	n.meta = metagroup.New(n.loop, n.opts.Rand, n.now.Now)
 	n.sideloaded = sideload.New()
 	n.Set = partition.NewSet(partition.Config{
 		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
@@ -233,6 +260,18 @@ func (n *Node) makeParts() {
 	})
 	n.Writer, n.Reader, n.Log = n.Set.Writer, n.Set.Reader, n.Set.Log
 	n.partitions, n.limit = n.Partitions(), n.Set.Limiter
+	if c := n.opts.Cluster; n.loop != nil {
+		n.network = peers.NewNetwork(meta.Describe{
+			ID: self, Boot: n.boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
+			Version: c.Version,
+		}, n.meta, n.peers, n.Ready, n.Joining)
+	}
+	n.lost = NewLost()
+	n.jobs.Clustered = n.Clustered
+	n.TopologyCache = NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
+	n.libraries = NewLibraries(n.meta, n.network, &n.standby)
+	n.Versions = &Versions{Meta: n.meta, Network: n.network}
+	n.admin = &Executor{Versions: n.Versions}
 	n.sweeper.init(n)
 	n.restorer = restorer{
 		disk:       &n.disk,
@@ -332,7 +371,7 @@ func (n *Node) openDataDir() error {
 		Rand:       n.opts.Rand,
 		Now:        n.opts.Clock,
 	}
-	if err := findCluster(&n.opts, &want); err != nil {
+	if err := n.opts.findCluster(&want); err != nil {
 		return err
 	}
 	dir, err := datadir.Open(n.fs, n.opts.Dir, want)
@@ -345,6 +384,9 @@ func (n *Node) openDataDir() error {
 	n.nodeID, n.clusterID = dir.Node.String(), dir.Cluster.String()
 	return nil
 }
+
+// spawn runs a task on a new goroutine. Close ends its context, and waits for it.
+func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) }) }
 
 // fatal reports an error after which the node must not continue. Only the first one is reported, because
 // later ones are usually its consequences.
@@ -373,9 +415,8 @@ func (n *Node) close() error {
 	n.cancel()
 	n.backups.Close()
 	var errs []error
-	if n.cluster != nil {
-		n.cluster.cancel()
-		errs = append(errs, n.cluster.network.Close())
+	if n.network != nil {
+		errs = append(errs, n.network.Close())
 	}
 	if n.log != nil {
 		errs = append(errs, n.log.Close())
@@ -403,6 +444,26 @@ func (n *Node) Sync(ctx context.Context) error {
 	}
 	return n.log.Sync(ctx)
 }
+
+// syncLog is Sync for the parts, which also call it while the node loads its data. Recovery has opened the log.
+func (n *Node) syncLog(ctx context.Context) error { return n.log.Sync(ctx) }
+
+// Admin executes an administrative request: see package admin.
+func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
+	return n.admin.Execute(ctx, request)
+}
+
+// Libraries returns the function libraries.
+func (n *Node) Libraries() *Libraries { return n.libraries }
+
+// Users returns the users of the cluster; nil without Options.Cluster.
+func (n *Node) Users() *Users { return n.users }
+
+// Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
+func (n *Node) Gossip() *peers.Gossip { return n.gossip }
+
+// StandaloneJobs counts the scripts and transactions that the node's first peer must wait for.
+func (n *Node) StandaloneJobs() *StandaloneJobs { return &n.jobs }
 
 // Joining reports whether Load is waiting to join a cluster.
 func (n *Node) Joining() bool { return n.joining.Load() }
@@ -449,7 +510,7 @@ func (n *Node) ChangeLog() *changes.Log { return n.changeLog }
 
 // Process describes this run of the node for the archive: see archive.Process.
 func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
-	self := n.cluster.network.Describe()
+	self := n.network.Describe()
 	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
 }
 

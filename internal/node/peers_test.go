@@ -75,7 +75,7 @@ func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	c.disks, c.hooks, c.opts = append(c.disks, disk), append(c.hooks, hook), append(c.opts, o)
 	c.nodes = append(c.nodes, nil)
 	c.start(i)
-	c.ids = append(c.ids, c.nodes[i].cluster.self)
+	c.ids = append(c.ids, c.nodes[i].dir.Node)
 	c.t.Cleanup(func() {
 		if c.nodes[i] != nil {
 			c.nodes[i].Close()
@@ -147,7 +147,7 @@ func (c *testCluster) settled(replicas int) {
 func leadsItsShare(n *Node) bool {
 	led := 0
 	for i, pl := range n.meta.View().Placements {
-		if pl.Target[0].Node != n.cluster.self {
+		if pl.Target[0].Node != n.dir.Node {
 			continue
 		}
 		if !n.Leads(n.partitions[i]) {
@@ -345,7 +345,7 @@ func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
 				var to *partition.NotLeaderError
 				_, err := n.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
-				return errors.As(err, &to) && to.Leader == leader.cluster.self && strings.HasPrefix(to.Addr, "client-")
+				return errors.As(err, &to) && to.Leader == leader.dir.Node && strings.HasPrefix(to.Addr, "client-")
 			})
 		}
 	})
@@ -386,7 +386,7 @@ func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T)
 		c.stop(0)
 		c.start(0)
 		suite.Eventually(t, "the meta group has applied its log", func() bool {
-			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.network.Describe()})
+			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].network.Describe()})
 			return err == nil
 		})
 		if got := c.nodes[0].meta.View().Setting(metagroup.SettingMoveRate); got != "7" {

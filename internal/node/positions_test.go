@@ -4,10 +4,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -70,21 +69,14 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
-		convert := func() (mode partition.Mode) {
-			n.loop.DoAndWait(func() {
-				if p.Mode() <= partition.ModeConverting { // the worker also does it by itself
-					n.worker.convertToRaft(p, target)
-				}
-				mode = p.Mode()
-			})
-			return mode
-		}
-		if mode := convert(); mode != partition.ModeConverting || n.Safe(pos) {
+		n.SetClustered()
+		suite.Eventually(t, "the conversion begins", func() bool { return p.Mode() != partition.ModeStandalone })
+		time.Sleep(time.Second) // on the simulated clock
+		if mode := p.Mode(); mode != partition.ModeConverting || n.Safe(pos) {
 			t.Errorf("mode %d while the log hangs", mode)
 		}
 		release()
-		suite.Eventually(t, "it becomes a Raft group", func() bool { return convert() == partition.ModeRaft })
+		suite.Eventually(t, "it becomes a Raft group", func() bool { return p.Mode() == partition.ModeRaft })
 		if !n.Safe(pos) {
 			t.Error("its last entry is not durable")
 		}

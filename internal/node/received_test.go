@@ -67,7 +67,7 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 }
 
 func (s sending) to(ctx context.Context, n *Node) error {
-	return n.receiver.Receive(ctx, n.cluster.self, s.header, int64(len(s.file)), bytes.NewReader(s.file))
+	return n.receiver.Receive(ctx, n.dir.Node, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
 // follower is a node that has a replica of p and does not lead it.
@@ -233,7 +233,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				once.Do(func() {
 					n.loop.DoAndWait(func() {
 						st, _ := n.loop.Host().Status(group)
-						n.worker.removeReplica(&st, &meta.Placement{})
+						n.remover.RemoveUnwanted(&st, &meta.Placement{})
 					})
 					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.Mode() != partition.ModeAbsent; {
 						time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
@@ -284,7 +284,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 		})
 		n.loop.DoAndWait(func() {
 			st, _ := n.loop.Host().Status(1)
-			n.worker.removeReplica(&st, &meta.Placement{})
+			n.remover.RemoveUnwanted(&st, &meta.Placement{})
 		})
 		suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
 		if failures.Load() < 2 {

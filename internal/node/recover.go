@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"strings"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -76,8 +78,8 @@ func (n *Node) start() {
 	n.wg.Go(n.sweeper.run)
 	n.wg.Go(func() { n.limit.Evictor.Run(n.stop) })
 	n.wg.Go(func() { n.limit.Maintain(n.stop) })
-	if n.cluster != nil {
-		n.loop.Do(n.cluster.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
+	if n.network != nil {
+		n.loop.Do(n.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
 	}
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.Run(n.ctx) })
@@ -186,10 +188,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	if err == nil {
 		if replayErr == nil {
 			replayErr = finishRecovery(groups, func(i int, err error) (quarantined bool, refusal string) {
-				if n.remover == nil {
-					return false, ""
-				}
-				return n.remover.quarantine(groups[i], err, loaded[i].Problems)
+				return n.quarantine(groups[i], err, loaded[i].Problems)
 			})
 		}
 		if err = replayErr; err != nil {
@@ -223,4 +222,17 @@ func (n *Node) addRecoveredSplits() error {
 		}
 	}
 	return nil
+}
+
+// awaitClaims gives members of another cluster time to connect to a node with a new data directory: see
+// ClaimWait. It returns at once if the port or the secret is new too, because then nobody can connect.
+func (n *Node) awaitClaims(ctx context.Context) error {
+	o := n.opts.Cluster
+	if o == nil || !n.dir.Created || o.SecretCreated || len(o.Join) > 0 ||
+		o.PeerAddr == "" || strings.HasSuffix(o.PeerAddr, ":0") {
+		return nil
+	}
+	n.progress.begin("looking for members of another cluster that expect a node here")
+	timeutil.Sleep(ctx, ClaimWait)
+	return ctx.Err()
 }

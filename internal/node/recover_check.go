@@ -1,15 +1,12 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // Only the log contains the votes and acknowledged writes of a replica. A node that has lost a part
@@ -113,56 +110,4 @@ func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
 		return statusAbsent
 	}
 	return statusSolo
-}
-
-// markClustered makes it durable that other nodes rely on this one. Before that, it makes the hard state of
-// the meta group's replica durable. With the marker but without the hard state, the next start would report
-// a damaged log.
-func (c *cluster) markClustered(ctx context.Context) error {
-	if c.dir.Clustered() {
-		return nil
-	}
-	if err := c.checkAppended(); err != nil {
-		return err
-	}
-	if err := c.log.Sync(ctx); err != nil {
-		return err
-	}
-	return c.dir.MarkClustered()
-}
-
-// checkAppended returns wal.ErrNoSpace if records of the groups wait for room in the log.
-func (c *cluster) checkAppended() error {
-	waits := false
-	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
-		if !c.loop.DoAndWait(func() { waits = c.loop.HasBacklog() }) {
-			return nodeapi.ErrClosed
-		}
-	}
-	if waits {
-		return fmt.Errorf("other nodes cannot use this node before it has stored its state: %w", wal.ErrNoSpace)
-	}
-	return nil
-}
-
-// recordPeersJoined makes it durable that the meta group has reached the index at which other
-// members joined. It returns true if no further check is needed. Without this marker, a log that
-// has lost its end would look like the log of a first node that nobody has joined.
-func (s *membership) recordPeersJoined() bool {
-	view := s.meta.View()
-	if !s.dir.Joined.IsZero() {
-		return true // a node that has joined cannot be mistaken for a first node
-	}
-	if len(view.Members) == 1 {
-		return false
-	}
-	// Everything that was applied has been appended to the log.
-	err := s.log.Sync(s.ctx)
-	if err == nil {
-		err = s.dir.SetLowWatermarks(map[uint32]uint64{0: view.Index})
-	}
-	if err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("cannot store that the cluster has other members; will try again", "err", err)
-	}
-	return err == nil
 }

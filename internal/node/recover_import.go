@@ -48,7 +48,7 @@ func (n *Node) importData(ctx context.Context) error {
 		p.SetGroup(statemachine.NewGroup(n.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	n.seeVersionOffset(uint64(from.VersionOffset))
+	n.Versions.Observe(uint64(from.VersionOffset))
 	return nil
 }
 
@@ -76,8 +76,8 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 
 // endImport makes an import durable. The meta group must run, because it stores the version offset.
 func (n *Node) endImport(ctx context.Context) error {
-	if offset := n.versionOffset.Load(); offset > 0 {
-		if err := n.raiseVersionOffset(ctx, offset); err != nil {
+	if offset := uint64(n.VersionOffset()); offset > 0 {
+		if err := n.Versions.Raise(ctx, offset); err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
 	}

@@ -17,36 +17,36 @@ import (
 const rediscoverEvery = 5 * time.Second
 
 // rediscoverPeers asks the --join addresses for their node ids while this node has no contact with its cluster.
-func (s *membership) rediscoverPeers() {
-	view := s.meta.View()
+func (m *Member) rediscoverPeers(ctx context.Context) {
+	view := m.Meta.View()
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
-	if at := s.updateContact(); at > 0 && s.peers.NowMs()-at < contactTimeout.Milliseconds() {
-		s.peers.ClearHints() // the meta state has the current addresses again
+	if at := m.LastContact(); at > 0 && m.Peers.NowMs()-at < contactTimeout.Milliseconds() {
+		m.Peers.ClearHints() // the meta state has the current addresses again
 		return
 	}
-	if now := time.Now(); now.Sub(s.lastRediscovery) >= rediscoverEvery {
-		s.lastRediscovery = now
-		for _, addr := range s.o.Join {
-			s.identifyPeer(addr)
+	if now := time.Now(); now.Sub(m.lastRediscovery) >= rediscoverEvery {
+		m.lastRediscovery = now
+		for _, addr := range m.Seeds {
+			m.identifyPeer(ctx, addr)
 		}
 	}
 }
 
 // identifyPeer records which peer is at an address, if there is one.
-func (s *membership) identifyPeer(addr string) {
-	if addr == s.network.PeerAddr() {
+func (m *Member) identifyPeer(ctx context.Context, addr string) {
+	if addr == m.Network.PeerAddr() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	reply, err := call(ctx, s.network.Transport, addr, peers.CallInfo, nil)
+	reply, err := call(ctx, m.Network.Transport, addr, peers.CallInfo, nil)
 	var info clusterInfo
-	if err != nil || json.Unmarshal(reply, &info) != nil || info.Node.IsZero() || info.Node == s.self {
+	if err != nil || json.Unmarshal(reply, &info) != nil || info.Node.IsZero() || info.Node == m.Network.Self() {
 		return
 	}
-	if s.peers.SetHint(info.Node, addr) {
-		s.logger.Info("found a peer with --join", "peer", info.Node, "addr", addr)
+	if m.Peers.SetHint(info.Node, addr) {
+		m.Logger.Info("found a peer with --join", "peer", info.Node, "addr", addr)
 	}
 }

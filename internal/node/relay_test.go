@@ -3,16 +3,13 @@ package node
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // amongMany returns a node that knows 900 partitions, and has a replica of none.
 func amongMany() *Node {
-	n := &Node{clusterParts: clusterParts{cluster: new(cluster)}}
-	n.worker = &worker{n: n, loop: raftgroup.NewLoop(raftgroup.Options{})}
+	n := new(Node)
 	n.Set = partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
 	n.partitions = n.Partitions()
 	n.partitions[0].SetMode(partition.ModeAbsent)
@@ -47,24 +44,4 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	expect("after the split", 1, 1, 1)
 	clear(all) // a look at any of them would panic
 	expect("at rest", 10, 10, 1)
-}
-
-func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		change func(*Node, *meta.State)
-		visits int
-	}{
-		{"at rest", func(*Node, *meta.State) {}, 0},
-		{"a split", func(_ *Node, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
-		{"a copy for a split", func(*Node, *meta.State) {}, 901},
-		{"a conversion", func(n *Node, _ *meta.State) { n.partitions[7].SetMode(partition.ModeStandalone) }, 901},
-		{"damage", func(n *Node, _ *meta.State) { n.cluster.lost.damaged = map[uint32]*damagedReplica{7: {}} }, 901},
-	} {
-		n, view := amongMany(), &meta.State{Placements: make([]meta.Placement, 900)}
-		c.change(n, view)
-		if got := len(n.worker.groupsToMaintain(view, c.name == "a copy for a split")); got != c.visits {
-			t.Errorf("%s: %d groups, want %d", c.name, got, c.visits)
-		}
-	}
 }

@@ -234,11 +234,11 @@ func readWithoutRoom(t *testing.T) bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
-				if n.cluster.peers.HasFlag(id, peers.DiskFull) {
+				if n.peers.HasFlag(id, peers.DiskFull) {
 					known++
 				}
 			}
-			return known != len(c.nodes)-1 || !n.cluster.own.HasFlag(peers.DiskFull)
+			return known != len(c.nodes)-1 || !n.own.HasFlag(peers.DiskFull)
 		}) && c.allLed()
 	})
 	for _, n := range c.nodes {
@@ -294,12 +294,12 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		var full *Node
 		suite.Eventually(t, "the preferred leader leads", func() bool {
 			full = c.leader(p)
-			return full.meta.View().Group(uint64(p) + 1).Target[0].Node == full.cluster.self
+			return full.meta.View().Group(uint64(p) + 1).Target[0].Node == full.dir.Node
 		})
 		i := slices.Index(c.nodes, full)
 		c.fillDisk(i)
 		want := map[string]string{}
-		for round := 0; !full.cluster.own.HasFlag(peers.DiskFull); round++ {
+		for round := 0; !full.own.HasFlag(peers.DiskFull); round++ {
 			key := fmt.Sprint("fill-", round)
 			want[key] = strings.Repeat("x", 1000)
 			c.put(key, want[key])

@@ -307,7 +307,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			}
 			return nil
 		})
-		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, g.Configuration().ReplicaOn(n.cluster.self), size, offered); err != nil {
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, g.Configuration().ReplicaOn(n.dir.Node), size, offered); err != nil {
 			t.Fatal(err)
 		}
 		c.disks[2] = <-left

@@ -23,7 +23,7 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 		var stuck *Node
 		suite.Eventually(t, "the preferred leader leads", func() bool {
 			stuck = c.leader(p)
-			return stuck.meta.View().Group(uint64(p) + 1).Target[0].Node == stuck.cluster.self
+			return stuck.meta.View().Group(uint64(p) + 1).Target[0].Node == stuck.dir.Node
 		})
 		hook := c.hooks[slices.Index(c.nodes, stuck)]
 		release := make(chan struct{})

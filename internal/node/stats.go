@@ -54,7 +54,7 @@ func (n *Node) Stats() stats.Facts {
 	st.Watched, st.WatchBytes = n.watchStats()
 	if n.log != nil {
 		f.Log = n.log.Stats()
-		if n.cluster != nil {
+		if n.network != nil {
 			_, noSpace := n.Refused()
 			f.Log.RefusedNoSpace += noSpace
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -26,7 +27,18 @@ import (
 // statusCollector makes the status of the whole cluster from the reports of all nodes, and the
 // statistics of this node.
 type statusCollector struct {
-	*cluster
+	dir          *datadir.Dir
+	set          *partition.Set
+	meta         *metagroup.Replica
+	loop         *raftgroup.Loop
+	network      *peers.Network
+	peers        *peers.States
+	leaders      *peers.Leaders
+	member       *Member
+	lost         *Lost
+	splitMeter   *traffic.SplitMeter
+	o            *ClusterOptions
+	self         ring.NodeID
 	sender       *snapshots.Sender
 	receiver     *snapshots.Receiver
 	changeLog    *changes.Log
@@ -68,7 +80,7 @@ func (c *statusCollector) local() nodeReport {
 	if c.o.UsersProblem != nil {
 		r.Node.UsersProblem = c.o.UsersProblem()
 	}
-	for _, group := range c.lost.damagedGroups() {
+	for _, group := range c.lost.DamagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}
 	partitions := c.set.Present()
@@ -144,7 +156,7 @@ func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *raftgrou
 
 // ClusterStatus asks all nodes for their state. The node must be ready, and have a data directory.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
-	return n.admin.status.collect(ctx)
+	return n.status.collect(ctx)
 }
 
 // collect combines the reports of all nodes.
@@ -237,7 +249,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.ChangeLog = historyStatus(len(s.Partitions), spans, holds)
 	s.Archive = archiveStatus(view, s, reports)
-	s.Standby = c.standby.Status(c.now())
+	s.Standby = c.standby.Status(c.set.Now())
 	s.MovesWaiting = meta.Waiting(view)
 	s.TargetsChange = !meta.KeepsTargets(view, metagroup.LeadersTogether(view))
 	s.Splits = traffic.SplitStatus(view, usage)
@@ -357,14 +369,14 @@ func memberState(m *meta.Member, replicas int, answers bool) string {
 // AskPeers passes a request to [ClusterOptions.Report] of all other nodes, and returns their replies.
 // A node that fails, or does not answer within 2 s, is missing.
 func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]byte {
-	if n.cluster == nil || !n.Ready() {
+	if n.network == nil || !n.Ready() {
 		return nil
 	}
 	view := n.meta.View()
 	if view == nil {
 		return nil
 	}
-	return n.cluster.network.CallAll(ctx, peers.CallReport, request)
+	return n.network.CallAll(ctx, peers.CallReport, request)
 }
 
 // historyStatus returns nil if no node records.

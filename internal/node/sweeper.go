@@ -53,7 +53,7 @@ func (s *sweeper) run() {
 		select {
 		case <-n.stop:
 			return
-		case <-n.clock.next(sweepEvery):
+		case <-n.clock.Next(sweepEvery):
 		}
 		began := n.opts.Clock()
 		if by := n.now.Jumped(); by != 0 {

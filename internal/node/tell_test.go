@@ -31,8 +31,13 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.EverySec)
 		n := c.nodes[0]
-		// Otherwise the worker would soon convert the partition to a Raft group.
-		n.loop.DoAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
+		// Block the loop, which would soon convert the partition to a Raft group.
+		blocked := make(chan struct{})
+		n.loop.Do(func() {
+			close(blocked)
+			<-t.Context().Done()
+		})
+		<-blocked
 		n.SetClustered()
 		for what, submit := range map[string]func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error){
 			"one": func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error) {

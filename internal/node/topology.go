@@ -7,65 +7,84 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// topology caches the last result of Node.Topology, and has the functions that are called after
-// each change.
-type topology struct {
-	number    atomic.Uint64 // increases with every change
-	listeners []func()      // set before Load
+// TopologyCache tells clients the members of the cluster, and the replicas and leaders of the partitions.
+// It is safe for concurrent use.
+type TopologyCache struct {
+	clusterID  string
+	meta       *metagroup.Replica
+	leaders    *peers.Leaders
+	partitions *partition.Set
+
+	changes   atomic.Uint64
+	listeners []func()
 
 	mu           sync.Mutex
 	latest       *wire.Topology // guarded by mu
 	latestNumber uint64         // guarded by mu; the number when latest was made
 }
 
-// changed marks the latest topology as outdated and notifies the functions of OnTopology.
-func (t *topology) changed() {
-	t.number.Add(1)
-	for _, f := range t.listeners {
+// NewTopologyCache returns the topology of a node. Its meta group may have no state.
+func NewTopologyCache(clusterID string, m *metagroup.Replica, l *peers.Leaders, set *partition.Set) *TopologyCache {
+	return &TopologyCache{clusterID: clusterID, meta: m, leaders: l, partitions: set}
+}
+
+// OnTopology adds a function that is called after each change of the topology, on a goroutine of the node.
+// f must not block. Call OnTopology before the node loads its data.
+func (c *TopologyCache) OnTopology(f func()) { c.listeners = append(c.listeners, f) }
+
+// Invalidate marks the cached topology as outdated and calls the functions of OnTopology.
+func (c *TopologyCache) Invalidate() {
+	c.changes.Add(1)
+	for _, f := range c.listeners {
 		f()
 	}
 }
 
-// get returns the topology and its number. It calls makeNew if there was a change.
-func (t *topology) get(makeNew func() *wire.Topology) (*wire.Topology, uint64) {
-	number := t.number.Load()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.latest == nil || t.latestNumber != number {
-		t.latest, t.latestNumber = makeNew(), number
-	}
-	return t.latest, t.latestNumber
-}
-
-// OnTopology sets a function that is called after each change of the topology, on a goroutine of the node.
-// f must not block. Call OnTopology before Load.
-func (n *Node) OnTopology(f func()) { n.topology.listeners = append(n.topology.listeners, f) }
-
 // Topology returns the topology as this node knows it, and a number that increases with every change,
 // including changes of leaders. Do not modify it. On a single node, the addresses are empty, because the
 // client already knows the address.
-func (n *Node) Topology() (*wire.Topology, uint64) {
-	return n.topology.get(func() *wire.Topology {
-		view := n.meta.View()
-		if n.cluster == nil || view == nil || !n.Clustered() {
-			t := singleNodeTopology(n.clusterID, n.nodeID, n.Slots().Load().Len(), view)
-			t.Firsts, t.Standby = n.Slots().Load().Firsts(), n.IsStandby()
-			return t
-		}
-		t := n.cluster.makeTopology(view)
-		t.ClusterID, t.Firsts = n.clusterID, n.Slots().Load().Firsts()
-		t.Standby = n.IsStandby()
-		return t
-	})
+func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
+	number := c.changes.Load() + 1
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latestNumber != number {
+		c.latest, c.latestNumber = c.build(), number
+	}
+	return c.latest, number
+}
+
+// KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own. A change of the
+// setting counts as a change of the topology.
+func (c *TopologyCache) KeyspaceEvents() string {
+	if view := c.meta.View(); view != nil {
+		return view.Setting(metagroup.SettingEvents)
+	}
+	return ""
+}
+
+func (c *TopologyCache) build() (t *wire.Topology) {
+	view, slots := c.meta.View(), c.partitions.Slots().Load()
+	if view == nil || !c.partitions.Clustered() {
+		t = singleNodeTopology(c.leaders.Self().String(), slots.Len(), view)
+	} else {
+		t = c.clusterTopology(view, slots.Len())
+	}
+	t.ClusterID = c.clusterID
+	t.Firsts = slots.Firsts()
+	t.Standby = c.partitions.IsStandby()
+	return t
 }
 
 // singleNodeTopology is the topology of a single node. view is nil if it can have no peers.
-func singleNodeTopology(cluster, node string, partitions int, view *meta.State) *wire.Topology {
+func singleNodeTopology(node string, partitions int, view *meta.State) *wire.Topology {
 	t := &wire.Topology{
-		Epoch: 1, ClusterID: cluster,
+		Epoch:      1,
 		Nodes:      []wire.TopologyNode{{ID: node}},
 		Partitions: make([]wire.TopologyPartition, partitions),
 	}
@@ -78,8 +97,8 @@ func singleNodeTopology(cluster, node string, partitions int, view *meta.State) 
 	return t
 }
 
-func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
-	t := &wire.Topology{Epoch: view.Epoch, Partitions: make([]wire.TopologyPartition, c.set.Slots().Load().Len())}
+func (c *TopologyCache) clusterTopology(view *meta.State, partitions int) *wire.Topology {
+	t := &wire.Topology{Epoch: view.Epoch, Partitions: make([]wire.TopologyPartition, partitions)}
 	at := make(map[ring.NodeID]uint16, len(view.Members))
 	for i := range view.Members {
 		m := &view.Members[i]
@@ -101,8 +120,8 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}
-		} else if c.partitions[p].IsStandalone() {
-			part.Leader = at[c.self]
+		} else if c.partitions.Partitions()[p].IsStandalone() {
+			part.Leader = at[c.leaders.Self()]
 		}
 		pl := view.Group(uint64(group))
 		if pl == nil {

@@ -67,7 +67,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
-		known, _ := asked.cluster.leaders.Get(partition.GroupID(number))
+		known, _ := asked.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.Leads(leader.partitions[number])
 	})
@@ -91,14 +91,17 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
 		for _, n := range c.nodes {
-			n.loop.Do(func() { n.cluster.gossip.SetFlag(peers.Stopping, true) })
+			n.loop.Do(func() { n.gossip.SetFlag(peers.Stopping, true) })
 		}
 		// For a moment, all groups may be between two leaders. That would show nothing.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
 			left, leads := 0, 0
 			for _, n := range c.nodes {
+				began := time.Now()
+				if n.HandOver(t.Context()); time.Since(began) > 0 { // on the simulated clock
+					left++
+				}
 				n.loop.DoAndWait(func() {
-					left += n.cluster.toHandOver()
 					n.loop.Host().Groups(func(group uint32) {
 						if st, ok := n.loop.Host().Status(group); ok && st.Leads {
 							leads++

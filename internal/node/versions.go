@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -12,43 +14,50 @@ import (
 // errVersionOffset is shared, so never change it.
 var errVersionOffset = wire.NewError(wire.InvalidArgument, "the versions of keys would be too close to 2^53")
 
-// VersionOffset returns what this node adds to a log index for its clients. It never falls.
-func (n *Node) VersionOffset() wire.VersionOffset {
-	return wire.VersionOffset(n.versionOffset.Load())
+// Versions has the offset that this node adds to a log index to make the version that clients see. A restore
+// raises it, so that no key gets a version that it had before. It is safe for concurrent use.
+type Versions struct {
+	Meta    *metagroup.Replica
+	Network *peers.Network // nil: the node has no meta group, and the offset is only in its memory
+
+	offset atomic.Uint64
 }
 
-// seeVersionOffset takes an offset, unless this node has a higher one.
-func (n *Node) seeVersionOffset(offset uint64) {
-	for was := n.versionOffset.Load(); was < offset && !n.versionOffset.CompareAndSwap(was, offset); {
-		was = n.versionOffset.Load()
+// VersionOffset returns the offset. It never falls.
+func (v *Versions) VersionOffset() wire.VersionOffset { return wire.VersionOffset(v.offset.Load()) }
+
+// Observe takes an offset of the meta state, unless this node has a higher one.
+func (v *Versions) Observe(offset uint64) {
+	for was := v.offset.Load(); was < offset && !v.offset.CompareAndSwap(was, offset); {
+		was = v.offset.Load()
 	}
 }
 
-// raiseVersionOffset makes the offset of the cluster at least this high. It returns when that is durable, and all
+// Raise makes the offset of the cluster at least this high. It returns when that is durable, and all
 // reachable nodes have it.
-func (n *Node) raiseVersionOffset(ctx context.Context, offset uint64) error {
+func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 	if offset > wire.MaxVersionOffset {
 		return errVersionOffset
 	}
-	if n.cluster != nil {
+	if v.Network != nil {
 		ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 		defer cancel()
-		if _, err := n.meta.Commit(ctx, &meta.RaiseVersionOffset{Offset: offset}); err != nil {
+		if _, err := v.Meta.Commit(ctx, &meta.RaiseVersionOffset{Offset: offset}); err != nil {
 			return err
 		}
-		n.cluster.network.AwaitPeers(ctx)
+		v.Network.AwaitPeers(ctx)
 	}
-	n.seeVersionOffset(offset)
+	v.Observe(offset)
 	return nil
 }
 
-// adminRestore executes wire.AdminRestore. The front end has written its line of the audit log.
-func (n *Node) adminRestore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	if present := n.versionOffset.Load(); r.VersionOffset > present {
-		// After a small step, the place of a running watch would name an earlier entry, and changes would repeat.
-		if err := n.raiseVersionOffset(ctx, max(r.VersionOffset, present+wire.VersionMargin)); err != nil {
+// Restore executes wire.AdminRestore. The front end has written its line of the audit log.
+func (v *Versions) Restore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
+	if present := v.offset.Load(); r.VersionOffset > present {
+		// After a small step, the position of a running watch would name an earlier entry, and changes would repeat.
+		if err := v.Raise(ctx, max(r.VersionOffset, present+wire.VersionMargin)); err != nil {
 			return nil, err
 		}
 	}
-	return json.Marshal(wire.AdminRestoreReply{VersionOffset: n.versionOffset.Load()})
+	return json.Marshal(wire.AdminRestoreReply{VersionOffset: v.offset.Load()})
 }

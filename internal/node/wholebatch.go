@@ -150,7 +150,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	switch {
 	case leader.IsZero():
 		return WireError(partition.ErrNoLeader)
-	case leader == n.cluster.self:
+	case leader == n.dir.Node:
 		return WireError(n.commitChange(ctx, c))
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
@@ -158,7 +158,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 	var result changeResult
 	reply, err := json.Marshal(c)
 	if err == nil {
-		reply, err = n.cluster.network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
+		reply, err = n.network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
 		return WireError(partition.ErrUnknownOutcome)

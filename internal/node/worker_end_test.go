@@ -35,7 +35,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 		}
 		n.loop.Do(func() {
 			st, _ := n.loop.Host().Status(partition.GroupID(0))
-			n.loop.Host().Receive(n.cluster.self, &raftgroup.Message{Group: partition.GroupID(0), Raft: &raftpb.Message{
+			n.loop.Host().Receive(n.dir.Node, &raftgroup.Message{Group: partition.GroupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})
@@ -47,7 +47,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 				return false
 			}
 		})
-		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.cluster.self)}) // a session may have looked before
+		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.dir.Node)}) // a session may have looked before
 		answered := make(chan string)
 		go func() {
 			defer close(answered)

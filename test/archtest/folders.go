@@ -56,7 +56,8 @@ var mayImport = map[string]string{
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"cluster/statemachine node/copies/changes " +
-		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal",
+		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal " +
+		"cluster/meta node/catalog node/members node/peers",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -83,6 +84,11 @@ var mayImport = map[string]string{
 		"node/recorder node/snapshots node/standby storage/...",
 	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
 
+	"node/members": "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
+	"node/catalog": "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
+	"node/admin":   "cluster/... node/catalog node/metagroup node/peers",
+	"node/replicas": "cluster/... node/datadir node/metagroup node/partition node/peers node/sideload " +
+		"node/split/fork storage/...",
 	"node/metagroup": "cluster/... command",
 	"node/peers":     "cluster/... node/metagroup",
 

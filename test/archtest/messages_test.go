@@ -29,7 +29,9 @@ const messagesFile = "testdata/messages.txt"
 var messages = []struct{ dir, names string }{
 	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
 	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Strained|leadersAddrAt|leaderBytes)$`},
-	{"internal/node", `^(damagedBytes|snapHeaderBytes|clusterInfo$|verdict$|joinReply$|peerInfo$|transferRequest$)`},
+	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
+	{"internal/node/replicas", `^(damagedBytes|transferRequest)$`},
+	{"internal/node", `^snapHeaderBytes`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOp|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},

@@ -40,3 +40,10 @@ func (s *spacing) take(now time.Time) bool {
 	s.next = s.next.Add(s.interval)
 	return true
 }
+
+// ScalePause lengthens a pause between two passes over all partitions by its own length for each 100 partitions.
+// Each pass takes longer with many partitions, and more changes then share an entry of the meta group, which
+// every node must apply.
+func ScalePause(pause time.Duration, partitions int) time.Duration {
+	return pause * time.Duration(1+partitions/100)
+}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -64,7 +64,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 	if err != nil {
 		return request.ScriptError(err)
 	}
-	added := library{loaded, node.Library{Name: loaded.Name, Code: code}}
+	added := library{loaded, meta.Library{Name: loaded.Name, Code: code}}
 	err = f.change(ctx, func(all []library) ([]library, error) {
 		at := slices.IndexFunc(all, added.sameName)
 		switch {
@@ -168,7 +168,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 		if err != nil {
 			return request.ScriptError(err)
 		}
-		restored = append(restored, library{loaded, node.Library{Name: loaded.Name, Code: bytes.Clone(code)}})
+		restored = append(restored, library{loaded, meta.Library{Name: loaded.Name, Code: bytes.Clone(code)}})
 		if err := f.checkSize(restored, nil); err != nil {
 			return err
 		}

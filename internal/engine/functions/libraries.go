@@ -12,17 +12,18 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Store keeps the sources of the libraries, for the whole cluster. *node.Node implements it.
+// Store keeps the sources of the libraries, for the whole cluster. *node.Libraries implements it.
 type Store interface {
-	Libraries(ctx context.Context) (*node.Libraries, error)
+	Libraries(ctx context.Context) (*meta.Libraries, error)
 	LibrariesSetBy(ctx context.Context, by *command.Session) bool
-	SetLibraries(ctx context.Context, by *command.Session, seen *node.Libraries, all []node.Library, replay bool) error
+	SetLibraries(ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replay bool) error
 }
 
 // Options configure Libraries. All fields are required.
@@ -55,7 +56,7 @@ func New(o Options) *Libraries { return &Libraries{o: o} }
 
 // librarySet is the compiled form of the node's libraries. It never changes.
 type librarySet struct {
-	source *node.Libraries
+	source *meta.Libraries
 	all    []library                   // ascending by name
 	byName map[string]*script.Function // by their names in lower case
 }
@@ -63,7 +64,7 @@ type librarySet struct {
 // library is a compiled library with its source.
 type library struct {
 	*script.Library
-	source node.Library
+	source meta.Library
 }
 
 // load returns the libraries that the node has now.
@@ -114,7 +115,7 @@ func (f *Libraries) checkSize(all, before []library) error {
 }
 
 // find returns the compiled form of a library with the same code; nil: there is none.
-func (s *librarySet) find(l node.Library) *script.Library {
+func (s *librarySet) find(l meta.Library) *script.Library {
 	if s == nil {
 		return nil
 	}
@@ -175,7 +176,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 			return err
 		}
 		slices.SortFunc(all, func(a, b library) int { return strings.Compare(a.Library.Name, b.Library.Name) })
-		sources := make([]node.Library, len(all))
+		sources := make([]meta.Library, len(all))
 		for i, l := range all {
 			sources[i] = l.source
 		}

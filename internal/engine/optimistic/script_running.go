@@ -46,7 +46,7 @@ func (s *Scripts) Overdue() bool { return s.overdue.Load() > 0 }
 
 func (s *Scripts) countOverdue(delta int32) {
 	s.overdue.Add(delta)
-	s.runner.Node.CountOverdueScripts(delta)
+	s.runner.Node.Gossip().CountOverdueScripts(delta)
 }
 
 // Len returns the number of scripts and functions that run now.

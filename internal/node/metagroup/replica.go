@@ -39,19 +39,16 @@ type Replica struct {
 }
 
 // New returns a replica without a state. rand makes the idempotency keys of proposals, and now their log
-// times, in unix ms.
-func New(rand io.Reader, now func() int64) *Replica {
+// times, in unix ms. loop may be nil if the replica is only restored and read.
+func New(loop *raftgroup.Loop, rand io.Reader, now func() int64) *Replica {
 	r := &Replica{
-		rand: rand, now: now,
+		loop: loop, rand: rand, now: now,
 		changed: func(*meta.State) {},
 		waiting: make(map[meta.RequestID]chan meta.Result),
 	}
 	r.Reset()
 	return r
 }
-
-// SetLoop sets the loop that will run the replica. Without one, it can only be restored and read.
-func (r *Replica) SetLoop(loop *raftgroup.Loop) { r.loop = loop }
 
 // View returns the state after the last applied command, or nil if the node does not know its cluster. The
 // caller must not change it.

@@ -45,7 +45,8 @@ type Gossip struct {
 	states *States
 	relay  relayer
 
-	knewLeader atomic.Bool
+	knewLeader     atomic.Bool
+	overdueScripts atomic.Int32
 
 	// The last frame that this node has broadcast, and its number. Only used by the loop.
 	frame    []byte
@@ -67,8 +68,26 @@ func NewGossip(c GossipConfig) *Gossip {
 	return g
 }
 
-// Maintain does the periodic work of the relay. The loop calls it in each iteration.
-func (g *Gossip) Maintain() { g.relay.maintain() }
+// Maintain does the periodic work of the relay, and reports overdue scripts. The loop calls it in each turn.
+func (g *Gossip) Maintain() {
+	g.relay.maintain()
+	g.SetFlag(ScriptOverdue, g.overdueScripts.Load() > 0)
+}
+
+// CountOverdueScripts adds delta to the number of this node's scripts that have exceeded the setting
+// busy-reply-threshold. Clients notice such a script by the error BUSY. The clients of a proxy cannot know which
+// node runs the script, so the nodes tell each other. Any goroutine may call it, also with a nil Gossip.
+func (g *Gossip) CountOverdueScripts(delta int32) {
+	if g != nil {
+		g.overdueScripts.Add(delta)
+		g.Loop.Wake()
+	}
+}
+
+// PeerHasOverdueScript reports whether another node has reported such a script, and is not silent. g may be nil.
+func (g *Gossip) PeerHasOverdueScript() bool {
+	return g != nil && g.states.anyAliveHasFlag(ScriptOverdue)
+}
 
 // SetFlags gives the bits of mask in Own the values that they have in flags. If that is a change, it informs
 // the peers and returns true. On the loop.

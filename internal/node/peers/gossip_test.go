@@ -11,7 +11,7 @@ import (
 // newGossip returns the gossip of a node that has no meta state and does not listen.
 func newGossip() *Gossip {
 	yes := func() bool { return true }
-	network := NewNetwork(meta.Describe{}, metagroup.New(nil, nil), NewStates(), yes, yes)
+	network := NewNetwork(meta.Describe{}, metagroup.New(nil, nil, nil), NewStates(), yes, yes)
 	return NewGossip(GossipConfig{Network: network, Leaders: NewLeaders(ring.NodeID{1}, 2), Own: new(Own)})
 }
 

@@ -39,4 +39,7 @@ const (
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // it has no memory for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
+
+	// MemoryFlags are the flags that describe the memory.
+	MemoryFlags = OverMemory | Strained | MemoryStep | RepliesFull
 )

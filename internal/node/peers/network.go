@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -38,6 +39,11 @@ type (
 	SnapshotHandler func(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error
 )
 
+// NoReply returns the handler of a call whose only answer is success or an error.
+func NoReply(handle func(body []byte) error) CallHandler {
+	return func(_ context.Context, body []byte) ([]byte, error) { return nil, handle(body) }
+}
+
 // ReplyJSON returns the handler of a call without a body. Its answer is the result of get, as JSON.
 func ReplyJSON[T any](get func() T) CallHandler {
 	return func(context.Context, []byte) ([]byte, error) { return json.Marshal(get()) }
@@ -54,8 +60,9 @@ type Network struct {
 	ready, joining func() bool
 	logger         *slog.Logger
 
-	self      meta.Describe // PeerAddr is "" without a peer port
-	admission string
+	self          meta.Describe // PeerAddr is "" without a peer port
+	admission     string
+	newestVersion uint8
 
 	frames    [256]FrameHandler // index: kind
 	calls     [256]CallHandler  // index: kind
@@ -90,6 +97,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
 	n.logger, n.admission = o.Logger, admission(&o)
+	n.newestVersion = cmp.Or(o.NewestVersion, transport.NewestVersion)
 	n.Transport, err = transport.New(o)
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err
@@ -240,6 +248,22 @@ func (n *Network) HandleCatchUp(publish func()) {
 		publish()
 		return nil, nil
 	})
+}
+
+// RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
+// support one; otherwise nil. The version of a member that this node has not heard from since its start
+// is unknown.
+func (n *Network) RaiseVersion(view *meta.State) meta.Op {
+	all := n.newestVersion
+	for i := range view.Members {
+		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed && !mutant.On(mutant.EarlyVersion) {
+			all = min(all, n.Version(m.ID))
+		}
+	}
+	if all <= metagroup.AgreedVersion(view) {
+		return nil
+	}
+	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(all))}
 }
 
 var errStarting = errors.New("this node is still starting")

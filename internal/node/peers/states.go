@@ -266,8 +266,8 @@ func (s *States) Flags(node ring.NodeID) uint16 {
 // HasFlag reports whether a peer has set a flag.
 func (s *States) HasFlag(node ring.NodeID, flag uint16) bool { return s.Flags(node)&flag != 0 }
 
-// AnyAliveHasFlag is AnyHasFlag without the silent peers.
-func (s *States) AnyAliveHasFlag(flag uint16) bool {
+// anyAliveHasFlag is AnyHasFlag without the silent peers.
+func (s *States) anyAliveHasFlag(flag uint16) bool {
 	if !s.AnyHasFlag(flag) {
 		return false
 	}

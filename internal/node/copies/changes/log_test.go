@@ -59,7 +59,7 @@ func check(t *testing.T, err error) {
 func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log) {
 	o := snapshots.StoreOptions{
 		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,
-		Meta: metagroup.New(rand.Reader, func() int64 { return 1 }), Logger: slog.New(slog.DiscardHandler),
+		Meta: metagroup.New(nil, rand.Reader, func() int64 { return 1 }), Logger: slog.New(slog.DiscardHandler),
 	}
 	var err error
 	o.Dir, err = datadir.Open(o.FS, "data", datadir.Want{Partitions: 2, Rand: rand.Reader, Now: time.Now})

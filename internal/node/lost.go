@@ -10,9 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lostReplicas are the replicas of this node that it does not run: damaged ones, until their groups
-// have replaced them (damaged_replicas.go), and removed ones, whose ids must never come back.
-type lostReplicas struct {
+// Lost are the replicas of this node that it does not run: damaged ones, until their groups
+// have replaced them (remover.go), and removed ones, whose ids must never come back. It is safe
+// for concurrent use.
+type Lost struct {
 	mu      sync.Mutex
 	damaged map[uint32]*damagedReplica // by group; guarded by mu
 	gone    map[uint32]uint64          // by group: highest id of a removed replica; guarded by mu
@@ -20,26 +21,38 @@ type lostReplicas struct {
 	dropped, replaced atomic.Uint64 // replicas that were removed since the start, and the damaged ones among them
 }
 
-func (l *lostReplicas) init() {
-	l.damaged, l.gone = make(map[uint32]*damagedReplica), make(map[uint32]uint64)
+// NewLost returns an empty list.
+func NewLost() *Lost {
+	return &Lost{damaged: make(map[uint32]*damagedReplica), gone: make(map[uint32]uint64)}
+}
+
+// Counts returns how many replicas were removed since the start, and how many of them were damaged.
+func (l *Lost) Counts() (dropped, replaced uint64) { return l.dropped.Load(), l.replaced.Load() }
+
+// Damaged returns the last hard state of the group's damaged replica. Its Replica is 0 if there is none.
+func (l *Lost) Damaged(group uint32) (hard raftgroup.HardState) {
+	if damaged := l.damagedIn(group); damaged != nil {
+		hard = damaged.hard
+	}
+	return hard
 }
 
 // damagedIn returns the group's damaged replica on this node, or nil.
-func (l *lostReplicas) damagedIn(group uint32) *damagedReplica {
+func (l *Lost) damagedIn(group uint32) *damagedReplica {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.damaged[group]
 }
 
-// damagedGroups returns the groups with a damaged replica here, in ascending order.
-func (l *lostReplicas) damagedGroups() (groups []uint32) {
+// DamagedGroups returns the groups with a damaged replica here, in ascending order.
+func (l *Lost) DamagedGroups() (groups []uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Sorted(maps.Keys(l.damaged))
 }
 
 // setDamaged records the damaged replica of a group; nil: there is none any more.
-func (l *lostReplicas) setDamaged(group uint32, r *damagedReplica) {
+func (l *Lost) setDamaged(group uint32, r *damagedReplica) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r == nil {
@@ -49,20 +62,20 @@ func (l *lostReplicas) setDamaged(group uint32, r *damagedReplica) {
 	l.damaged[group] = r
 }
 
-// goneUpTo returns the highest id of a removed replica of the group; 0: none.
-func (l *lostReplicas) goneUpTo(group uint32) uint64 {
+// GoneUpTo returns the highest id of a removed replica of the group; 0: none.
+func (l *Lost) GoneUpTo(group uint32) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.gone[group]
 }
 
 // MayCreate implements split.Replicas.
-func (l *lostReplicas) MayCreate(group uint32, id uint64) bool {
-	return id > l.goneUpTo(group) && l.damagedIn(group) == nil
+func (l *Lost) MayCreate(group uint32, id uint64) bool {
+	return id > l.GoneUpTo(group) && l.damagedIn(group) == nil
 }
 
-// setGone records that a replica was removed.
-func (l *lostReplicas) setGone(group uint32, id uint64) {
+// SetGone records that a replica was removed.
+func (l *Lost) SetGone(group uint32, id uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.gone[group] = max(l.gone[group], id)
@@ -70,7 +83,7 @@ func (l *lostReplicas) setGone(group uint32, id uint64) {
 
 // Records returns the log records about these replicas that must survive a truncation of the log. runs reports
 // whether the node runs a replica of a group, which has records of its own.
-func (l *lostReplicas) Records(runs func(group uint32) bool) (recs []wal.Record) {
+func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for group, damaged := range l.damaged {
@@ -90,4 +103,4 @@ func (l *lostReplicas) Records(runs func(group uint32) bool) (recs []wal.Record)
 }
 
 // IsDamaged reports whether a group's replica is in quarantine.
-func (l *lostReplicas) IsDamaged(group uint32) bool { return l.damagedIn(group) != nil }
+func (l *Lost) IsDamaged(group uint32) bool { return l.damagedIn(group) != nil }

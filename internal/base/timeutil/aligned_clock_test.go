@@ -1,4 +1,4 @@
-package node
+package timeutil
 
 import (
 	"testing"
@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-func TestPulse_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
+func TestAlignedClock_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := alignedClock(new(Machine).stopwatch())
+		began := time.Now()
+		p := AlignedClock(func() time.Duration { return time.Since(began) })
 		for _, c := range []struct{ busy, period, want time.Duration }{
 			{7 * time.Millisecond, 50 * time.Millisecond, 50 * time.Millisecond},
 			{0, 50 * time.Millisecond, 100 * time.Millisecond},
@@ -16,7 +17,7 @@ func TestPulse_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
 			{49900 * time.Microsecond, 100 * time.Millisecond, 300900 * time.Microsecond}, // not sooner than in a millisecond
 		} {
 			time.Sleep(c.busy)
-			if <-p.next(c.period); p() != c.want {
+			if <-p.Next(c.period); p() != c.want {
 				t.Errorf("woken at %v, want %v", p(), c.want)
 			}
 		}

@@ -1,0 +1,155 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// What a member does when another node wants to join.
+
+// handleInfo tells a node which cluster this is. This call comes first, so a node that is too old is refused
+// before it can ask to join.
+func (m *Member) handleInfo(ctx context.Context, _ []byte) ([]byte, error) {
+	if err := m.recordOwnVersion(ctx, m.Meta.View()); err != nil {
+		return nil, err
+	}
+	return json.Marshal(clusterInfo{Cluster: m.Dir.Cluster, Partitions: m.Dir.Partitions, Node: m.Network.Self()})
+}
+
+func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
+	if err := m.recordOwnVersion(ctx, m.Meta.View()); err != nil {
+		return nil, err
+	}
+	var op meta.Join
+	if err := json.Unmarshal(body, &op); err != nil {
+		return nil, err
+	}
+	if known := m.Meta.View().Member(op.Node.ID); known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
+		// At the same address, the node was restarted while it joined.
+		return json.Marshal(joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
+			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
+			known.ID, known.PeerAddr)}})
+	}
+	if group, voter := findVote(m.Meta.View(), op.Node.ID); voter {
+		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
+			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
+				"remove that node from the cluster, and start it with a new, empty data directory",
+			op.Node.ID, group)}})
+	}
+	resume := m.Jobs.drain(ctx)
+	defer resume()
+	// From now on, other nodes rely on this node's votes, so its log must not be lost.
+	if err := m.markClustered(ctx); err != nil {
+		return nil, err
+	}
+	result, err := m.Meta.Propose(ctx, &op)
+	if err != nil {
+		return nil, err
+	}
+	reply := joinReply{verdict: verdictOf(result)}
+	if reply.OK {
+		m.Logger.Info("admitted a node to the cluster",
+			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", m.Network.Admission())
+	}
+	view := m.Meta.View()
+	for _, r := range view.Meta.Target {
+		if r.Node == op.Node.ID {
+			reply.Replica = r.ID
+		}
+	}
+	for i := range view.Members {
+		reply.Peers = append(reply.Peers, peerInfo{view.Members[i].ID, view.Members[i].PeerAddr})
+	}
+	return json.Marshal(reply)
+}
+
+// findVote reports whether a node has a vote in a group, and in which one. A node gets a vote only after its
+// replica has caught up and has a hard state on disk. So if a node with a vote tries to join as a new one,
+// it has lost its data.
+func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
+	for group = range len(view.Placements) + 1 {
+		for _, r := range view.Group(uint64(group)).Actual {
+			if r.Node == node && r.Role == meta.Voter {
+				return group, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It
+// runs before another node is admitted. The controller alone would be too late for a node that has
+// just started: until it has heard from the new member, the cluster would refuse commands that the
+// single node has executed a moment ago.
+func (m *Member) recordOwnVersion(ctx context.Context, view *meta.State) error {
+	if len(view.Members) > 1 {
+		return nil
+	}
+	if err := m.checkAppended(); err != nil { // this proposal, or that of the join, would only time out
+		return err
+	}
+	op := m.Network.RaiseVersion(view)
+	if op == nil {
+		return nil
+	}
+	_, err := m.Meta.Propose(ctx, op)
+	return err
+}
+
+// markClustered makes it durable that other nodes rely on this one. Before that, it makes the hard state of
+// the meta group's replica durable. With the marker but without the hard state, the next start would report
+// a damaged log.
+func (m *Member) markClustered(ctx context.Context) error {
+	if m.Dir.Clustered() {
+		return nil
+	}
+	if err := m.checkAppended(); err != nil {
+		return err
+	}
+	if err := m.SyncLog(ctx); err != nil {
+		return err
+	}
+	return m.Dir.MarkClustered()
+}
+
+// checkAppended returns wal.ErrNoSpace if records of the groups wait for room in the log.
+func (m *Member) checkAppended() error {
+	waits := false
+	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
+		if !m.Loop.DoAndWait(func() { waits = m.Loop.HasBacklog() }) {
+			return nodeapi.ErrClosed
+		}
+	}
+	if waits {
+		return fmt.Errorf("other nodes cannot use this node before it has stored its state: %w", wal.ErrNoSpace)
+	}
+	return nil
+}
+
+// recordPeersJoined makes it durable that the meta group has reached the index at which other
+// members joined. It returns true if no further check is needed. Without this marker, a log that
+// has lost its end would look like the log of a first node that nobody has joined.
+func (m *Member) recordPeersJoined(ctx context.Context) bool {
+	view := m.Meta.View()
+	if !m.Dir.Joined.IsZero() {
+		return true // a node that has joined cannot be mistaken for a first node
+	}
+	if len(view.Members) == 1 {
+		return false
+	}
+	// Everything that was applied has been appended to the log.
+	err := m.SyncLog(ctx)
+	if err == nil {
+		err = m.Dir.SetLowWatermarks(map[uint32]uint64{0: view.Index})
+	}
+	if err != nil && ctx.Err() == nil {
+		m.Logger.Warn("cannot store that the cluster has other members; will try again", "err", err)
+	}
+	return err == nil
+}

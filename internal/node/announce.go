@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+// verdict is the result of a meta group command for another node.
+type verdict struct {
+	OK       bool   `json:"ok"`
+	Gone     bool   `json:"gone"`     // the node is no longer a member
+	Conflict bool   `json:"conflict"` // another member at the same address is up
+	Text     string `json:"text"`
+}
+
+func verdictOf(r meta.Result) verdict {
+	return verdict{
+		OK:       r.Code == meta.OK,
+		Gone:     r.Code == meta.RemovedNode || r.Code == meta.UnknownNode,
+		Conflict: r.Code == meta.Conflict,
+		Text:     r.Text,
+	}
+}
+
+// handleAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
+// run as ended, because this node is connected to the new one.
+func (m *Member) handleAnnounce(ctx context.Context, body []byte) ([]byte, error) {
+	var d meta.Describe
+	if err := json.Unmarshal(body, &d); err != nil {
+		return nil, err
+	}
+	if known := m.Meta.View().Member(d.ID); known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
+		if _, err := m.Meta.Propose(ctx, &meta.MarkDown{Node: known.ID, Boot: known.Boot}); err != nil {
+			return nil, err
+		}
+	}
+	result, err := m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(verdictOf(result))
+}
+
+// sameMember reports whether the cluster has the description d of a member.
+func sameMember(known *meta.Member, d *meta.Describe) bool {
+	described := *known
+	d.CopyTo(&described)
+	return described == *known
+}
+
+// removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.
+const removedRetryRounds = 300
+
+// conflictGraceMs is how long after its start a node expects conflicts with its own earlier process, which
+// the cluster still counts as up.
+const conflictGraceMs = 5 * peers.SilentMs
+
+// announce sends the present addresses of this node to the cluster. It calls a different member
+// each time, because after a change of address this node may not know the leader. It returns true
+// if this node is no longer a member.
+func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (removed bool) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	view := m.Meta.View()
+	others := slices.DeleteFunc(slices.Clone(view.Members), func(known meta.Member) bool { return known.ID == d.ID })
+	var v verdict
+	var err error
+	if len(others) == 0 || round%2 == 0 {
+		var result meta.Result
+		result, err = m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
+		v = verdictOf(result)
+	} else {
+		v, err = m.announceTo(ctx, &others[round/2%len(others)], d)
+	}
+	switch {
+	case err != nil:
+		m.Logger.Debug("cannot announce this node yet", "err", err)
+	case v.Gone:
+		m.removed.Store(true)
+		m.Logger.Error("this node is not a member of its cluster any more: stop it; "+
+			"it can come back with a new data directory and --join", "said", v.Text)
+	case !v.OK && m.Peers.NowMs()-m.startedMs < conflictGraceMs:
+		m.Logger.Debug("the cluster does not accept this node's addresses yet", "said", v.Text)
+	case !v.OK:
+		m.Logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
+	}
+	var refused *transport.RefusedError
+	return v.Gone || errors.As(err, &refused) && refused.Code == transport.NotAdmitted
+}
+
+func (m *Member) announceTo(ctx context.Context, known *meta.Member, d meta.Describe) (v verdict, err error) {
+	body, err := json.Marshal(d)
+	if err != nil {
+		return v, err
+	}
+	reply, err := m.Network.CallNode(ctx, known.ID, peers.CallAnnounce, body)
+	if err != nil {
+		return v, err
+	}
+	return v, json.Unmarshal(reply, &v)
+}

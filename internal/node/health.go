@@ -1,0 +1,56 @@
+package node
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+// The state of this node's disk, memory and network decides whether it should lead groups and take more data.
+// The functions of this file pass each change on to the peers.
+
+// reportMemory informs the peers when the state of this node's memory has changed.
+func (s *Supervisor) reportMemory() {
+	limiter := s.Partitions.Limiter
+	s.Loop.Host().SetTotalKeepBytes(limiter.LogBytes(s.KeepBytes))
+	if s.Gossip.SetFlags(peers.MemoryFlags, limiter.Flags()) {
+		limiter.Evictor.Wake()
+	}
+}
+
+// Full is called when this node's disk becomes full or has space again.
+func (s *Supervisor) Full(full bool, roomBytes int64) {
+	if full {
+		s.Logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
+			"roomBytes", roomBytes, "do", "free some space: nothing else is needed")
+	} else {
+		s.Logger.Info("there is space on the disk again: writes are taken")
+	}
+	s.Gossip.SetFlag(peers.DiskFull, full)
+	s.Mover.schedule.soon.Store(true)
+}
+
+// Stalled is called when this node's disk stops responding or responds again.
+func (s *Supervisor) Stalled(stalled bool) {
+	if stalled {
+		s.Logger.Error("the disk does not answer: other nodes are to lead", "after", raftgroup.StallTimeout)
+	} else {
+		s.Logger.Info("the disk answers again")
+	}
+	s.Gossip.SetFlag(peers.DiskStalled, stalled)
+	s.Mover.schedule.soon.Store(true)
+}
+
+// checkImpeded informs the peers when this node's entries stop reaching a majority, and when they
+// reach it again.
+func (s *Supervisor) checkImpeded() {
+	impeded := s.Loop.Host().Impeded()
+	if !s.Gossip.SetFlag(peers.Impeded, impeded) {
+		return
+	}
+	if impeded {
+		s.Logger.Error("entries from this node do not reach enough other nodes, " +
+			"although heartbeats do: other nodes are to lead; does the network drop large packets (MTU)?")
+	} else {
+		s.Logger.Info("this node may lead again")
+	}
+}

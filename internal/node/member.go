@@ -1,0 +1,98 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+// MemberConfig has the dependencies of a Member.
+type MemberConfig struct {
+	Dir     *datadir.Dir
+	Loop    *raftgroup.Loop
+	Meta    *metagroup.Replica
+	Network *peers.Network
+	Gossip  *peers.Gossip
+	Peers   *peers.States
+	Leaders *peers.Leaders
+	Own     *peers.Own
+	// Jobs is drained before the node admits its first peer.
+	Jobs   *StandaloneJobs
+	Clock  timeutil.AlignedClock
+	Logger *slog.Logger
+
+	Seeds []string // the peer addresses of --join
+	// Clustered reports whether the node has, or once had, peers.
+	Clustered func() bool
+	// SyncLog makes everything durable that was appended to the node's log.
+	SyncLog func(context.Context) error
+}
+
+// Member makes this node a member of its cluster and keeps its addresses there up to date. It also answers
+// other nodes that want to join or have new addresses.
+type Member struct {
+	MemberConfig
+	startedMs int64 // on the clock of Peers
+
+	contactAt atomic.Int64 // see LastContact; 0: no contact since the start
+	removed   atomic.Bool  // a peer has reported that this node is no longer a member
+	refusals  refusals
+	claim     atomic.Pointer[claim]
+
+	lastRediscovery time.Time // last time the --join addresses were asked; used by Run
+	conflicts       int       // refusals because the address was in use; used by Join
+}
+
+// NewMember registers the handlers of the member's calls, so call it before Network.Listen.
+func NewMember(c MemberConfig) *Member {
+	m := &Member{MemberConfig: c, startedMs: c.Peers.NowMs()}
+	c.Network.HandleCall(peers.CallInfo, m.handleInfo)
+	c.Network.HandleCall(peers.CallJoin, m.handleJoin)
+	c.Network.HandleCall(peers.CallAnnounce, m.handleAnnounce)
+	return m
+}
+
+// Run keeps the node's entry in the meta state up to date. Once a second, it broadcasts the node's gossip and
+// calls eachSecond. Call it when the node has the meta state. It returns when ctx ends.
+func (m *Member) Run(ctx context.Context, eachSecond func()) {
+	removed := 0 // rounds to wait after a peer has refused this node as a member
+	recorded := false
+	for round := 0; ; round++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.Clock.Next(joinPause):
+		}
+		m.LastContact()
+		m.rediscoverPeers(ctx)
+		m.expireClaim()
+		if !recorded && round%25 == 0 {
+			recorded = m.recordPeersJoined(ctx)
+		}
+		if round%5 == 0 {
+			m.Loop.Do(m.Gossip.Broadcast)
+			eachSecond()
+			if !m.Meta.Current() {
+				m.Meta.StartSync()
+			}
+		}
+		if removed > 0 {
+			removed--
+			continue
+		}
+		view := m.Meta.View()
+		d := m.Network.Describe()
+		if known := view.Member(d.ID); known == nil || !sameMember(known, &d) {
+			if m.announce(ctx, d, round) {
+				removed = removedRetryRounds
+			}
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package metagroup
+
+import (
+	"crypto/rand"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+func firstState() *meta.State {
+	return meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3)
+}
+
+func start(t *testing.T) (r *Replica, stop func()) {
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	r = New(loop, rand.Reader, nowMs)
+	return r, runAlone(t, loop, r, firstState())
+}
+
+func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		before := r.View()
+		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil || !r.View().Paused || before.Paused {
+			t.Errorf("%v; paused: %v, in the earlier view: %v", err, r.View().Paused, before.Paused)
+		}
+		var refused *wire.Error
+		if _, err := r.Commit(t.Context(), &meta.Drain{Node: ring.NodeID{7}}); !errors.As(err, &refused) {
+			t.Errorf("draining an unknown node: %v", err)
+		}
+	})
+}
+
+func TestProposeAs_RepeatedCommandTakesEffectOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		for _, step := range []struct {
+			id byte
+			op meta.Op
+		}{{1, &meta.Pause{}}, {2, &meta.Resume{}}, {1, &meta.Pause{}}} {
+			if _, err := r.ProposeAs(t.Context(), meta.RequestID{step.id}, step.op); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if r.View().Paused {
+			t.Error("the repeated command was executed again")
+		}
+	})
+}
+
+func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stop := start(t)
+		if r.Current() || !r.Sync(t.Context(), time.Minute) || !r.Current() {
+			t.Errorf("current: %v", r.Current())
+		}
+		stop()
+		if _, err := r.Propose(t.Context(), &meta.Pause{}); !errors.Is(err, nodeapi.ErrClosed) || r.Sync(t.Context(), time.Second) {
+			t.Errorf("after the end: %v", err)
+		}
+	})
+}
+
+func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil {
+			t.Fatal(err)
+		}
+		at, b := r.SnapshotState()
+		other, told := New(nil, nil, nowMs), false
+		other.OnChange(func(view *meta.State) { told = view.Paused })
+		if other.Restore(at, b[:3]) == nil || other.View() != nil {
+			t.Error("three bytes count as a snapshot")
+		}
+		if err := other.Restore(at, b); err != nil || !told {
+			t.Errorf("%v; told of the pause: %v", err, told)
+		}
+	})
+}
+
+func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		for _, c := range []struct{ key, initial, bad, good string }{
+			{SettingReplicas, "3", "0", "5"},
+			{SettingReplaceAfter, "10m", "1ms", "1h"},
+			{SettingLeaders, PlaceAuto, "somewhere", PlaceTogether},
+			{SettingArchive, "", "relative/path", "s3://bucket/prefix"},
+		} {
+			if _, err := ChangeSetting(c.key, c.bad); err == nil || Setting(r.View(), c.key) != c.initial {
+				t.Errorf("%s is %q, and %q: %v", c.key, Setting(r.View(), c.key), c.bad, err)
+			}
+			op, err := ChangeSetting(c.key, c.good)
+			if err == nil {
+				_, err = r.Commit(t.Context(), op)
+			}
+			if got := Setting(r.View(), c.key); err != nil || got != c.good {
+				t.Errorf("%s is %q: %v", c.key, got, err)
+			}
+		}
+		if _, err := ChangeSetting(SettingAgreedVersion, "99"); err == nil {
+			t.Error("an administrator can set the version of the peer protocol")
+		}
+	})
+}
+
+// supervisor is the owner of a loop that has only the meta group.
+type supervisor struct{ raftgroup.DiskMonitor }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) Changed(uint32)                  {}
+func (supervisor) Maintain()                       {}
+
+// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
+// stop is called.
+func runAlone(t *testing.T, loop *raftgroup.Loop, r *Replica, state *meta.State) (stop func()) {
+	t.Helper()
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
+		func(wal.Record) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
+	if err := r.Start(raftgroup.HardState{Replica: raftgroup.FirstReplica}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan struct{})
+	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
+	stop = sync.OnceFunc(func() {
+		close(stopped)
+		<-loop.Done()
+		log.Close()
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func nowMs() int64 { return time.Now().UnixMilli() }

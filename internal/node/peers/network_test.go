@@ -1,0 +1,154 @@
+package peers
+
+import (
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// testNode is a network with its gossip, and a loop without groups.
+type testNode struct {
+	*Gossip
+	ready atomic.Bool
+}
+
+// idle is the owner of a loop without groups.
+type idle struct{ raftgroup.Supervisor }
+
+func (idle) Maintain() {}
+
+// startNodes returns connected nodes that are ready. Node i leads the standalone partition i. register may add
+// handlers.
+func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
+	state := &meta.State{}
+	var nodes []*testNode
+	for i := range count {
+		n, self := new(testNode), meta.Describe{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
+		network := NewNetwork(self, metagroup.New(nil, nil, func() int64 { return 1 }), NewStates(), n.ready.Load, n.ready.Load)
+		n.Gossip = NewGossip(GossipConfig{
+			Network: network, Loop: runLoop(t), Leaders: NewLeaders(self.ID, count+1), Own: new(Own),
+			Standalone:     func(*meta.State) []uint32 { return []uint32{uint32(i + 1)} },
+			LeadersChanged: func() {}, PeerOverMemory: func() {},
+		})
+		register(network)
+		err := network.Listen(transport.Options{
+			Cluster: ring.NodeID{9}, Listen: "127.0.0.1:0", Network: bubble.Network(t), Logger: slog.New(slog.DiscardHandler),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { network.Close() })
+		state.Members = append(state.Members, meta.Member{ID: self.ID, Boot: 1, PeerAddr: network.PeerAddr()})
+		nodes = append(nodes, n)
+	}
+	for _, n := range nodes {
+		n.Network.meta.Bootstrap(state, raftgroup.Alone(n.Leaders.Self()))
+		n.ready.Store(true)
+	}
+	for _, n := range nodes {
+		n.Loop.Do(n.Broadcast)
+	}
+	for _, n := range nodes {
+		for i, other := range nodes {
+			suite.Eventually(t, "each node knows the leaders of the others", func() bool {
+				leader, _ := n.Leaders.Get(uint32(i + 1))
+				return n == other || leader == other.Leaders.Self()
+			})
+		}
+	}
+	return nodes
+}
+
+func runLoop(t *testing.T) *raftgroup.Loop {
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10}, func(wal.Record) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	go loop.Run(t.Context().Done(), raftgroup.Environment{Log: log, Supervisor: idle{}})
+	t.Cleanup(func() {
+		<-loop.Done()
+		log.Close()
+	})
+	return loop
+}
+
+func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, func(n *Network) { n.HandleCall(CallUsage, ReplyJSON(func() byte { return n.Self()[0] })) })
+		caller, second := nodes[0].Network, nodes[1].Network.Self()
+		nodes[2].ready.Store(false)
+		if got := caller.CallAll(t.Context(), CallUsage, nil); len(got) != 1 || string(got[second]) != "2" {
+			t.Errorf("the replies are %q", got)
+		}
+		if _, err := caller.CallNode(t.Context(), second, CallWrites, nil); err == nil || !strings.Contains(err.Error(), "unknown call") {
+			t.Errorf("a call without a handler: %v", err)
+		}
+	})
+}
+
+func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, func(*Network) {})
+		from, to := nodes[0], nodes[1]
+		for _, c := range []struct {
+			flag uint16
+			on   bool
+			want uint16
+		}{
+			{DiskStalled, true, Declining},
+			{DiskFull, true, Declining | DiskFull},
+			{DiskStalled, false, Declining | DiskFull},
+			{DiskFull, false, 0},
+		} {
+			from.Loop.DoAndWait(func() { from.SetFlag(c.flag, c.on) })
+			suite.Eventually(t, "the peer has the flags", func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
+		}
+	})
+}
+
+func TestLeaders_HighestTermCounts(t *testing.T) {
+	self, other := ring.NodeID{1}, ring.NodeID{2}
+	l := NewLeaders(self, 1)
+	if !l.Set(0, 5, self) || l.Set(0, 4, other) || l.Clear(0, 4) || !l.IsSelf(0) {
+		t.Error("news of an earlier term has replaced the leader")
+	}
+	if !l.Set(0, 6, other) || l.NoOther(0) || !l.Clear(0, 6) || !l.NoOther(0) || l.Set(1, 1, other) {
+		t.Error("news of a later term does not count, or that of an unknown group does")
+	}
+}
+
+// A leader whose other voters have just gone does not know that yet. What it proposed would stay in its log, and
+// remove a replica after its files have been put right.
+func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, r := NewStates(), raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
+		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
+		time.Sleep(DamageReportDelay - time.Millisecond)
+		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it says so every second
+		if s.IsDamaged(1, r) {
+			t.Error("it counts too early")
+		}
+		time.Sleep(time.Millisecond)
+		if !s.IsDamaged(1, r) || s.IsDamaged(2, r) || s.IsDamaged(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
+			t.Error("it does not count, or another replica does")
+		}
+		s.SetDamaged(r.Node, nil)
+		if s.IsDamaged(1, r) {
+			t.Error("it is damaged although its node does not say so any more")
+		}
+	})
+}

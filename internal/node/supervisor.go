@@ -1,0 +1,251 @@
+package node
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Splits is the part of the node that splits partitions. All methods are called on the loop.
+type Splits interface {
+	// Begin is called when a partition has applied a split.
+	Begin(parent *partition.Partition, f *fork.Fork)
+	// Maintain does the next step of the split that makes the partition into.
+	Maintain(into int, pl *meta.Placement, now time.Time)
+	// KeepVote gets a request for a vote in a group without a replica here, which a split may be about to make.
+	KeepVote(m *raftgroup.Message)
+	// Copying reports whether keys are being copied for a split.
+	Copying() bool
+}
+
+// Supervisor creates and removes this node's replicas, and does their periodic work. Except for Refusal and
+// NoSpace, which package partition has, it implements raftgroup.Supervisor and raftgroup.DiskMonitor. Set its
+// exported fields before use. All methods except for Wake and ReceiveDamaged run on the loop.
+type Supervisor struct {
+	Self       ring.NodeID
+	Loop       *raftgroup.Loop
+	Meta       *metagroup.Replica
+	Gossip     *peers.Gossip
+	Peers      *peers.States
+	Partitions *partition.Set
+	Sideloads  *sideload.Files
+	Lost       *Lost
+	Mover      *Mover
+	Remover    *Remover
+	Splits     Splits
+	Logger     *slog.Logger
+
+	// KeepBytes is the most that all groups together keep of their logs in memory.
+	KeepBytes int64
+	// OfferSnapshot is called in each pass for each replica that a split has made. If the group has no leader,
+	// it sends a snapshot to the replicas that have missed the split.
+	OfferSnapshot func(st *raftgroup.Status, now time.Time)
+	// Fatal reports an error after which the process must end.
+	Fatal func(doing string, err error)
+
+	onlyRaft  bool        // no partition is left to convert, so a pass need not look at each
+	view      *meta.State // at the last pass
+	splitting bool        // view has a split that has not happened yet
+}
+
+// Wake asks for a pass over the groups soon, for example because the meta state has changed.
+func (s *Supervisor) Wake() {
+	s.Mover.schedule.soon.Store(true)
+	s.Loop.Wake()
+}
+
+// Changed makes a group's new role, leader or configuration known to requests and to the peers.
+func (s *Supervisor) Changed(group uint32) {
+	st, ok := s.Loop.Host().Status(group)
+	if !ok {
+		return
+	}
+	if group > 0 {
+		s.partition(group).Raft().SetStatus(&st)
+	}
+	s.Wake()
+	s.Gossip.GroupChanged(&st)
+	s.Loop.Host().Redirect(group)
+}
+
+// Maintain is called in each turn of the loop. It reports this node's state to the peers. When a pass is due, it
+// also does the periodic work of all groups: splits, moves, leader transfers, and the removal of replicas.
+func (s *Supervisor) Maintain() {
+	s.Gossip.Maintain()
+	s.reportMemory()
+	now := time.Now()
+	if !s.Mover.schedule.begin(now, len(s.Partitions.Present())) {
+		return
+	}
+	view := s.Meta.View()
+	if view == nil || !s.Partitions.Ready() {
+		return
+	}
+	s.checkImpeded()
+	others := s.Mover.peerView()
+	var reports []meta.GroupReport
+	moving := false
+	for _, group := range s.groupsToMaintain(view) {
+		pl := view.Group(uint64(group))
+		if pl.From != nil {
+			s.Splits.Maintain(int(group)-1, pl, now)
+		}
+		if group > 0 && !s.onlyRaft && s.partition(group).IsStandalone() {
+			s.convertToRaft(s.partition(group), pl)
+			continue
+		}
+		st, here := s.Loop.Host().Status(group)
+		if here && pl.From != nil {
+			s.OfferSnapshot(&st, now)
+		}
+		switch {
+		case !here:
+			if group > 0 {
+				s.Remover.removeDamaged(group, pl)
+			}
+		case st.Leads:
+			moving = moving || !pl.Converged()
+			if r := s.Mover.advanceMove(&st, pl, others, now); r != nil {
+				reports = append(reports, *r)
+			}
+		case group > 0 && s.Meta.Current() && len(pl.Actual) > 0:
+			// without Actual, the partition is new and not in the meta state yet
+			if s.Remover.RemoveUnwanted(&st, pl) {
+				s.Gossip.ReloadLeaders()
+			}
+		}
+	}
+	if len(reports) > 0 {
+		s.Mover.report(reports)
+	}
+	if moving {
+		s.Mover.schedule.soon.Store(true) // poll, because no event reports that a replica has caught up
+	}
+}
+
+// groupsToMaintain returns the groups with a replica on this node, which are few in a large cluster. It
+// returns all groups while one without a replica can need work: a split, a conversion or a damaged replica.
+func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
+	if view != s.view {
+		s.view = view
+		s.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
+	}
+	s.onlyRaft = s.onlyRaft || !slices.ContainsFunc(s.Partitions.Partitions(), (*partition.Partition).IsStandalone)
+	last := uint32(min(len(view.Placements), len(s.Partitions.Partitions())))
+	add := func(group uint32) {
+		if group <= last { // the meta state here may not have a new partition yet
+			groups = append(groups, group)
+		}
+	}
+	if s.onlyRaft && !s.splitting && !s.Splits.Copying() && len(s.Lost.DamagedGroups()) == 0 {
+		s.Loop.Host().Groups(add)
+		return groups
+	}
+	for group := range last + 1 {
+		add(group)
+	}
+	return groups
+}
+
+// convertToRaft changes a partition of a single node to a Raft group, before it gets more replicas. New
+// writes wait until all earlier ones are safe in the log: a peer must not get an entry that this
+// node can still lose.
+func (s *Supervisor) convertToRaft(p *partition.Partition, pl *meta.Placement) {
+	alone := len(pl.Target) == 1 && pl.Target[0].Node == s.Self && pl.Target[0].ID == raftgroup.FirstReplica
+	if alone && !s.Partitions.Clustered() { // in a cluster, only Raft groups can take part in transactions
+		return
+	}
+	s.Partitions.SetClustered()
+	if s.Sideloads.Unwritten() {
+		return // recovery still needs this partition's log for another one; try again later
+	}
+	pos := p.BeginConversion()
+	if s.Partitions.Log.FlushLog(pos) != nil {
+		return // the process ends
+	}
+	if !s.Partitions.Log.Safe(pos) {
+		s.Mover.schedule.due()
+		time.AfterFunc(time.Millisecond, s.Loop.Wake)
+		return
+	}
+	hard, err := p.EndConversion()
+	if err == nil {
+		err = p.StartRaft(raftgroup.RaftConfig{Hard: hard}, s.Splits.Begin)
+	}
+	if errors.Is(err, wal.ErrNoSpace) {
+		return // try again later
+	}
+	if err != nil && !errors.Is(err, wal.ErrClosed) {
+		s.Fatal("give a partition peers", err)
+	}
+}
+
+// UnknownGroup creates an empty replica when a group first contacts this node, if the
+// group's placement includes this node. On the loop.
+func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
+	view := s.Meta.View()
+	to := m.Raft.GetTo()
+	if m.Group == 0 || int(m.Group) > len(s.Partitions.Partitions()) || view == nil {
+		return
+	}
+	if m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
+		s.Splits.KeepVote(m)
+		return
+	}
+	p := s.partition(m.Group)
+	pl := view.Group(uint64(m.Group))
+	gone := s.Lost.GoneUpTo(m.Group)
+	if pl == nil || p.Mode() != partition.ModeAbsent || s.Lost.IsDamaged(m.Group) ||
+		!reconfig.ShouldCreate(pl, s.Self, to, gone) {
+		return
+	}
+	p.Open()
+	if err := p.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: to}}, s.Splits.Begin); err != nil {
+		s.Fatal("create a replica", err)
+	}
+}
+
+// StandaloneGroups returns the partitions that this node leads without Raft. On the loop.
+func (s *Supervisor) StandaloneGroups(view *meta.State) (groups []uint32) {
+	if s.onlyRaft {
+		return nil
+	}
+	for i, p := range s.Partitions.Partitions()[:min(len(view.Placements), len(s.Partitions.Partitions()))] {
+		target := view.Placements[i].Target
+		if len(target) == 1 && target[0].Node == s.Self && p.Mode() == partition.ModeStandalone {
+			groups = append(groups, partition.GroupID(i))
+		}
+	}
+	return groups
+}
+
+// ReceiveDamaged processes a frame of Remover.BroadcastDamaged.
+func (s *Supervisor) ReceiveDamaged(from ring.NodeID, b []byte) {
+	if len(b)%damagedBytes != 0 || len(b) > damagedBytes*len(s.Partitions.Partitions()) {
+		return
+	}
+	replicas := make(map[uint32]uint64, len(b)/damagedBytes)
+	for ; len(b) > 0; b = b[damagedBytes:] {
+		replicas[le.Uint32(b)] = le.Uint64(b[4:])
+	}
+	s.Peers.SetDamaged(from, replicas)
+	s.Wake()
+}
+
+func (s *Supervisor) partition(group uint32) *partition.Partition {
+	return s.Partitions.Partitions()[group-1]
+}

@@ -1,0 +1,178 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Leader transfers that an administrator asks for, and those before a node stops.
+
+// transferRequest asks the leader of a partition to transfer the leadership to another node.
+type transferRequest struct {
+	Partition int         `json:"partition"`
+	Node      ring.NodeID `json:"node"`
+}
+
+// Transfer makes a node the leader of a partition, and keeps it that for pinLeaderFor. It returns when this node
+// knows of the new leader. changed is false if the node was the leader already.
+func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (changed bool, err error) {
+	if number >= len(m.Partitions.Present()) {
+		return false, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(m.Partitions.Present())-1)
+	}
+	if leader, _ := m.Leaders.Get(partition.GroupID(number)); leader == node {
+		return false, nil
+	}
+	body, err := json.Marshal(transferRequest{number, node})
+	if err != nil {
+		return false, err
+	}
+	// Pin the new leader first. Otherwise it would transfer the leadership back at once.
+	if node == m.Leaders.Self() {
+		err = m.handlePinLeader(body)
+	} else {
+		_, err = m.Network.CallNode(ctx, node, peers.CallPinLeader, body)
+	}
+	if err != nil {
+		return false, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
+	}
+	var to *partition.NotLeaderError
+	switch err := m.Partitions.Reader.Leader(m.Partitions.Partitions()[number]); {
+	case err == nil:
+		err = m.handleTransfer(body)
+		if err != nil {
+			return false, wire.NewError(wire.InvalidArgument, err.Error())
+		}
+	case errors.As(err, &to):
+		if _, err := m.Network.CallNode(ctx, to.Leader, peers.CallTransfer, body); err != nil {
+			return false, wire.NewError(wire.Unavailable, err.Error())
+		}
+	default:
+		return false, err
+	}
+	deadline := time.After(peers.CallTimeout)
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		if leader, _ := m.Leaders.Get(partition.GroupID(number)); leader == node {
+			return true, nil
+		}
+		select {
+		case <-tick.C:
+		case <-deadline:
+			return false, wire.NewError(wire.Unavailable,
+				"the leadership was not transferred in time: does the node have a replica that is up to date?")
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
+}
+
+// decodeTransfer decodes a transferRequest.
+func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
+	if err := json.Unmarshal(body, &r); err != nil || r.Partition < 0 || r.Partition >= len(m.Partitions.Present()) {
+		return r, fmt.Errorf("not a valid transfer request: %.100s", body)
+	}
+	return r, nil
+}
+
+// handlePinLeader lets this node keep the leadership that it is about to get, even if the placement
+// prefers another replica.
+func (m *Mover) handlePinLeader(body []byte) error {
+	r, err := m.decodeTransfer(body)
+	if err == nil && !m.Loop.DoAndWait(func() { m.pinLeader(partition.GroupID(r.Partition)) }) {
+		return nodeapi.ErrClosed
+	}
+	return err
+}
+
+// pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the loop.
+func (m *Mover) pinLeader(group uint32) {
+	m.Steps.PinLeader(group, time.Now().Add(pinLeaderFor))
+}
+
+// handleTransfer starts the leader transfer of a partition that this node leads. The new leader
+// keeps the partition for pinLeaderFor.
+func (m *Mover) handleTransfer(body []byte) error {
+	r, err := m.decodeTransfer(body)
+	if err != nil {
+		return err
+	}
+	group := partition.GroupID(r.Partition)
+	ran := m.Loop.DoAndWait(func() {
+		st, ok := m.Loop.Host().Status(group)
+		if !ok || !st.Leads {
+			err = fmt.Errorf("this node does not lead partition %d", r.Partition)
+			return
+		}
+		for _, rep := range st.Conf.Replicas() {
+			if rep.Node == r.Node && rep.Role == raftgroup.Voter {
+				m.pinLeader(group)
+				m.transfer(group, rep.ID)
+				return
+			}
+		}
+		err = fmt.Errorf("node %v has no voting replica of partition %d", r.Node, r.Partition)
+	})
+	if !ran {
+		return nodeapi.ErrClosed
+	}
+	return err
+}
+
+// pinLeaderFor is how long a partition stays with a leader that an operator has chosen.
+const pinLeaderFor = time.Minute
+
+// handOverTimeout limits the time of HandOver.
+const handOverTimeout = 5 * time.Second
+
+// HandOver transfers the leadership of all groups to other nodes before this node stops, so that
+// clients need not wait for elections. It returns when that is done, when all other nodes decline
+// leadership (because all stop at the same time), or after handOverTimeout.
+func (m *Mover) HandOver(ctx context.Context) {
+	m.Loop.Do(func() { m.Gossip.SetFlag(peers.Stopping, true) })
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	for {
+		left := 0
+		if !m.Loop.DoAndWait(func() {
+			m.schedule.due()
+			left = m.toHandOver()
+		}) || left == 0 {
+			return
+		}
+		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
+			m.Logger.Warn("leadership was not handed over in time; other nodes will elect", "groups", left)
+			return
+		}
+	}
+}
+
+// toHandOver returns the number of groups led here whose leadership another node can take. On the loop.
+func (m *Mover) toHandOver() (count int) {
+	m.Loop.Host().Groups(func(group uint32) {
+		st, ok := m.Loop.Host().Status(group)
+		if !ok || !st.Leads {
+			return
+		}
+		able := map[uint64]bool{}
+		m.Loop.Host().Progress(group, func(p raftgroup.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
+		if slices.ContainsFunc(st.Conf.Replicas(), func(r raftgroup.Replica) bool {
+			return able[r.ID] && !m.peerDeclinesLeadership(r.Node)
+		}) {
+			count++
+		}
+	})
+	return count
+}
