@@ -14,9 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/admin"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
@@ -66,7 +70,7 @@ type ClusterOptions struct {
 
 // Archiver uploads the node's change log.
 type Archiver interface {
-	Archive
+	admin.Archive
 	// Status does not block; nil: the cluster has no archive.
 	Status() *wire.ArchiveStatus
 }
@@ -88,7 +92,7 @@ func (o *Options) findCluster(want *datadir.Want) error {
 		return err
 	}
 	addr := cmp.Or(c.AdvertisePeer, c.PeerAddr)
-	return Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
+	return members.Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
 }
 
 // prepareCluster chooses the number of this run and creates the Raft loop, which the lowest parts need.
@@ -130,17 +134,17 @@ func (n *Node) openCluster() error {
 func (n *Node) makeClusterParts() {
 	o := n.opts.Cluster
 	n.SetLoop(n.loop)
-	n.supervisor = new(Supervisor) // filled last, but earlier parts report to it
+	n.supervisor = new(replicas.Supervisor) // filled last, but earlier parts report to it
 	n.gossip = peers.NewGossip(peers.GossipConfig{
 		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
 		Standalone: n.supervisor.StandaloneGroups, LeadersChanged: n.TopologyCache.Invalidate,
 		PeerOverMemory: n.limit.Evictor.Wake,
 	})
-	n.users = &Users{
+	n.users = &catalog.Users{
 		Meta: n.meta, Network: n.network, Dir: n.dir, Rand: n.opts.Rand,
 		WriteSnapshot: n.files.WriteMeta, Changed: o.UsersChanged,
 	}
-	n.member = NewMember(MemberConfig{
+	n.member = members.New(members.Config{
 		Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
 		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Jobs: &n.jobs, Clock: n.clock, Logger: n.logger,
 		Seeds: o.Join, Clustered: n.Clustered, SyncLog: n.syncLog,
@@ -163,7 +167,7 @@ func (n *Node) makeClusterParts() {
 	meters := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
 	n.transactions.Meter = traffic.NewTransactionMeter(meters, n.transactions.Coordinator.Stats)
 	n.splitMeter = traffic.NewSplitMeter(meters, o.SplitPeriod)
-	n.controller = NewController(ControllerConfig{
+	n.controller = members.NewController(members.ControllerConfig{
 		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,
 		Partitions: n.Set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
@@ -172,7 +176,7 @@ func (n *Node) makeClusterParts() {
 		n.dir, n.Set, n.meta, n.loop, n.network, n.peers, n.leaders, n.member, n.lost, n.splitMeter, o, n.dir.Node,
 		n.sender, n.receiver, n.changeLog, &n.sweeper.clockJumps, &n.standby, n.transactions.Meter,
 	}
-	n.admin = &Executor{
+	n.admin = &admin.Executor{
 		Meta: n.meta, Versions: n.Versions, Status: n.status.collect, Transfer: n.mover.Transfer,
 		Standby: n.switchover.Execute, Archive: o.Archiver, Secret: o.Secret,
 	}
@@ -182,15 +186,15 @@ func (n *Node) makeClusterParts() {
 func (n *Node) makeReplicaParts() {
 	steps := reconfig.New(n.dir.Partitions)
 	steps.KeepLeaders = n.opts.Cluster.KeepLeaders
-	n.mover = NewMover(MoverConfig{
+	n.mover = replicas.NewMover(replicas.MoverConfig{
 		Steps: steps, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
 		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.Set, Logger: n.logger, Go: n.spawn,
 	})
-	n.remover = &Remover{
+	n.remover = &replicas.Remover{
 		FS: n.fs, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.Set, Lost: n.lost,
 		Logger: n.logger, DropFiles: n.files.Drop, SyncLog: n.syncLog, Go: n.spawn,
 	}
-	*n.supervisor = Supervisor{
+	*n.supervisor = replicas.Supervisor{
 		Self: n.dir.Node, Loop: n.loop, Meta: n.meta, Gossip: n.gossip, Peers: n.peers, Partitions: n.Set,
 		Sideloads: n.sideloaded, Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
 		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
@@ -218,7 +222,7 @@ func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) 
 	return n.network.DialMember(ctx, addr)
 }
 
-// Detached is Member.Detached. It returns "" while the node is not ready, or can have no peers.
+// Detached is members.Member.Detached. It returns "" while the node is not ready, or can have no peers.
 func (n *Node) Detached() string {
 	if n.member == nil || !n.Ready() {
 		return ""
@@ -226,7 +230,7 @@ func (n *Node) Detached() string {
 	return n.member.Detached()
 }
 
-// HandOver is Mover.HandOver. It does nothing while the node is not ready, or has no peers.
+// HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
 func (n *Node) HandOver(ctx context.Context) {
 	if n.mover != nil && n.Ready() && n.Clustered() {
 		n.mover.HandOver(ctx)

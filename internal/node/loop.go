@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 )
 
@@ -52,7 +53,7 @@ func (o *Options) messageBytes() int {
 // runLoop runs the Raft groups until the node stops. Recovery has opened the log.
 func (n *Node) runLoop() {
 	owner := struct {
-		*Supervisor
+		*replicas.Supervisor
 		*partition.Reader // names the leader in a refusal
 		*partition.Writer // refuses writes while disks are full
 	}{n.supervisor, n.Reader, n.Writer}

@@ -23,16 +23,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/admin"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
@@ -141,25 +145,25 @@ type Node struct {
 	peers     *peers.States
 	leaders   *peers.Leaders
 	own       peers.Own
-	libraries *Libraries
+	libraries *catalog.Libraries
 	imported  [][]byte // see ImportedLibraries
-	jobs      StandaloneJobs
-	lost      *Lost
-	admin     *Executor
-	*TopologyCache
-	*Versions
+	jobs      members.StandaloneJobs
+	lost      *replicas.Lost
+	admin     *admin.Executor
+	*members.TopologyCache
+	*catalog.Versions
 
 	// The parts that deal with other nodes are nil without Options.Cluster.
 	boot         uint64 // identifies this run of the process
 	loop         *raftgroup.Loop
 	network      *peers.Network
 	gossip       *peers.Gossip
-	member       *Member
-	controller   *Controller
-	users        *Users
-	supervisor   *Supervisor
-	mover        *Mover
-	remover      *Remover
+	member       *members.Member
+	controller   *members.Controller
+	users        *catalog.Users
+	supervisor   *replicas.Supervisor
+	mover        *replicas.Mover
+	remover      *replicas.Remover
 	splitter     *split.Splitter
 	sender       *snapshots.Sender
 	receiver     *snapshots.Receiver
@@ -266,12 +270,12 @@ func (n *Node) makeParts() {
 			Version: c.Version,
 		}, n.meta, n.peers, n.Ready, n.Joining)
 	}
-	n.lost = NewLost()
+	n.lost = replicas.NewLost()
 	n.jobs.Clustered = n.Clustered
-	n.TopologyCache = NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
-	n.libraries = NewLibraries(n.meta, n.network, &n.standby)
-	n.Versions = &Versions{Meta: n.meta, Network: n.network}
-	n.admin = &Executor{Versions: n.Versions}
+	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
+	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
+	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
+	n.admin = &admin.Executor{Versions: n.Versions}
 	n.sweeper.init(n)
 	n.restorer = restorer{
 		disk:       &n.disk,
@@ -454,16 +458,16 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // Libraries returns the function libraries.
-func (n *Node) Libraries() *Libraries { return n.libraries }
+func (n *Node) Libraries() *catalog.Libraries { return n.libraries }
 
 // Users returns the users of the cluster; nil without Options.Cluster.
-func (n *Node) Users() *Users { return n.users }
+func (n *Node) Users() *catalog.Users { return n.users }
 
 // Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
 
 // StandaloneJobs counts the scripts and transactions that the node's first peer must wait for.
-func (n *Node) StandaloneJobs() *StandaloneJobs { return &n.jobs }
+func (n *Node) StandaloneJobs() *members.StandaloneJobs { return &n.jobs }
 
 // Joining reports whether Load is waiting to join a cluster.
 func (n *Node) Joining() bool { return n.joining.Load() }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -225,7 +226,7 @@ func (n *Node) addRecoveredSplits() error {
 }
 
 // awaitClaims gives members of another cluster time to connect to a node with a new data directory: see
-// ClaimWait. It returns at once if the port or the secret is new too, because then nobody can connect.
+// members.ClaimWait. It returns at once if the port or the secret is new too, because then nobody can connect.
 func (n *Node) awaitClaims(ctx context.Context) error {
 	o := n.opts.Cluster
 	if o == nil || !n.dir.Created || o.SecretCreated || len(o.Join) > 0 ||
@@ -233,6 +234,6 @@ func (n *Node) awaitClaims(ctx context.Context) error {
 		return nil
 	}
 	n.progress.begin("looking for members of another cluster that expect a node here")
-	timeutil.Sleep(ctx, ClaimWait)
+	timeutil.Sleep(ctx, members.ClaimWait)
 	return ctx.Err()
 }

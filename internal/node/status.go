@@ -14,9 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
@@ -34,8 +36,8 @@ type statusCollector struct {
 	network      *peers.Network
 	peers        *peers.States
 	leaders      *peers.Leaders
-	member       *Member
-	lost         *Lost
+	member       *members.Member
+	lost         *replicas.Lost
 	splitMeter   *traffic.SplitMeter
 	o            *ClusterOptions
 	self         ring.NodeID

@@ -14,12 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Store keeps the sources of the libraries, for the whole cluster. *node.Libraries implements it.
+// Store keeps the sources of the libraries, for the whole cluster. *catalog.Libraries implements it.
 type Store interface {
 	Libraries(ctx context.Context) (*meta.Libraries, error)
 	LibrariesSetBy(ctx context.Context, by *command.Session) bool
@@ -181,7 +181,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 			sources[i] = l.source
 		}
 		err = f.o.Store.SetLibraries(ctx, f.session, now.source, sources, f.replays)
-		if !errors.Is(err, node.ErrLibrariesChanged) {
+		if !errors.Is(err, catalog.ErrLibrariesChanged) {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package replicas
 
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"

@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -17,13 +18,13 @@ import (
 // Executor executes administrative requests. It is safe for concurrent use.
 type Executor struct {
 	Meta     *metagroup.Replica
-	Versions *Versions
+	Versions *catalog.Versions
 
 	// The other fields are nil on a node that can have no peers. It executes only wire.AdminRestore.
 
 	// Status collects the status of the cluster from all nodes.
 	Status func(context.Context) *wire.ClusterStatus
-	// Transfer is Mover.Transfer.
+	// Transfer is replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 	// Standby executes wire.AdminStandby.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)

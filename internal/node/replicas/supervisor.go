@@ -1,6 +1,7 @@
-package node
+package replicas
 
 import (
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"slices"
@@ -245,6 +246,8 @@ func (s *Supervisor) ReceiveDamaged(from ring.NodeID, b []byte) {
 	s.Peers.SetDamaged(from, replicas)
 	s.Wake()
 }
+
+var le = binary.LittleEndian
 
 func (s *Supervisor) partition(group uint32) *partition.Partition {
 	return s.Partitions.Partitions()[group-1]

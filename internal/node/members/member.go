@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// MemberConfig has the dependencies of a Member.
-type MemberConfig struct {
+// Config has the dependencies of a Member.
+type Config struct {
 	Dir     *datadir.Dir
 	Loop    *raftgroup.Loop
 	Meta    *metagroup.Replica
@@ -38,7 +38,7 @@ type MemberConfig struct {
 // Member makes this node a member of its cluster and keeps its addresses there up to date. It also answers
 // other nodes that want to join or have new addresses.
 type Member struct {
-	MemberConfig
+	Config
 	startedMs int64 // on the clock of Peers
 
 	contactAt atomic.Int64 // see LastContact; 0: no contact since the start
@@ -50,9 +50,9 @@ type Member struct {
 	conflicts       int       // refusals because the address was in use; used by Join
 }
 
-// NewMember registers the handlers of the member's calls, so call it before Network.Listen.
-func NewMember(c MemberConfig) *Member {
-	m := &Member{MemberConfig: c, startedMs: c.Peers.NowMs()}
+// New registers the handlers of the member's calls, so call it before Network.Listen.
+func New(c Config) *Member {
+	m := &Member{Config: c, startedMs: c.Peers.NowMs()}
 	c.Network.HandleCall(peers.CallInfo, m.handleInfo)
 	c.Network.HandleCall(peers.CallJoin, m.handleJoin)
 	c.Network.HandleCall(peers.CallAnnounce, m.handleAnnounce)

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+type archive struct{ err error }
+
+func (a archive) Claim(context.Context, string) error { return a.err }
+
+func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		loop := raftgroup.NewLoop(raftgroup.Options{})
+		r := metagroup.New(loop, rand.Reader, nowMs)
+		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3))
+		a := Executor{
+			Meta: r, Archive: archive{errors.New("another cluster uses it")},
+			Status: func(context.Context) *wire.ClusterStatus { return nil },
+		}
+		for _, c := range []struct{ request, want string }{
+			{`{"op":"pause"}`, `"changed":true`},
+			{`{"op":"pause"}`, `"changed":false`},
+			{`{"op":"settings","key":"max-moves","value":"7"}`, `"value":"7"`},
+			{`{"op":"settings","key":"max-moves","value":"0"}`, "not a number from 1"},
+			{`{"op":"settings","key":"archive","value":"s3://bucket/x"}`, "another cluster uses it"},
+			{`{"op":"split","partition":0}`, "--force"},
+			{`{"op":"split","partition":1}`, "partitions 0 to 0"},
+			{`{"op":"token"}`, "no cluster secret"},
+		} {
+			reply, err := a.Execute(t.Context(), []byte(c.request))
+			if got := fmt.Sprintf("%s %v", reply, err); !strings.Contains(got, c.want) {
+				t.Errorf("%s: %s, want %s", c.request, got, c.want)
+			}
+		}
+		if view := r.View(); !view.Paused || view.Setting(metagroup.SettingArchive) != "" {
+			t.Errorf("paused: %v; settings: %v", view.Paused, view.Settings)
+		}
+	})
+}
+
+func TestExecute_NodeWithoutAClusterRefuses(t *testing.T) {
+	if _, err := new(Executor).Execute(t.Context(), []byte(`{"op":"pause"}`)); !errors.Is(err, nodeapi.ErrNotClustered) {
+		t.Error(err)
+	}
+}
+
+// supervisor is the owner of a loop that has only the meta group.
+type supervisor struct{ raftgroup.DiskMonitor }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) Changed(uint32)                  {}
+func (supervisor) Maintain()                       {}
+
+// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
+// stop is called.
+func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
+	t.Helper()
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
+		func(wal.Record) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
+	if err := r.Start(raftgroup.HardState{Replica: raftgroup.FirstReplica}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan struct{})
+	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
+	stop = sync.OnceFunc(func() {
+		close(stopped)
+		<-loop.Done()
+		log.Close()
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func nowMs() int64 { return time.Now().UnixMilli() }

@@ -1,0 +1,118 @@
+package catalog
+
+import (
+	"crypto/rand"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// start returns the replica and the network of a cluster's only member.
+func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
+	loop, self := raftgroup.NewLoop(raftgroup.Options{}), ring.NodeID{1}
+	r := metagroup.New(loop, rand.Reader, nowMs)
+	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3))
+	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
+}
+
+func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, network := start(t)
+		for name, l := range map[string]*Libraries{
+			"in the meta group": NewLibraries(r, network, new(standby.State)),
+			"in memory":         NewLibraries(nil, nil, new(standby.State)),
+		} {
+			ctx, write := t.Context(), &command.Session{Seq: 1}
+			first, second := []meta.Library{{Name: "first", Code: []byte("1")}}, []meta.Library{{Name: "second", Code: []byte("2")}}
+			if l.LibrariesSetBy(ctx, write) {
+				t.Errorf("%s: the write is done before it was made", name)
+			}
+			if err := l.SetLibraries(ctx, write, nil, first, false); err != nil || !l.LibrariesSetBy(ctx, write) {
+				t.Errorf("%s: the first change: %v", name, err)
+			}
+			if err := l.SetLibraries(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
+				t.Errorf("%s: a change of an earlier revision: %v", name, err)
+			}
+			if err := l.SetLibraries(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
+				t.Errorf("%s: a replayed change: %v", name, err)
+			}
+			if now, err := l.Libraries(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
+				t.Errorf("%s: %+v, %v", name, now, err)
+			}
+		}
+	})
+}
+
+func TestUsers_SwapNeedsThePresentRevisionAndPublishesTheResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, network := start(t)
+		published, seen := "", r.View().UsersRevision
+		u := Users{Meta: r, Network: network, Changed: func(document string, _ uint64) { published = document }}
+		for _, document := range []string{"first", "too late"} {
+			swapped, err := u.SwapUsers(t.Context(), seen, document)
+			if err != nil || swapped != (document == "first") || published != "first" {
+				t.Errorf("%s: swapped %v, %v; published %q", document, swapped, err, published)
+			}
+		}
+	})
+}
+
+func TestVersions_OffsetNeverFallsAndIsStoredInTheMetaGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, network := start(t)
+		v := Versions{Meta: r, Network: network}
+		if err := errors.Join(v.Raise(t.Context(), 1<<40), v.Raise(t.Context(), 5)); err != nil {
+			t.Fatal(err)
+		}
+		if v.Raise(t.Context(), wire.MaxVersionOffset+1) == nil || v.VersionOffset() != 1<<40 || r.View().VersionOffset() != 1<<40 {
+			t.Errorf("the offset is %d, and %d in the meta state", v.VersionOffset(), r.View().VersionOffset())
+		}
+	})
+}
+
+// supervisor is the owner of a loop that has only the meta group.
+type supervisor struct{ raftgroup.DiskMonitor }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) Changed(uint32)                  {}
+func (supervisor) Maintain()                       {}
+
+// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
+// stop is called.
+func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
+	t.Helper()
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
+		func(wal.Record) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
+	if err := r.Start(raftgroup.HardState{Replica: raftgroup.FirstReplica}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan struct{})
+	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
+	stop = sync.OnceFunc(func() {
+		close(stopped)
+		<-loop.Done()
+		log.Close()
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func nowMs() int64 { return time.Now().UnixMilli() }

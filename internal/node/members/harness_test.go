@@ -1,0 +1,146 @@
+package members
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+)
+
+var discard = slog.New(slog.DiscardHandler)
+
+// freeAddrs returns addresses on the loopback that nobody listens on.
+func freeAddrs(t *testing.T, n int) []string {
+	t.Helper()
+	var addrs []string
+	for range n {
+		l, err := bubble.Listen(t, "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		addrs = append(addrs, l.Addr().String())
+	}
+	return addrs
+}
+
+// startSearch begins the search of a new node that waits for others.
+func startSearch(t *testing.T, addr string, seeds []string) *seedSearch {
+	t.Helper()
+	s, err := newSearch(t, addr, seeds).start(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.transport.Close() })
+	return s
+}
+
+func newSearch(t *testing.T, addr string, seeds []string) Search {
+	return Search{
+		Seeds: seeds, Addr: addr, Rand: rand.Reader,
+		Transport: transport.Options{Listen: addr, Network: bubble.Network(t), Logger: discard},
+	}
+}
+
+// listen returns a member that listens at addr, and has no meta state yet. cluster is zero for a founder.
+func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Member {
+	t.Helper()
+	dir, err := datadir.Open(vfs.NewMem(), "data", datadir.Want{Partitions: 1, Cluster: cluster, Rand: rand.Reader, Now: time.Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	began, yes, no := time.Now(), func() bool { return true }, func() bool { return false }
+	c := Config{
+		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
+		Leaders: peers.NewLeaders(dir.Node, 2), Jobs: &StandaloneJobs{Clustered: no}, Logger: discard, Seeds: seeds,
+		Clustered: dir.Clustered, SyncLog: func(context.Context) error { return nil },
+		Clock: func() time.Duration { return time.Since(began) },
+	}
+	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
+	c.Network = peers.NewNetwork(meta.Describe{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, yes, no)
+	c.Gossip = peers.NewGossip(peers.GossipConfig{
+		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own, Standalone: func(*meta.State) []uint32 { return nil },
+	})
+	m := New(c)
+	err = c.Network.Listen(transport.Options{Cluster: dir.Cluster, Listen: addr, Network: bubble.Network(t), Logger: discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Network.Close() })
+	return m
+}
+
+// found makes m the only member of a new cluster.
+func found(t *testing.T, m *Member) *Member {
+	var self meta.Member
+	d := m.Network.Describe()
+	d.CopyTo(&self)
+	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
+	return m
+}
+
+// askToJoin sends one request of m for the node d to each seed.
+func askToJoin(t *testing.T, m *Member, d meta.Describe) (*joinReply, error) {
+	body, _ := json.Marshal(meta.Join{Cluster: m.Dir.Cluster, Partitions: 1, Node: d})
+	return m.requestJoin(t.Context(), body)
+}
+
+// startPair returns the founder of a cluster, and a node that it has admitted.
+func startPair(t *testing.T) (founder, joiner *Member) {
+	addrs := freeAddrs(t, 2)
+	founder = found(t, listen(t, addrs[0], ring.NodeID{}))
+	joiner = listen(t, addrs[1], founder.Dir.Cluster, addrs[0])
+	if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil {
+		t.Fatalf("%+v, %v", reply, err)
+	}
+	return founder, joiner
+}
+
+// supervisor is the owner of a loop that has only the meta group.
+type supervisor struct{ raftgroup.DiskMonitor }
+
+func (supervisor) UnknownGroup(*raftgroup.Message) {}
+func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) Changed(uint32)                  {}
+func (supervisor) Maintain()                       {}
+
+// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
+// stop is called.
+func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
+	t.Helper()
+	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
+		func(wal.Record) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
+	if err := r.Start(raftgroup.HardState{Replica: raftgroup.FirstReplica}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan struct{})
+	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
+	stop = sync.OnceFunc(func() {
+		close(stopped)
+		<-loop.Done()
+		log.Close()
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func nowMs() int64 { return time.Now().UnixMilli() }

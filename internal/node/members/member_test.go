@@ -1,0 +1,140 @@
+package members
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+)
+
+func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		addrs := freeAddrs(t, 2)
+		first := startSearch(t, addrs[0], addrs)
+		mustWait := func(when, why string) {
+			t.Helper()
+			info, err := first.querySeeds(t.Context())
+			if waits := errors.Join(first.failed...); info != nil || err != nil || waits == nil || !strings.Contains(waits.Error(), why) {
+				t.Errorf("%s: %v, %v; it waits because of %v", when, info, err, waits)
+			}
+		}
+		mustWait("the other seed does not answer", "refused")
+
+		other := startSearch(t, addrs[1], []string{addrs[1], addrs[0]})
+		mustWait("the other seed has another list", "another list of seeds")
+		other.transport.Close()
+
+		second := startSearch(t, addrs[1], addrs)
+		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.failed...) != nil || first.own != 0 || second.own != 1 {
+			t.Errorf("all are new: %v, %v, %v", info, err, first.failed)
+		}
+		second.transport.Close()
+
+		member := listen(t, addrs[1], ring.NodeID{})
+		mustWait("the other seed has data and is starting", "still starting")
+		found(t, member)
+		if info, err := first.querySeeds(t.Context()); err != nil || info == nil || info.Cluster != member.Dir.Cluster {
+			t.Errorf("the other seed belongs to a cluster: %v, %v", info, err)
+		}
+	})
+}
+
+func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
+	addrs := freeAddrs(t, 2)
+	_, port, _ := net.SplitHostPort(addrs[1])
+	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
+	first := startSearch(t, addrs[0], seeds)
+	startSearch(t, addrs[1], seeds)
+	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
+		t.Errorf("%v, %v", err, first.failed)
+	}
+}
+
+func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		seeds := freeAddrs(t, 3)
+		founder := found(t, listen(t, seeds[2], ring.NodeID{}))
+		startSearch(t, seeds[0], seeds)
+		var want datadir.Want
+		if err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
+			t.Fatalf("%+v, %v", want, err)
+		}
+		joiner := listen(t, seeds[1], want.Cluster, seeds...)
+		if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil || len(reply.Peers) != 2 {
+			t.Fatalf("%+v, %v", reply, err)
+		}
+		if !founder.Dir.Clustered() {
+			t.Error("it is not noted that others rely on the founder")
+		}
+	})
+}
+
+func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		founder, joiner := startPair(t)
+		ask := func(addr string) error {
+			next := joiner.Network.Describe()
+			founder.Peers.Connected(next.ID, next.Boot) // the earlier run is heard
+			next.Boot, next.PeerAddr = next.Boot+2, addr
+			_, err := askToJoin(t, joiner, next)
+			return err
+		}
+		if ask("127.0.0.1:1") == nil {
+			t.Error("a copy at another address is not refused")
+		}
+		for i := range maxConflicts + 1 {
+			if err := ask(joiner.Network.PeerAddr()); (err != nil) != (i == maxConflicts) {
+				t.Errorf("attempt %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		founder, joiner := startPair(t)
+		addr := joiner.Network.PeerAddr()
+		joiner.Network.Close()
+		startSearch(t, addr, []string{addr})
+		if founder.announce(t.Context(), founder.Network.Describe(), 1) {
+			t.Error("it takes the refusal for its removal")
+		}
+	})
+}
+
+func TestClaim_NodeRefusesWritesUntilNobodyHasClaimedItsAddressForAWhile(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})
+		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})
+		time.Sleep(claimDuration) // on the simulated clock
+		if m.expireClaim(); !m.Own.AddressClaimed() || !strings.Contains(m.Detached(), "--join") {
+			t.Errorf("too early: %q", m.Detached())
+		}
+		time.Sleep(time.Millisecond)
+		if m.expireClaim(); m.Own.AddressClaimed() || m.Detached() != "" {
+			t.Errorf("afterwards: %q", m.Detached())
+		}
+	})
+}
+
+func TestStandaloneJobs_FirstPeerWaitsForRunningJobsAndStopsNewOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		jobs := StandaloneJobs{Clustered: func() bool { return false }}
+		began := time.Now()
+		jobs.Begin()
+		time.AfterFunc(time.Second, jobs.End)
+		resume := jobs.drain(t.Context())
+		if waited := time.Since(began); waited < time.Second || waited >= drainTimeout || jobs.Begin() {
+			t.Errorf("it has waited for %v, or a job has begun", waited)
+		}
+		if resume(); !jobs.Begin() {
+			t.Error("no job begins after the join has failed")
+		}
+	})
+}

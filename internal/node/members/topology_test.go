@@ -1,0 +1,70 @@
+package members
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// newPartitions returns one standalone partition.
+func newPartitions(t *testing.T) *partition.Set {
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
+		Clock: &monoclock.Clock{Wall: time.Now, Start: time.Now()}, Founding: 1, MaxPartitions: 1,
+	})
+	t.Cleanup(set.CloseTables)
+	return set
+}
+
+func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		founder, joiner := startPair(t)
+		c, told := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t)), 0
+		c.OnTopology(func() { told++ })
+		alone, first := c.Topology()
+		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {
+			t.Errorf("before the node is clustered: %+v", alone)
+		}
+		c.partitions.SetClustered()
+		c.leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
+		if cached, _ := c.Topology(); cached != alone {
+			t.Error("the topology is not cached")
+		}
+		c.Invalidate()
+		now, second := c.Topology()
+		p := now.Partitions[0]
+		if second <= first || told != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
+			t.Errorf("number %d after %d, told %d times: %+v", second, first, told, now)
+		}
+	})
+}
+
+type noUsage struct{}
+
+func (noUsage) Take(*meta.State) map[int]*meta.Usage { return nil }
+func (noUsage) Wake()                                {}
+
+func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m, joiner := startPair(t)
+		joiner.Network.Close()
+		c := NewController(ControllerConfig{
+			Loop: m.Loop, Meta: m.Meta, Network: m.Network, Peers: m.Peers, Leaders: m.Leaders,
+			Partitions: newPartitions(t), Usage: noUsage{}, Clock: m.Clock, Logger: discard,
+		})
+		began := time.Now()
+		go c.Run(t.Context())
+		suite.Eventually(t, "the member is down", func() bool { return !m.Meta.View().Member(joiner.Network.Self()).Up() })
+		if time.Since(began) < newLeaderGrace {
+			t.Errorf("after %v", time.Since(began))
+		}
+	})
+}

@@ -1,0 +1,155 @@
+package replicas
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
+
+// fakeSplits records the requests for votes that it gets.
+type fakeSplits struct {
+	copying bool
+	votes   int
+}
+
+func (*fakeSplits) Begin(*partition.Partition, *fork.Fork)   {}
+func (*fakeSplits) Maintain(int, *meta.Placement, time.Time) {}
+func (f *fakeSplits) KeepVote(*raftgroup.Message)            { f.votes++ }
+func (f *fakeSplits) Copying() bool                          { return f.copying }
+
+// newSupervisor returns the supervisor of a node that knows the placements, and has a replica of none. Its loop
+// does not run, so the test may call it directly.
+func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
+	loop, clock := raftgroup.NewLoop(raftgroup.Options{}), &monoclock.Clock{Wall: time.Now, Start: time.Now()}
+	group := metagroup.New(loop, nil, clock.Now)
+	group.Bootstrap(&meta.State{Placements: placements}, raftgroup.Alone(self))
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: new(standby.State),
+		Founding: 1, MaxPartitions: len(placements), Leaders: peers.NewLeaders(self, len(placements)+1),
+	})
+	set.SetLoop(loop)
+	set.Partitions()[0].SetMode(partition.ModeAbsent)
+	t.Cleanup(set.CloseTables)
+	return &Supervisor{
+		Self: self, Loop: loop, Meta: group, Partitions: set, Lost: NewLost(), Splits: new(fakeSplits),
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	}
+}
+
+func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*Supervisor, *meta.State)
+		visits int
+	}{
+		{"at rest", func(*Supervisor, *meta.State) {}, 0},
+		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
+		{"a copy for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
+		{"a conversion", func(s *Supervisor, _ *meta.State) { s.partition(8).SetMode(partition.ModeStandalone) }, 901},
+		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setDamaged(7, new(damagedReplica)) }, 901},
+	} {
+		view := &meta.State{Placements: make([]meta.Placement, 900)}
+		s := newSupervisor(t, view.Placements)
+		c.change(s, view)
+		if got := len(s.groupsToMaintain(view)); got != c.visits {
+			t.Errorf("%s: %d groups, want %d", c.name, got, c.visits)
+		}
+	}
+}
+
+func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		kind    raftpb.MessageType
+		to      uint64
+		prepare func(*Lost)
+		created bool
+	}{
+		{"a wanted replica", raftpb.MsgHeartbeat, 5, func(*Lost) {}, true},
+		{"a request for a vote", raftpb.MsgVote, 5, func(*Lost) {}, false},
+		{"the replica of another node", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
+		{"a removed replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.SetGone(1, 5) }, false},
+		{"a damaged replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.setDamaged(1, new(damagedReplica)) }, false},
+	} {
+		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
+		c.prepare(s.Lost)
+		s.UnknownGroup(&raftgroup.Message{Group: 1, Raft: &raftpb.Message{Type: c.kind.Enum(), To: &c.to}})
+		if _, here := s.Loop.Host().Has(1); here != c.created || (s.partition(1).Mode() == partition.ModeRaft) != c.created {
+			t.Errorf("%s: created is %v", c.name, here)
+		}
+		if votes := s.Splits.(*fakeSplits).votes; (votes == 1) != (c.kind == raftpb.MsgVote) {
+			t.Errorf("%s: %d votes are kept for a split", c.name, votes)
+		}
+	}
+}
+
+func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.T) {
+	voters := []meta.Replica{{ID: 1, Node: self}, {ID: 2, Node: second}, {ID: 3, Node: third}}
+	s := newSupervisor(t, []meta.Placement{{Actual: voters}, {Actual: voters[:2]}})
+	r := Remover{Meta: s.Meta, Dir: new(datadir.Dir)}
+	r.Dir.Node = self
+	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "does not know"} {
+		if got := r.checkReplaceable(group); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("group %d: the refusal is %q, want %q", group, got, want)
+		}
+	}
+}
+
+func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
+	l, hard := NewLost(), raftgroup.HardState{Replica: 9, Term: 3}
+	l.SetGone(1, 4) // replaced by a replica that runs
+	l.SetGone(2, 4)
+	l.SetGone(3, 4) // replaced by a replica that is damaged
+	l.setDamaged(3, &damagedReplica{hard: hard})
+	want := []wal.Record{raftgroup.StateRecord(3, hard), raftgroup.GoneRecord(2, 4)}
+	if got := l.Records(func(group uint32) bool { return group == 1 }); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSupervisor(t, make([]meta.Placement, 1))
+		s.Peers, s.Mover = peers.NewStates(), new(Mover)
+		frame := le.AppendUint64([]byte{1, 0, 0, 0}, 7)
+		s.ReceiveDamaged(second, frame)
+		s.ReceiveDamaged(third, frame[1:])
+		time.Sleep(peers.DamageReportDelay) // on the simulated clock
+		if !s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: third}) {
+			t.Error("the whole frame does not count, or the short one does")
+		}
+	})
+}
+
+func TestSchedule_ChangeBringsTheNextPassForwardButNotWithoutAPause(t *testing.T) {
+	var s schedule
+	now := time.Now()
+	if !s.begin(now, 1) || s.begin(now.Add(reconfig.Every-1), 1) {
+		t.Error("without a change, passes are not reconfig.Every apart")
+	}
+	s.soon.Store(true)
+	if now = now.Add(minPassInterval); s.begin(now, 100) || !s.begin(now, 1) {
+		t.Error("after a change, the pause does not depend on the number of partitions")
+	}
+}
