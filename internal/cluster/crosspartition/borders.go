@@ -116,8 +116,8 @@ func (b *Borders) draw(n int64) int64 {
 	return int64(b.draws>>33) % n
 }
 
-// addWide adds r to h. Without room, it joins r with a random element. Each of the two gives the sum its
-// buckets with a probability that is its share, so the estimates have no bias. It needs mu.
+// addWide adds r to h. If h is full, it joins r with a random element. The sum gets the buckets of one of the two,
+// with a probability that is its share of the count (weighted sampling), so the estimates have no bias. It needs mu.
 func (b *Borders) addWide(h *histogram, r wideRequests) {
 	if len(h.wide) < maxWide {
 		h.wide = append(h.wide, r)
@@ -161,9 +161,9 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 }
 
 // Within counts the requests whose slots are all from first to last. upper are those with no slot below
-// the border at, and crossing those with slots on both sides of it. A request from before a split that
+// the border at, and across those with slots on both sides of it. A request from before a split that
 // has keys outside the range is left out: it needs the coordinator with or without the new border.
-func (w Window) Within(first, at, last uint16) (all, upper, crossing int64) {
+func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
 	if w.narrow == nil {
 		return 0, 0, 0
 	}
@@ -178,8 +178,8 @@ func (w Window) Within(first, at, last uint16) (all, upper, crossing int64) {
 		if r.first >= border {
 			upper += r.weighted
 		} else if r.last >= border {
-			crossing += r.count
+			across += r.count
 		}
 	}
-	return all, upper, crossing
+	return all, upper, across
 }

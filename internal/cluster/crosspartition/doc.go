@@ -1,4 +1,5 @@
 // Package crosspartition measures the writes that cross partitions, and the requests that would cross a new border.
+// A border is the slot at which a split would divide a partition.
 //
 //   - [Meter] counts the writes of one node in the last minute, and finds the scripts and key patterns
 //     that cross most. [Describe] suggests a hash tag for their keys.

@@ -13,13 +13,14 @@ import (
 const (
 	// Minute is the number of periods that a Meter remembers, in addition to the present one.
 	Minute = int(time.Minute / Period)
-	// MaxListed is the length of a list of crossings.
+	// MaxListed is the length of a list of kinds of requests.
 	MaxListed = 10
-	// maxTracked is the number of crossings that are counted in one period. Each has less than 1 KiB.
+	// maxTracked is the number of kinds that are counted in one period. Each has less than 1 KiB.
 	maxTracked = 32
 )
 
-// Meter remembers the recent work of a node. It is safe for concurrent use. The zero value is ready.
+// Meter remembers the cross-partition writes of a node in the last minute, by their kinds: the script or command,
+// and the patterns of the keys. It is safe for concurrent use. The zero value is ready.
 type Meter struct {
 	mu      sync.Mutex
 	periods [Minute + 1]period // guarded by mu; the present one first
@@ -33,7 +34,7 @@ type period struct {
 // tracked is a counter of the Space-Saving algorithm (Metwally et al., 2005).
 type tracked struct {
 	wire.CrossPartitionRequest
-	floor uint64 // the count of the crossing that it has replaced
+	inherited uint64 // the count of the kind that it has replaced; it ranks the counter, but is not reported
 }
 
 // EndPeriod begins the next period. totals are the node's counters since its start.
@@ -72,12 +73,12 @@ func (m *Meter) Note(c wire.CrossPartitionRequest) {
 		p.tracked = append(p.tracked, tracked{CrossPartitionRequest: c})
 		return
 	}
-	p.tracked[rarest] = tracked{CrossPartitionRequest: c, floor: p.tracked[rarest].count()}
+	p.tracked[rarest] = tracked{CrossPartitionRequest: c, inherited: p.tracked[rarest].count()}
 }
 
-func (t *tracked) count() uint64 { return t.Writes + t.floor }
+func (t *tracked) count() uint64 { return t.Writes + t.inherited }
 
-// Top returns the most frequent crossings of the last minute.
+// Top returns the kinds of cross-partition requests that were most frequent in the last minute.
 func (m *Meter) Top() []wire.CrossPartitionRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +91,7 @@ func (m *Meter) Top() []wire.CrossPartitionRequest {
 	return Merge(all)
 }
 
-// Merge adds up crossings of the same kind, and returns at most MaxListed, the most frequent first. It
+// Merge adds up the counts of equal kinds, and returns at most MaxListed, the most frequent first. It
 // changes its argument.
 func Merge(all []wire.CrossPartitionRequest) (merged []wire.CrossPartitionRequest) {
 	slices.SortFunc(all, compareKinds)

@@ -7,23 +7,23 @@ const Period = 10 * time.Second
 
 // The limits are far apart, because each change of leaders delays requests (hysteresis).
 const (
-	gatherShare   = 0.25
-	gatherPeriods = int(time.Minute / Period)
-	spreadShare   = 0.05
-	spreadPeriods = int(10 * time.Minute / Period)
+	togetherShare   = 0.25
+	togetherPeriods = int(time.Minute / Period)
+	spreadShare     = 0.05
+	spreadPeriods   = int(10 * time.Minute / Period)
 )
 
 // Policy decides where the leaders should be. The zero value has observed nothing.
 type Policy struct {
-	high, low int // periods in a row at or above gatherShare, and below spreadShare
+	high, low int // periods in a row at or above togetherShare, and below spreadShare
 }
 
-// Observe takes the writes of the whole cluster in one period, and returns whether the leaders should
+// Observe takes the writes of all nodes in one period, and returns whether the leaders should
 // be together. That begins when a quarter of the writes have crossed partitions for a minute, and ends
 // after ten minutes below 5 %. A period without writes counts as 0 %. together is the present state.
 func (p *Policy) Observe(together bool, across, within uint64) bool {
 	switch share := float64(across) / float64(max(across+within, 1)); {
-	case share >= gatherShare:
+	case share >= togetherShare:
 		*p = Policy{high: p.high + 1}
 	case share < spreadShare:
 		*p = Policy{low: p.low + 1}
@@ -33,5 +33,5 @@ func (p *Policy) Observe(together bool, across, within uint64) bool {
 	if together {
 		return p.low < spreadPeriods
 	}
-	return p.high >= gatherPeriods
+	return p.high >= togetherPeriods
 }

@@ -51,7 +51,7 @@ func (r Requests) cross(percent int64) bool {
 	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All && !mutant.On(mutant.SplitCrossed)
 }
 
-// SplitReason says why a partition should be split.
+// SplitReason is the reason why a partition should be split.
 type SplitReason string
 
 // The reasons, the most urgent first.
@@ -62,7 +62,7 @@ const (
 	ForLoad    SplitReason = "load"
 )
 
-// SplitObstacle says why a partition is not split now, although there is a reason.
+// SplitObstacle is what keeps a partition from being split now, although there is a SplitReason.
 type SplitObstacle uint8
 
 // The obstacles.

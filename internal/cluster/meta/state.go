@@ -209,7 +209,7 @@ func (s *State) Clone() *State {
 	c.Placements = slices.Clone(s.Placements)
 	c.Settings = slices.Clone(s.Settings)
 	c.Tombstones = slices.Clone(s.Tombstones)
-	c.recent = slices.Clip(s.recent) // append must not write to memory that the clone reads: see remembered
+	c.recent = slices.Clip(s.recent) // append must not write to memory that the clone reads
 	return &c
 }
 

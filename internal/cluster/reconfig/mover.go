@@ -27,7 +27,7 @@ type step struct {
 	transferred time.Time // time of the last leader transfer; see PinLeader
 	reported    uint64    // index of the last reported configuration
 	changed     time.Time // time of that report
-	// silent is the id of a learner that should become a voter but does not answer since `since`.
+	// silent is the id of a learner that should become a voter but has not answered from the time since on.
 	silent uint64
 	since  time.Time
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Table says which partition each slot belongs to. It never changes: a split makes a new one.
+// Table maps each slot to its partition. It never changes: a split makes a new one.
 //
 // Every partition is one range of slots, and keeps its first slot for ever, because a split gives
 // the upper part of a partition to a new one. So a table is described by the first slots, and it

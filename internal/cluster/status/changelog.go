@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ChangeLogReach says how far back a restore can go.
+// ChangeLogReach describes how far back a restore can go.
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:

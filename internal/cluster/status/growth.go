@@ -26,7 +26,7 @@ func (h *Health) noteSplits(v *View) {
 	}
 }
 
-// noteZones warns of each zone that the cluster could not lose. It says nothing if all nodes are in one.
+// noteZones warns of each zone that the cluster could not lose. It adds nothing if all nodes are in one zone.
 func (h *Health) noteZones(v *View) {
 	var zones []string
 	for i := range v.Status.Nodes {

@@ -40,7 +40,7 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
 }
 
-// Line returns everything in one line.
+// Line returns the verdict, the reasons, the problems and the notes in one line.
 func (h *Health) Line() string {
 	text, colon := h.Verdict.String(), ": "
 	for _, r := range h.Reasons {

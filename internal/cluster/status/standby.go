@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Standby says how far a standby is behind its source.
+// Standby describes how far a standby is behind its source.
 func Standby(s *wire.StandbyStatus, now time.Time) string {
 	if s.CompleteMs == 0 {
 		return "standby: refuses writes, and no follower reports"
