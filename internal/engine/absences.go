@@ -13,36 +13,36 @@ import (
 )
 
 const (
-	// The engine has tickets for at most 65,536 keys, in about 2 MiB.
+	// The engine has tokens for at most 65,536 keys, which take about 2 MiB.
 	absenceShards    = 64
 	absencesPerShard = 1024
-	// absenceLifetime is how long tickets stay after the last WATCH of an absent key.
+	// absenceLifetime is how long the tokens stay after the last WATCH of an absent key.
 	absenceLifetime = 10 * time.Minute
 )
 
-// absences lets WATCH notice an absent key that is created and deleted again. The version cannot show
-// that, because it is 0 before and after.
+// absences lets WATCH notice an absent key that is created and deleted again (the ABA problem). The version
+// cannot show that, because it is 0 before and after.
 //
-// So WATCH gets a ticket in place of the version 0, and the next change of the key revokes it. Before
-// EXEC runs, a ticket that was not revoked becomes 0 again. A revoked one stays in the check, where it
+// So WATCH gets an absence token instead of the version 0, and the next change of the key revokes the token.
+// Before EXEC runs, a token that was not revoked becomes 0 again. A revoked token stays in the check, where it
 // matches no version.
 //
-// Only the node that has executed WATCH knows its tickets. An unknown ticket, as after a failover,
-// becomes 0, too: the transaction then still fails if the key exists.
+// Only the node that has executed WATCH knows its tokens. An unknown token, for example after a failover, also
+// becomes 0. The transaction then still fails if the key exists.
 type absences struct {
 	observation *store.Observation
 	seed        maphash.Seed
-	active      atomic.Bool // changes with mu held
+	active      atomic.Bool // changes only while mu is held
 	shards      [absenceShards]absenceShard
 
 	mu     sync.Mutex // is taken before the mutex of a shard
 	expiry *time.Timer
 }
 
-// absenceShard has issued the tickets in the range (forgotten, last].
+// absenceShard knows the tokens that it has issued in the range (forgotten, last].
 type absenceShard struct {
 	mu        sync.Mutex
-	valid     map[uint64]uint64 // ticket by the hash of a key
+	valid     map[uint64]uint64 // the token for the hash of each key
 	forgotten uint64
 	last      uint64
 }
@@ -69,7 +69,7 @@ func (s *absenceShard) forget() {
 	s.forgotten = s.last
 }
 
-// issue returns the ticket of an absent key. The key's stripe is locked.
+// issue returns the token of an absent key. The caller has locked the key's stripe.
 func (a *absences) issue(key []byte) (token uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -98,7 +98,7 @@ func (a *absences) issue(key []byte) (token uint64) {
 
 // revoke is called after each change of a key, with its stripe locked.
 func (a *absences) revoke(c *store.Change) {
-	// A key that had expired before WATCH may be removed only now.
+	// A removal revokes nothing: the key may have expired before WATCH, and be removed only now.
 	if a.active.Load() && !c.Gone {
 		s, hash := a.lock(c.Key)
 		delete(s.valid, hash)
@@ -106,7 +106,7 @@ func (a *absences) revoke(c *store.Change) {
 	}
 }
 
-// resolve replaces the tickets in checks by the version 0, unless they were revoked.
+// resolve replaces the tokens in checks by the version 0, unless they were revoked.
 func (a *absences) resolve(checks []request.Check) {
 	for i := range checks {
 		token := checks[i].Version
@@ -122,7 +122,7 @@ func (a *absences) resolve(checks []request.Check) {
 	}
 }
 
-// stop forgets all tickets, so that writes need not report their keys any more.
+// stop forgets all tokens, so that writes no longer have to report their keys.
 func (a *absences) stop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,7 +143,7 @@ func (a *absences) stop() {
 // isWatch reports whether a VEGA VERSION is the read of a WATCH, here or at a proxy.
 func isWatch(r *request.Request) bool { return r.AtLeader || r.ForWatch }
 
-// watch answers VEGA VERSION with tickets for the absent keys. Their stripes are locked.
+// watch answers VEGA VERSION, with tokens for the absent keys. The caller has locked their stripes.
 func (rd *reader) watch(keys [][]byte) {
 	w := rd.out.W
 	w.Array(len(keys))

@@ -39,7 +39,9 @@ func (c *Conn) Admit(r *request.Request) error {
 	if r.Form != request.Single && r.Form != request.Queued || r.Native || r.AtLeader || c.pending > 0 {
 		return c.admit(r)
 	}
-	// The rest is admit for the most frequent case: a command with one key. In a cluster, it must be a read.
+	// SHORTCUT: the rest is admit for the most frequent case, a RESP command with one key. In a cluster, it must
+	// be a read. It skips the search for the partitions and the choice of a strategy, and gets the same plan as
+	// admit.
 	cmd, e := &r.Commands[0], c.engine
 	spec := cmd.Spec
 	switch {
@@ -80,7 +82,7 @@ func (c *Conn) admit(r *request.Request) error {
 			return dataset.ClientError(err, c.plan.Slot)
 		}
 	}
-	// Only the leader's memory counts, so this comes after the redirection.
+	// Only the leader's memory counts, so the check comes after a follower has redirected the request.
 	if grows {
 		if err := c.checkMemory(r); err != nil {
 			return err
@@ -102,7 +104,7 @@ func (c *Conn) checkMemory(r *request.Request) error {
 	whole := r.Clustered && (r.Form == request.Transaction || r.Form == request.AllOrNothing)
 	switch {
 	case !whole && !c.engine.Limiter.Refuses():
-		return nil // the node also asks the followers when it gets the entry
+		return nil // the node checks the memory of the followers when it gets the entry
 	case whole && !n.OverMemoryLimitIn(c.plan.Partition):
 		return nil
 	case !r.Native || r.Form == request.AllOrNothing:
@@ -137,8 +139,8 @@ func (c *Conn) admitOptions(r *request.Request) error {
 	return nil
 }
 
-// admitToStream checks the predecessor of a native write. In a cluster, the partition does that when it
-// applies the write, because the predecessor is mostly not committed yet.
+// admitToStream checks that the predecessor of a native write was executed. In a cluster it checks only the form,
+// because the predecessor is usually not committed yet. There the partition checks when it applies the write.
 func (c *Conn) admitToStream(r *request.Request) error {
 	e, key := c.engine, r.Session
 	own, _ := r.Locate(c.plan.Slots)
@@ -148,7 +150,7 @@ func (c *Conn) admitToStream(r *request.Request) error {
 		return errPredecessor
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
-	case partition >= c.plan.Slots.Len(): // this node learns of a split in a moment
+	case partition >= c.plan.Slots.Len(): // the client knows a split that this node does not know yet
 		return errPredecessorMissing
 	case r.Clustered || key.After == 0:
 		return nil
@@ -159,7 +161,7 @@ func (c *Conn) admitToStream(r *request.Request) error {
 	return nil
 }
 
-// admitOp checks a native write. In a batch, an error concerns only this op.
+// admitOp checks a native write. In a WRITEBATCH, its error fails only this op.
 func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partition) error {
 	if !r.MayExecute(op) {
 		return request.ErrKeyDenied
@@ -176,7 +178,8 @@ func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partitio
 	return nil
 }
 
-// locateAnywhere is locate for a request that may also use several partitions.
+// locateAnywhere finds the partitions of a request in a cluster, and sets its scope. A request with keys in
+// several partitions runs here if it only reads, or if this node is the coordinator.
 func (c *Conn) locateAnywhere(r *request.Request) error {
 	e := c.engine
 	forCoordinator := r.ForCoordinator && isJob(r, e.specs.migrate)
@@ -215,8 +218,8 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 	return !r.Awaits && !isWatch(r) && (hasKeys || spec == migrate || r.IsReplay())
 }
 
-// locate finds the one partition of a request in a cluster, and checks that this node leads it. A
-// single read may also be for a follower: its permit decides that.
+// locate finds the one partition of a request in a cluster, and checks that this node leads it. It does not check
+// that for a plain read, because a follower may answer at a weak level. The read barrier decides that later.
 func (c *Conn) locate(r *request.Request) error {
 	for i := range r.Checks {
 		if !c.addKey(r.Checks[i].Key) {
@@ -236,12 +239,14 @@ func (c *Conn) locate(r *request.Request) error {
 		return nil
 	}
 	if n := c.engine.Node; isRead && n.Holds(c.plan.Partition) && !n.Leads(c.plan.Partition) && !r.AtLeader {
-		return request.ErrOnePartition // it is a job, which a follower can run only in two steps
+		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
 	}
 	if err := c.engine.Node.Leader(c.plan.Partition); err != partition.ErrTransferring {
 		return err
 	}
-	return nil // a write waits for the next leader, because cluster clients do not repeat all refused writes
+	// During a leader transfer, the write waits for the next leader. It is not refused, because clients of Redis
+	// Cluster do not repeat every refused write.
+	return nil
 }
 
 func hasPatterns(cmd request.Command) bool { return len(cmd.Spec.PatternsOf(cmd.Args)) > 0 }
@@ -264,7 +269,7 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 	return dataset.CheckPatterns(slots, cmd)
 }
 
-// addKey makes the partition of a key the request's home. It returns false if it has another one.
+// addKey records the partition of a key in the plan. It returns false if the plan has another partition already.
 func (c *Conn) addKey(key []byte) bool {
 	p := c.engine.Partitions[c.plan.Slots.Of(key)]
 	if c.plan.Partition == nil {
@@ -274,8 +279,9 @@ func (c *Conn) addKey(key []byte) bool {
 	return p == c.plan.Partition
 }
 
-// unknownPartition returns the error for a partition that this node does not know. In a cluster, a
-// recent split may have created the next two: the client then tries again. Other numbers are invalid.
+// unknownPartition returns the error for a partition that this node does not know. In a cluster, a recent split
+// may have created one of the next two partitions, so the client is told to try again. Higher numbers are
+// invalid.
 func (e *Engine) unknownPartition(number int, invalid error) error {
 	if e.Node.Clustered() && number < min(len(e.Present())+2, len(e.Partitions)) {
 		return partition.ErrNotHere

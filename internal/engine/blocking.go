@@ -18,22 +18,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A blocking command, such as BLPOP, never waits in the log. It first looks at its keys, with their
-// stripes locked. If they have nothing for it, it gets a place in their queues (package keyqueue). A
-// change of a key wakes the first place, and the command looks again. If it finds something, it is
-// executed like any other write. So an element is acknowledged in the same way as that of an LPOP.
+// A blocking command, such as BLPOP, never waits in the log. It first looks at its keys, with their stripes
+// locked. If they have no element for it, it joins their queues (package keyqueue). A change of a key wakes the
+// first waiter, which looks again. If it finds an element, the command is executed like any other write. So a
+// BLPOP is acknowledged in the same way as an LPOP.
 
 // blockedCommand is a blocking command on this node. It implements request.Waiter.
 type blockedCommand struct {
 	conn   *Conn
 	queued keyqueue.Waiter
 	cmd    request.Command
-	// observes is set once the node reports changes of keys, so that the waiter may enter the queues.
+	// observes is set once the node reports changes of keys. Only then may the command join the queues, or it
+	// could miss its element.
 	observes bool
-	// tried is set after an attempt. Keys of other types then count as empty, as in Redis.
+	// tried is set after the first attempt. From then on, a key of another type counts as empty instead of
+	// causing WRONGTYPE, as in Redis.
 	tried   bool
-	lockErr atomic.Pointer[error] // see awaitsBatch
-	// due wakes the command at command.Found.At; nil: there is no such time.
+	lockErr atomic.Pointer[error] // the error of a wait for a lock: see awaitsBatch
+	// due wakes the command at the time command.Found.At. It is nil if the command has no such time.
 	due *time.Timer
 }
 
@@ -49,15 +51,17 @@ func (w *blockedCommand) init(c *Conn, cmd *request.Command, wake func()) {
 	w.conn = c
 	w.cmd = request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}
 	w.queued.Wake = wake
-	// A command that Wait.Narrow has made names its source as the destination.
+	// Target is the destination of a BLMOVE. A command that Wait.Narrow has made names its source as the
+	// destination, and has no target.
 	keys, sources := cmd.Spec.KeysOf(w.cmd.Args), cmd.Spec.Wait.Sources
 	if sources > 0 && keys.Len() > sources && !bytes.Equal(keys.At(sources), keys.At(0)) {
 		w.queued.Target = keys.At(sources)
 	}
 }
 
-// failChecksOfTargets lets the checks of the keys fail to which a woken BLMOVE is about to move an element.
-// Redis serves that command before any other, so an EXEC after the push must not overtake it.
+// failChecksOfTargets lets a check fail if a woken BLMOVE is about to move an element to its key. Redis serves
+// the BLMOVE right after the push, before any other command. So an EXEC that has watched the destination must not
+// overtake it.
 func (e *Engine) failChecksOfTargets(checks []request.Check) {
 	const noVersion = request.FirstAbsenceToken - 1
 	for i := range checks {
@@ -86,12 +90,15 @@ func (w *blockedCommand) observe() {
 	w.conn.engine.Node.Observation().Interest(1)
 }
 
-// look returns the command that would find something now. Otherwise the waiter enters the queues.
+// look returns the command that would find an element now. If there is none, the command joins the queues of its
+// keys.
 func (w *blockedCommand) look(now int64) (args [][]byte, refusal []byte) {
 	e := w.conn.engine
 	rd := &w.conn.reader
 	spec := w.cmd.Spec
-	if spec.Kind == command.KindWrite && e.Node.IsStandby() { // so a worker leaves the old site after a switch
+	// A standby refuses the command at once. So a worker that waits for tasks leaves the old site after a
+	// switchover.
+	if spec.Kind == command.KindWrite && e.Node.IsStandby() {
 		return nil, errorReply(dataset.ClientError(standby.ErrReadOnly, request.NoSlot))
 	}
 	rd.out = &rd.unused
@@ -156,25 +163,25 @@ func (w *blockedCommand) stopObserving() {
 	}
 }
 
-// await is a native COMMAND with the flag CommandAwait: a proxy or the Go client wants to know when a
-// blocking command would find something. The reply is 1, or 0 when the deadline is near. The request
-// changes nothing, so it can be repeated after any failure. It implements request.Step.
+// await is a native request with Options.Awaits: a proxy or the Go client wants to know when a blocking command
+// would find an element. The reply is 1, or 0 when the deadline is near. The request changes nothing, so it can
+// be repeated after any failure. It implements request.Step.
 type await struct {
 	blockedCommand
 	later *request.Reply
 	timer *time.Timer
-	name  awaitName // zero: it has none
+	name  awaitName // is zero if the request has no session
 
-	delivered atomic.Bool // later is on its way to the connection's goroutine
-	keeps     atomic.Bool // it is answered, and its ticket keeps an element
-	stopped   atomic.Bool // by the deadline or by Interrupt
+	delivered atomic.Bool // later has been passed to the connection's goroutine
+	keeps     atomic.Bool // it is answered, and an element is reserved for its client
+	stopped   atomic.Bool // is set by the deadline, and by Interrupt
 	ended     bool
 }
 
-// awaitName is the session and sequence number of an await. A later one that acknowledges this number
-// withdraws it. A proxy does that when its client has left or has timed out. Otherwise the next element
-// would be kept for each such client in turn. It also does that after a command on several partitions,
-// which does not pass attemptArrived.
+// awaitName is the session and the sequence number of an await. A later await that acknowledges this number
+// withdraws it. A proxy withdraws an await when its client has left or has timed out. Otherwise the next element
+// would be reserved for each of these clients, one after the other. A proxy also withdraws it after a command
+// across partitions, because such a command does not pass attemptArrived.
 type awaitName struct {
 	session  [16]byte
 	sequence uint64
@@ -183,8 +190,8 @@ type awaitName struct {
 var errNoAwait = wire.NewError(wire.InvalidArgument,
 	"only commands such as BLPOP can wait, and the request needs a deadline")
 
-// keepTime returns how long an element is kept for a client that was told of it. An await without a
-// name cannot be withdrawn, so its client may have left long ago.
+// keepTime returns how long an element is reserved for a client that was told about it. The time is short for an
+// await without a name: it cannot be withdrawn, so its client may have left long ago.
 func (a *await) keepTime() time.Duration {
 	if a.name == (awaitName{}) {
 		return 20 * time.Millisecond
@@ -193,7 +200,7 @@ func (a *await) keepTime() time.Duration {
 }
 
 func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool) {
-	const margin = 10 * time.Millisecond // for the way back
+	const margin = 10 * time.Millisecond // the reply must reach the client before its deadline
 	cmd := &r.Commands[0]
 	if cmd.Spec.Wait == nil || r.Timeout == 0 {
 		out.Err = errNoAwait
@@ -240,7 +247,8 @@ func (c *Conn) countAwaits(change int64) {
 // AwaitingClients returns the number of native requests that wait for keys.
 func (e *Engine) AwaitingClients() int64 { return e.awaiting.Load() }
 
-// AwaitedKeys returns for how many keys commands wait, and for how many of them as a value of a kind.
+// AwaitedKeys returns the number of keys for which commands wait. ofKind counts those in which they expect a
+// value of the given kind.
 func (e *Engine) AwaitedKeys(kind uint8) (all, ofKind int) { return e.queues.Keys(kind) }
 
 func (a *await) deliver() {
@@ -254,9 +262,10 @@ func (a *await) stop() {
 	a.deliver()
 }
 
-// withdraw ends the waiting, or gives the kept element to the next waiter. It is safe for concurrent use.
+// withdraw ends the wait. If an element is reserved already, withdraw offers it to the next blocked client. It is
+// safe for concurrent use.
 func (a *await) withdraw() {
-	a.stopped.Store(true) // first, so that poll sees it if it has not set keeps yet
+	a.stopped.Store(true) // comes first, so that a poll that sets keeps later will see it
 	if a.keeps.Load() {
 		a.release()
 	} else {
@@ -264,7 +273,7 @@ func (a *await) withdraw() {
 	}
 }
 
-// release ends the keeping of an element. It is safe for concurrent use.
+// release offers the reserved element to the next blocked client. It is safe for concurrent use.
 func (a *await) release() {
 	e := a.conn.engine
 	e.namedAwaits.CompareAndDelete(a.name, a)
@@ -275,7 +284,8 @@ func (a *await) release() {
 func (a *await) Resume(_ *request.Reply, now int64) (complete bool) {
 	if !a.ended {
 		a.delivered.Store(false)
-		// If another goroutine has delivered the reply again meanwhile, it is complete only then.
+		// Another goroutine may have delivered the reply again meanwhile. Resume is then called once more, and
+		// only that call completes the reply.
 		if !a.poll(now) || a.delivered.Swap(true) {
 			return false
 		}
@@ -301,7 +311,8 @@ func (a *await) poll(now int64) (ended bool) {
 		return false
 	}
 	a.later.W.Int(1)
-	// The client will send the command. If it does not, the next one gets its chance.
+	// The client will now send the command itself. If it does not within keepTime, the next client gets the
+	// element.
 	if e.queues.Keep(&a.queued) {
 		a.keeps.Store(true)
 		time.AfterFunc(a.keepTime(), a.release)
@@ -323,7 +334,7 @@ func (a *await) check() error {
 			return err
 		}
 		for i := 1; i < keys.Len(); i++ {
-			if e.Partition(keys.At(i)) != partition { // after a split
+			if e.Partition(keys.At(i)) != partition { // a split has separated the keys
 				return request.ErrOnePartition
 			}
 		}
@@ -346,9 +357,9 @@ func (a *await) end(keepsTicket bool) {
 	}
 }
 
-// attemptArrived is called when a blocking command of a native client has its place in the log. It
-// wakes the next remote waiter of the key, whose command therefore comes after this one. It returns
-// the ticket that has kept the element, or nil.
+// attemptArrived is called when the blocking command of a native client has been proposed. It wakes the key's
+// next remote waiter, whose command therefore comes after this one in the log. It returns the waiter that has
+// reserved the element, or nil.
 func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Waiter {
 	for _, key := range cmd.Spec.Wait.SourcesOf(cmd.Spec, cmd.Args) {
 		if token := e.queues.Arrived(cmd.Spec.Wait.Kind, key); token != nil {
@@ -407,7 +418,7 @@ func (e *Engine) KeyChanged(c *store.Change) {
 	}
 }
 
-// Cleared is called after a flush. All blocking commands look again.
+// Cleared is called after a flush. It wakes all blocking commands, so that they look at their keys again.
 func (e *Engine) Cleared() { e.queues.WakeIf(func(string) bool { return true }) }
 
 // Swapped is called after SWAPDB.
@@ -416,7 +427,8 @@ func (e *Engine) Swapped() {
 	e.Cleared()
 }
 
-// LeadersChanged wakes the blocking commands for partitions that this node no longer leads, and all on a standby.
+// LeadersChanged wakes the blocking commands whose partitions this node no longer leads, so that they are
+// redirected. On a standby it wakes all of them.
 func (e *Engine) LeadersChanged() {
 	if e.Node.IsStandby() {
 		e.Cleared()

@@ -15,14 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A native HISTORY returns the committed changes of a partition after an index. Every node that has recorded
-// them may answer. But only the leader knows that there are no more, so only the leader waits.
+// A native HISTORY reads the change log: it returns the committed changes of a partition after an index. Every
+// node that has recorded them may answer. But only the leader knows that there are no further changes, so only
+// the leader waits for new ones.
 
 // errAhead is shared, so never change it.
 var errAhead = wire.NewError(wire.Compacted,
 	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
 
-// changeLogReader answers one request.
+// changeLogReader answers one HISTORY request.
 type changeLogReader struct {
 	engine    *Engine
 	partition *partition.Partition
@@ -63,11 +64,11 @@ func (h *changeLogReader) reply() ([]byte, error) {
 		return nil, err
 	}
 	_, cluster := e.Node.Identity()
-	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // the node has formatted it
+	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
 	return piece.Append(nil), nil
 }
 
-// piece returns the bytes from the requested offset on.
+// piece returns the reply from the requested offset on. A client reads a large page in several pieces.
 func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	if h.flags&wire.HistoryBase != 0 {
 		return h.basePiece()
@@ -93,7 +94,8 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	return piece, nil
 }
 
-// content returns an encoded inventory, end or page. A page above room bytes has only one record.
+// content returns the encoded inventory, end of the log, or page, as the flags say. A page is larger than
+// maxBytes only if it has a single record.
 func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 	if h.flags&wire.HistoryInventory != 0 {
 		return h.inventory()
@@ -146,7 +148,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return page, err
 	}
 	if end.Index < h.After {
-		h.WaitMs = 0 // this replica lags, or the position is wrong
+		h.WaitMs = 0 // this replica lags, or the client's position is wrong, so waiting is useless
 	}
 	if err := h.await(track.Changed(h.After)); err != nil {
 		return changelog.Page{}, err
@@ -160,7 +162,8 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if err != nil {
 		return changelog.Page{}, err
 	}
-	if _, end, _ = h.partition.History(); end.Index < h.After { // it has not failed above
+	// the first call has not failed, so this one does not
+	if _, end, _ = h.partition.History(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
 	page, atEnd, err := h.partition.ReadHistory(h.After)
@@ -170,7 +173,8 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	return page, err
 }
 
-// await waits for news, but not beyond the time limit, and only while this node leads the partition.
+// await waits until the channel news reports a new record. It waits at most for the request's time limit, and
+// only while this node leads the partition.
 func (h *changeLogReader) await(news <-chan struct{}) error {
 	e := h.engine
 	end := time.NewTimer(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
@@ -184,21 +188,22 @@ func (h *changeLogReader) await(news <-chan struct{}) error {
 		case <-end.C:
 			return nil
 		case <-e.draining.Done():
-			return dataset.ErrShuttingDown // an empty reply would be followed by the next request at once
+			return dataset.ErrShuttingDown // after an empty reply, the client would ask again at once
 		case <-leaderCheck.C:
 		}
 	}
 	return nil
 }
 
-// confirm returns a time in unix ms. This replica has now applied every write that was acknowledged before it.
+// confirm waits until this replica has applied every write that was acknowledged before the call. It returns the
+// time of the call, in unix ms.
 func (h *changeLogReader) confirm() (complete int64, err error) {
 	e := h.engine
 	complete = e.Node.Now()
 	if _, err := e.AwaitReadBarrier(h.partition); err != nil {
 		return 0, err
 	}
-	if h.partition.Locks() != nil { // a batch is acknowledged before it is applied
+	if h.partition.Locks() != nil { // a transaction across partitions is acknowledged before it is applied
 		err = e.AwaitBatches(h.partition.Pending())
 	}
 	return complete, err

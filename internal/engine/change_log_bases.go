@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The forms of HISTORY that a restore needs beside the records.
+// This file has the forms of HISTORY that a restore needs beside the records: the inventory, base snapshots, and
+// the search for flushes and swaps.
 
 const (
 	basePieceBytes = 1 << 20
@@ -33,7 +34,7 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// basePiece returns a part of a base.
+// basePiece returns a piece of a base snapshot.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
@@ -44,7 +45,8 @@ func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	return wire.HistoryPiece{Size: uint64(size), Data: data}, err
 }
 
-// onlyEvents removes all records but flushes and swaps from a page. It extends the page until it has one.
+// onlyEvents removes all records from a page except flushes and swaps. If none remains, it searches the following
+// pages, too.
 func (h *changeLogReader) onlyEvents(page *changelog.Page) {
 	for left := eventPages; ; left-- {
 		page.KeepEvents()
@@ -52,10 +54,10 @@ func (h *changeLogReader) onlyEvents(page *changelog.Page) {
 			return
 		}
 		next, _, err := h.partition.ReadHistory(page.Last)
-		if err != nil || next.Last == page.Last { // the next request meets the error
+		if err != nil || next.Last == page.Last { // the client's next request gets the error
 			return
 		}
 		page.Last, page.Records = next.Last, next.Records
-		page.Lineage = nil // it ends too early, so the client asks for all
+		page.Lineage = nil // it does not cover the added pages, so the client must ask for it
 	}
 }

@@ -8,9 +8,9 @@ import (
 const (
 	// changeLogPieceBytes limits a reply to HISTORY. Only a page with one large record has more.
 	changeLogPieceBytes = 4 << 20
-	// keptPagesBytes limits largePages, except for its first page.
+	// keptPagesBytes limits the memory of largePages. A single page may exceed it.
 	keptPagesBytes = 256 << 20
-	keptPageTime   = 10 * time.Second // after its last use
+	keptPageTime   = 10 * time.Second // a page stays so long after its last use
 )
 
 // largePages keeps the encoded pages of which clients are reading pieces, so that each is built only once.
@@ -31,7 +31,7 @@ type keptPage struct {
 	expiry  *time.Timer
 }
 
-// find returns a page; nil: it is not kept.
+// find returns a page, or nil if it is not kept.
 func (l *largePages) find(key pageKey) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,7 +43,7 @@ func (l *largePages) find(key pageKey) []byte {
 	return page.encoded
 }
 
-// keep adds a page, if there is room.
+// keep adds a page, unless that would exceed keptPagesBytes.
 func (l *largePages) keep(key pageKey, encoded []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -68,7 +68,8 @@ func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
 		}
 	}
 	n := len(parts)
-	// The elements beyond the length have the buffers of an earlier request.
+	// The elements beyond the length still have the buffers of an earlier request, so the slices are extended
+	// instead of appended to.
 	if n == cap(parts) {
 		parts = append(parts, partition.Part{})
 	}
@@ -180,7 +181,7 @@ func (w *write) finishEntries() []partition.Part {
 	for i := range parts {
 		part, s := &parts[i], &w.sinks[i]
 		part.Sink = s
-		if len(s.items) == 0 { // all its commands were refused, and an entry needs an op
+		if len(s.items) == 0 { // all commands of this entry were refused, but an entry needs an op
 			part.Entry = command.AppendClock(part.Entry)
 			s.items = append(s.items, noItem)
 		}
@@ -195,8 +196,8 @@ func (w *write) finishEntries() []partition.Part {
 	return parts
 }
 
-// limitsOf returns the limits of one entry. The entries whose writes can cause much more than their
-// requests share the limits on growth and reply.
+// limitsOf returns the limits of one entry. Some writes can produce much more data than their request contains,
+// such as SETRANGE. All entries with such writes share the limits on growth and reply.
 func (w *write) limitsOf(s *sink) command.Limits {
 	limits := w.conn.engine.WriteLimits()
 	if w.options.Native {
@@ -284,7 +285,7 @@ func restores(code wire.Op, flags uint8) bool {
 	return code == wire.OpPut && flags&wire.WriteDumped != 0
 }
 
-// appendOp appends the log's form of a native write.
+// appendOp appends a native write to an entry, as an op of the log.
 func (e *Engine) appendOp(entry []byte, op *request.Op, now int64) []byte {
 	var expireAt int64
 	switch {

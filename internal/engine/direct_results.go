@@ -15,18 +15,19 @@ import (
 // sink takes the results of one entry of a write. It implements partition.Waiter. The node may hold locks
 // when it calls the methods, so they must not block and must not call the node.
 type sink struct {
-	// only is the command of writeOneKey, whose reply goes to out. Then the other fields are not used.
+	// only is set by the shortcut writeOneKey. The reply to this command goes straight to out, and the fields
+	// below are not used.
 	only *command.Spec
 	mode uint8
 	out  *resp.Writer
 
 	write     *write
 	partition *partition.Partition
-	index     uint64  // of the entry, if it has changed a key
+	index     uint64  // the log index of the entry, if it has changed a key
 	items     []int32 // for each op of the entry, its index in write.items, or noItem
 
 	needsLimits bool // see command.AppendLimits
-	mayGrow     bool // a write of the entry can cause much more than its request has bytes
+	mayGrow     bool // a write of the entry can produce much more data than its request contains
 	alone       bool // the entry must not share a Raft entry with others
 }
 
@@ -45,7 +46,7 @@ func (s *sink) take(i int, r *command.Result) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 	}
-	if i >= len(s.items) { // the client has repeated a sequence number with another request
+	if i >= len(s.items) { // the client has reused a sequence number for another request
 		return
 	}
 	if at := s.items[i]; at != noItem && w.items[at].spec == nil {
@@ -59,7 +60,7 @@ func (s *sink) take(i int, r *command.Result) {
 		w.checkFailed = true
 	case s.items[i] != noItem:
 		it := &w.items[s.items[i]]
-		if r.Status == wire.OK && it.spec.Kind == command.KindWrite { // otherwise it has an older version
+		if r.Status == wire.OK && it.spec.Kind == command.KindWrite { // other results have an older version
 			s.index = max(s.index, r.Version)
 			w.out.Head.Version = max(w.out.Head.Version, r.Version)
 		}
@@ -82,7 +83,7 @@ func (s *sink) Failed(err error) {
 			w.items[at].status = status
 		}
 	} else {
-		w.failure = err // in a cluster, only a batch has several parts
+		w.failure = err // no lock is needed: only a MultiOp has several entries in a cluster
 	}
 	w.partDone()
 }
@@ -101,7 +102,8 @@ func (s *sink) Stream() any {
 	return nil
 }
 
-// MayShare implements partition.StreamWaiter. A watch gets only one change for each version of a key.
+// MayShare implements partition.StreamWaiter. Writes must not share a version while the partition has
+// watches, because a watch gets only one change for each version of a key.
 func (s *sink) MayShare() (entry, version bool) { return !s.alone, !s.partition.HasWatches() }
 
 var _ partition.StreamWaiter = (*sink)(nil)
@@ -137,10 +139,12 @@ func (w *write) countLookups(l *command.Lookups) {
 	}
 }
 
-// appendReply stores the reply of one command of a transaction, or an error if there is no room.
+// appendReply stores the reply of one command of a transaction. If the reply exceeds maxReplyBytes, it stores an
+// error instead.
 func (w *write) appendReply(it *item, r *command.Result) {
 	isRead := it.spec.Kind == command.KindRead
-	// A write with a ResultReply has counted it before it changed anything: see command.Limits.
+	// A write with a ResultReply has checked the size of its reply before it changed anything: see
+	// command.Limits.
 	counted := !isRead && r.Kind == command.ResultReply
 	switch {
 	case counted || len(r.Bytes) <= minReplyBytes || len(r.Bytes) <= w.maxReplyBytes():
@@ -159,8 +163,9 @@ func (w *write) appendReply(it *item, r *command.Result) {
 	}
 }
 
-// appendVersions adds the version offset to the reply of a VEGA VERSION in a log entry. The entry cannot, because
-// all replicas must get the same result. appendVersions returns false if the reply is an error.
+// appendVersions adds the version offset to the reply of a VEGA VERSION that has run in a log entry. The entry
+// itself cannot add it, because all replicas must get the same result. appendVersions returns false if the reply
+// is an error.
 func (w *write) appendVersions(reply []byte) bool {
 	indexes, err := resp.ParseValue(reply)
 	if err != nil {
@@ -174,8 +179,8 @@ func (w *write) appendVersions(reply []byte) bool {
 	return true
 }
 
-// maxReplyBytes returns the size that the next reply of a transaction may have. finish copies all
-// replies once more.
+// maxReplyBytes returns the size that the next reply of a transaction may have. It allows only half of the free
+// memory, because finish copies all replies once more.
 func (w *write) maxReplyBytes() int {
 	e := w.conn.engine
 	return int(min(e.Live.Current().OutputLimit, e.Buffers.Available()/2)) - len(w.replies.Buf)
@@ -241,12 +246,12 @@ func (w *write) finish() {
 	case w.failure != nil:
 		out.Err = w.failure
 	case w.refusal == wire.TooLarge && w.form == request.Transaction:
-		out.W.Error(errRepliesTooLarge) // the partition has stored it, so it is the request's reply
+		out.W.Error(errRepliesTooLarge) // the partition has stored this refusal, so retries get it, too
 	case w.refusal != wire.OK:
 		out.Head.Status = w.refusal
 		out.W.Buf = append(out.W.Buf, w.refusal.Description()...)
 	case w.checkFailed:
-		out.Position = w.conn.engine.LatestPosition() // the reply shows that a key has changed
+		out.Position = w.conn.engine.LatestPosition() // the reply shows that another write has happened
 		out.W.NullArray()
 	case w.form == request.Transaction:
 		w.writeTransaction()
@@ -287,10 +292,10 @@ func (w *write) writeTransaction() {
 	}
 }
 
-// fitIntoFrame replaces the replies of the last reads with errors, until a native frame has room for
-// all replies. Otherwise the client would not get those of the writes.
+// fitIntoFrame replaces the replies of the last reads with errors, until all replies fit into a native frame.
+// Otherwise the client would not get the replies of the writes either.
 func (w *write) fitIntoFrame() {
-	const mergedBytes = 24 // of a reply that is not in w.replies
+	const mergedBytes = 24 // the most that a merged reply, which is not in w.replies, can take
 	excess := len(w.replies.Buf) + mergedBytes*len(w.items) - int(w.conn.engine.MaxNativeReplyBytes())
 	for i := len(w.items) - 1; i >= 0 && excess > 0; i-- {
 		it := &w.items[i]

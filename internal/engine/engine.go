@@ -22,16 +22,17 @@ type Engine struct {
 	durability wire.Durability
 
 	specs    knownSpecs
-	queues   keyqueue.Queues // of blocking commands
+	queues   keyqueue.Queues // has the blocking commands
 	awaiting atomic.Int64    // see AwaitingClients
 	feeds    feedCounters
 	absences absences
-	// namedAwaits has the *await for each awaitName. It may be withdrawn over any connection.
+	// namedAwaits has the *await for each awaitName. It belongs to the engine, because any connection may
+	// withdraw an await.
 	namedAwaits sync.Map
-	// longReadSemaphore has one element for each long read that has its turn: see read_long.go.
+	// longReadSemaphore has one element for each long read that is using its time slice: see read_long.go.
 	longReadSemaphore chan struct{}
-	// longStepSemaphore replaces longReads for work that is counted in advance and exceeds a turn, such as one
-	// match of a regular expression. Nothing can interrupt it, so ordinary turns must not wait for it.
+	// longStepSemaphore replaces longReadSemaphore for a single step that exceeds a time slice, such as one match
+	// of a regular expression. Nothing can interrupt such a step, so other long reads must not wait for it.
 	longStepSemaphore chan struct{}
 
 	cancel   context.CancelFunc
@@ -39,7 +40,7 @@ type Engine struct {
 	drain    context.CancelFunc
 }
 
-// knownSpecs are the commands that the engine treats in a way of their own.
+// knownSpecs are the commands that need special treatment in the engine.
 type knownSpecs struct {
 	get, migrate, swap, version *command.Spec
 }
@@ -76,7 +77,7 @@ func (e *Engine) ScriptOverdue(anywhere bool) bool {
 	return e.runner.Running.Overdue() || anywhere && e.Node.Gossip().PeerHasOverdueScript()
 }
 
-// UndoneAttempts returns how many requests have become jobs after a direct attempt on the tables.
+// UndoneAttempts returns how many requests have become jobs after an attempt in place.
 func (e *Engine) UndoneAttempts() uint64 { return e.runner.UndoneAttempts() }
 
 // KillScript executes SCRIPT KILL or FUNCTION KILL: see optimistic.Scripts.Kill.
@@ -87,7 +88,7 @@ func (e *Engine) LargestScript() (evict func(), most, ending int64) {
 	return e.runner.Running.Largest()
 }
 
-// Drain ends the requests that wait for the change feed, also later ones.
+// Drain ends the requests that wait for the change feed or for keys, including those that arrive later.
 func (e *Engine) Drain() { e.drain() }
 
 // Cancel ends all scripts and other long work. Their requests are still answered.

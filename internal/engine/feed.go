@@ -15,17 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// The change feed: a native WATCH returns the changes of a key or prefix after a place, and waits for
-// the first one. The changes are in the memory of each replica (package replica). So a client that reads
-// slowly costs no memory here, and it can continue at another replica. See docs/decisions/0037.
+// The change feed: a native WATCH returns the changes of a key or prefix after a position in the log. If there
+// are none, it waits for the first one. Each replica keeps the changes in its memory (package statemachine). So a
+// client that reads slowly costs no memory here, and it can continue at another replica. See docs/decisions/0037.
 
 const (
-	feedPageBytes = 1 << 20          // size at which a reply ends
-	feedMaxWait   = 30 * time.Second // for the first change
+	feedPageBytes = 1 << 20          // a reply ends when it has reached this size
+	feedMaxWait   = 30 * time.Second // the longest wait for the first change
 	// feedLeaderCheck is how often a waiting request checks whether this node still leads the partition.
 	feedLeaderCheck = time.Second
-	// feedKept is how long changes are kept after the last request, in log time. Every feedRenewal, a
-	// request extends that with an entry.
+	// feedKept is how long a partition keeps changes after the last request, in log time. Once in each
+	// feedRenewal, a request writes an entry that extends this time.
 	feedKept    = 10 * time.Minute
 	feedRenewal = time.Minute
 	// feedRequestBytes is about the memory of a waiting request: its goroutine and timers.
@@ -60,8 +60,8 @@ type feedReader struct {
 	key       string
 	prefix    bool
 	from      wire.WatchPosition
-	timeline  changelog.Timeline // of from, and then that of the reply
-	offset    wire.VersionOffset // the places of clients have it, like versions
+	timeline  changelog.Timeline // first that of from, and later that of the reply
+	offset    wire.VersionOffset // is added to the indexes that clients see
 }
 
 // readFeed executes a native WATCH.
@@ -125,8 +125,8 @@ func (f *feedReader) appendBegin(entry []byte, now int64) []byte {
 	return command.AppendWatch(entry, command.Watch{Key: f.key, Prefix: f.prefix, Until: now + feedKept.Milliseconds()})
 }
 
-// read returns the changes after the place, or none after the time limit. It then returns a later
-// place, so that the client keeps up with the log.
+// read returns the changes after f.from, or no change when the time limit has passed. Even then the reply has a
+// later position, so that the client keeps up with the log.
 func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 	e := f.engine
 	end := time.NewTimer(limit)
@@ -134,7 +134,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 	leaderCheck := time.NewTicker(feedLeaderCheck)
 	defer leaderCheck.Stop()
 	f.offset = e.Node.VersionOffset()
-	if f.offset > 0 && f.from.Index <= uint64(f.offset) { // the watch began before a restore
+	if f.offset > 0 && f.from.Index <= uint64(f.offset) { // the watch is older than a restore
 		return nil, errCompacted
 	}
 	f.from.Index = f.offset.Index(f.from.Index)
@@ -171,7 +171,7 @@ func (f *feedReader) reply(changes *statemachine.Changes) ([]byte, error) {
 			return nil, err
 		}
 		c.At.Index = f.offset.Version(c.At.Index)
-		if c.Type != wire.ChangeSplit { // it has the number of a partition there
+		if c.Type != wire.ChangeSplit { // a split has the number of a partition in Previous
 			c.Previous = f.offset.Version(c.Previous)
 		}
 		reply = c.Append(reply)
@@ -179,20 +179,20 @@ func (f *feedReader) reply(changes *statemachine.Changes) ([]byte, error) {
 	return reply, nil
 }
 
-// readEvents is read for the keyspace events that a proxy relays to its clients.
+// readEvents works like read, but returns the keyspace events that a proxy relays to its clients.
 func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
 	e := f.engine
 	ctx, cancel := context.WithTimeout(e.draining, limit)
 	defer cancel()
 	reply := e.Host.ReadEvents(ctx, f.partition.Number, f.from.Index)
 	if e.draining.Err() != nil {
-		return nil, dataset.ErrShuttingDown // an empty reply would be followed by the next request at once
+		return nil, dataset.ErrShuttingDown // after an empty reply, the proxy would ask again at once
 	}
 	return reply, nil
 }
 
-// changes returns the changes after the place. A new leader may not have applied the entry that began
-// the feed yet. So a refusal has to wait until it has applied everything that is committed.
+// changes returns the changes after f.from. A new leader may not have applied the entry that began the feed yet.
+// So before changes refuses a request, it waits until the node has applied everything that is committed.
 func (f *feedReader) changes() (statemachine.Changes, error) {
 	e := f.engine
 	changes, ok := e.Node.ChangeLog().Watched(f.partition, f.key, f.prefix, f.from, feedPageBytes)
@@ -215,7 +215,8 @@ func (f *feedReader) changes() (statemachine.Changes, error) {
 	return changes, errCompacted
 }
 
-// checkTimeline returns an error if the place is from another log.
+// checkTimeline returns an error if the client's position comes from another log, for example from before a
+// restore.
 func (f *feedReader) checkTimeline() error {
 	seen := changelog.Cursor{Partition: f.partition.Number, Index: f.from.Index, Timeline: f.timeline}
 	if f.from.Seen == 0 {
@@ -224,7 +225,8 @@ func (f *feedReader) checkTimeline() error {
 	return f.partition.Lineage().Check(seen)
 }
 
-// renew extends the feed if its time is soon over.
+// renew extends the time for which the partition keeps the changes, if the last extension is older than
+// feedRenewal.
 func (f *feedReader) renew(until int64) {
 	e := f.engine
 	now := e.Node.Now()

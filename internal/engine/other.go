@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Requests that are not about given keys: listings, flushes, libraries of functions, and those that wait.
+// This file has the requests that are not about given keys: listings, flushes, libraries of functions, and
+// requests that only wait.
 
 // executeOther executes a request of strategyOther.
 func (c *Conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
@@ -44,8 +45,8 @@ func (c *Conn) executeQuery(r *request.Request, out *request.Reply) (pending boo
 	return true, nil
 }
 
-// count executes a native COUNT. During a leader transfer, two nodes may each believe that they lead
-// a partition, or none does. So a client that adds up the nodes lists the partitions for each.
+// count executes a native COUNT. During a leader transfer, two nodes may both believe that they lead a partition,
+// or neither does. So a client that adds up the counts of the nodes tells each node which partitions to count.
 func (c *Conn) count(r *request.Request, out *request.Reply) error {
 	e := c.engine
 	db, listed := r.Query.Database, r.Query.Partitions
@@ -105,12 +106,12 @@ func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending b
 	case "dbsize", "randomkey", "scan", "clusterscan":
 		return c.afterBatches(r, out, c.list)
 	}
-	// The others look through whole partitions, which must not block other connections.
+	// The other commands, such as KEYS, look through whole partitions. That must not block other connections.
 	c.listInBackground(r, c.engine.batchesToList(r), c.list)
 	return true, nil
 }
 
-// list is executeListing without the wait. It may run on any goroutine.
+// list executes a command of executeListing, without waiting for transactions. It may run on any goroutine.
 func (c *Conn) list(r *request.Request, out *request.Reply) error {
 	e, cmd := c.engine, &r.Commands[0]
 	listing := e.NewListing(r.Clustered, r.FromReplicas, true)
@@ -127,7 +128,7 @@ func (c *Conn) list(r *request.Request, out *request.Reply) error {
 		return e.SlotStats(out.W, cmd.Args, &r.Caller, listing)
 	case "clusterscan":
 		listing.Redirects = true
-	case "countkeysinslot", "getkeysinslot": // as far as this node has the slot
+	case "countkeysinslot", "getkeysinslot": // any replica of the slot may answer
 		listing = e.NewListing(r.Clustered, true, false)
 	}
 	lister := e.NewLister(listing, r.Caller, c.client)

@@ -13,39 +13,41 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The strategy "read": lock the stripes of all keys, and run the commands on the tables. Nothing is
-// written to the log. In a cluster, read_barrier.go comes first. A read that takes long is stopped, and begins
-// again without locks: see read_long.go.
+// The strategy "read": lock the stripes of all keys, and run the commands on the tables. Nothing is written to
+// the log. In a cluster, a read first passes a read barrier (read_barrier.go). A read that takes long is stopped,
+// and begins again without locks (read_long.go).
 
 // reader runs the reads of one connection. It implements command.Data and command.Checkpoint.
 type reader struct {
 	engine  *Engine
 	account request.Client
-	call    *command.Call // it is large, so it is nil until a command needs it
+	call    *command.Call // is large, so it is nil until a command needs it
 	entry   store.Entry
-	unused  request.Reply // for lookups without a request
+	unused  request.Reply // takes the statistics of lookups that belong to no request
 
-	// Of the present request.
+	// These fields belong to the current request.
 	out     *request.Reply
 	now     int64
 	slots   *ring.Table
-	pending *pendingRead // has the permits; nil on a single node
-	// only is the place of the key if there is only one. Otherwise locks has the stripes.
+	pending *pendingRead // has the read barriers; nil on a single node
+	// only is the location of the key if the request has only one. Otherwise locks has the stripes of all keys.
 	only  dataset.KeyLocation
 	locks dataset.StripeLocks
-	// located are the keys of locks. Commands mostly look them up in this order, and next follows them.
+	// located remembers the locations of the locked keys. Commands usually look their keys up in the same order,
+	// so Find first tries the one at the index next.
 	located []locatedKey
 	next    int
-	// version is that of the key that was found last; 0: it was absent.
+	// version is the version of the key that was looked up last. It is 0 if the key was absent.
 	version uint64
 	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
 	counts bool
-	// missed waits for the end of the read, because the read may begin again.
+	// missed has the keys for the event keymiss. They are reported only at the end, because the read may begin
+	// again.
 	missed     [][]byte
-	shortReply bool // shortReplyBytes replaces output-limit
+	shortReply bool // the reply is limited to shortReplyBytes instead of output-limit
 	// stopped is set if the read has no reply because it takes too long.
 	stopped bool
-	long    *longRead // nil: the reader uses the tables
+	long    *longRead // is nil unless the reader uses pinned entries instead of the tables
 }
 
 type locatedKey struct {
@@ -53,7 +55,7 @@ type locatedKey struct {
 	dataset.KeyLocation
 }
 
-// maxLocated limits reader.located. The places of further keys are computed twice.
+// maxLocated limits reader.located. The locations of further keys are computed twice.
 const maxLocated = 128
 
 // read executes a request that changes nothing.
@@ -84,7 +86,7 @@ func (rd *reader) begin(r *request.Request, p *plan, pending *pendingRead, out *
 	rd.stopped = false
 }
 
-// runRead reads the tables. It returns the partition of the keys; nil if there were several.
+// runRead reads the tables. It returns the partition of the keys, or nil if they are in several.
 func (c *Conn) runRead(r *request.Request, partition *partition.Partition) *partition.Partition {
 	rd := &c.reader
 	switch r.Form {
@@ -134,7 +136,7 @@ func (rd *reader) runCommands(r *request.Request) {
 	call.SetCheckpoint(rd)
 	call.Limits = rd.engine.ReadLimits()
 	call.VersionOffset = rd.engine.Node.VersionOffset()
-	// A plain GET copies one value, which is not worth a second copy.
+	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
 	rd.shortReply = rd.long == nil && !isGet && call.Limits.Reply > shortReplyBytes
 	if rd.shortReply {
@@ -146,7 +148,7 @@ func (rd *reader) runCommands(r *request.Request) {
 		rd.runTransaction(r)
 	}
 	if rd.stopped {
-		out.W.Buf = before // nobody pays for a buffer that has grown since
+		out.W.Buf = before // drop a buffer that has grown since, because no account pays for it
 		out.Hits, out.Misses = 0, 0
 		rd.missed = nil
 	}
@@ -236,7 +238,8 @@ func (rd *reader) addLocks(cmd *request.Command) {
 	}
 }
 
-// prefetch lets the waits for the memory of several keys overlap. Their stripes are locked.
+// prefetch loads the entries of several keys into the processor's cache together, so that the waits overlap.
+// Their stripes are locked.
 func (rd *reader) prefetch() {
 	if len(rd.located) < prefetchKeys || rd.engine.Memory.Used() <= prefetchFrom {
 		return
@@ -248,7 +251,8 @@ func (rd *reader) prefetch() {
 	loads.Flush()
 }
 
-// Find implements command.Data. It uses the slots by which the stripes were locked, also after a split.
+// Find implements command.Data. It locates keys with the table of slots by which the stripes were locked, even if
+// a split has happened since.
 func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at := rd.only
 	switch {
@@ -264,8 +268,9 @@ func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, f
 	return at.Stripe(), at.Hash, rd.lookUp(at, key, e)
 }
 
-// lookUp finds the live entry of a key whose stripe is locked. The reply then depends on the write
-// that has set the entry, also if it has expired, or on the last write that may have removed it.
+// lookUp finds the live entry of a key whose stripe is locked. The reply must not be sent before the write that
+// it shows is durable. For an entry, even an expired one, that is the write that has set it. For an absent key,
+// it is the last write that may have removed it.
 func (rd *reader) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
 	out := rd.out
 	e.ExpireAt = 0

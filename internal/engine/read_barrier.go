@@ -13,39 +13,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// In a cluster, a read needs a permit (a read barrier) from the node: ReadIndex or a lease confirms that the
-// data is as new as the consistency level requires.
+// In a cluster, a read must pass a read barrier: a ReadIndex round or a lease confirms that the replica is as new
+// as the consistency level requires.
 //
-// A permit proves that the replica has all writes that were acknowledged before the permit was requested.
-// That is enough for every read that had arrived by then, however late it looks at its keys. So the reads of
-// one input (request.ClientState.Input) share one permit for each partition. They share its refusal, too.
-// Each read still checks the locks of transactions, the slots and the lease by itself.
+// A barrier proves that the replica has all writes that were acknowledged before the barrier was requested. That
+// is enough for every read that had arrived by then, however late it looks at its keys. So the reads of one input
+// (request.ClientState.Input) share one barrier for each partition. If it fails, they all fail. Each read still
+// checks the locks of transactions, the slots and the lease by itself.
 //
-// A RESP command waits for the permit in the input of its connection, with the commands behind it
-// (AwaitReadBarriers). Then they all run as on a single node, without a copy. Other reads are deferred
-// (read_pending.go). For example, a native connection must not stop, because many clients share it.
+// On the plain path, a read that must wait for its barrier is deferred (read_pending.go). SHORTCUT: a RESP
+// command instead stays in the input of its connection, with the commands behind it (AwaitReadBarriers).
+// Afterwards they all run as on a single node, with the same result and without a copy of the request. A native
+// connection cannot stop like that, because many clients share it.
 
-// readBarrier is the permission to read one partition. It implements partition.ReadWaiter.
+// readBarrier is a barrier that a connection has requested for one partition. It implements partition.ReadWaiter.
 type readBarrier struct {
 	barrierState
 	// When arrived is set, err and waiters belong to the connection's goroutine.
 	arrived atomic.Bool
 	mu      sync.Mutex
-	err     error          // the permit was refused; guarded by mu
+	err     error          // why the barrier has failed; guarded by mu
 	waiters []*barrierWait // guarded by mu
 }
 
-// barrierState is the part of a permit that only the connection's goroutine uses.
+// barrierState is the part of a readBarrier that only the connection's goroutine uses.
 type barrierState struct {
 	barrierKey
-	now     int64 // of the first read
+	now     int64 // the time of the first read
 	grant   partition.ReadGrant
 	renewed partition.ReadGrant // see renew
-	holders int                 // the pendingReads that have it; without any, it can be used again
+	holders int                 // counts the pendingReads that use it; at 0, its memory can be reused
 	used    bool                // a read has ended with it
 }
 
-// barrierKey is equal for the reads that may share a permit.
+// barrierKey is equal for the reads that may share a barrier.
 type barrierKey struct {
 	partition *partition.Partition
 	input     uint64
@@ -68,13 +69,13 @@ func (p *readBarrier) Failed(err error) {
 	}
 }
 
-// barrierWait completes a deferred reply when several permits have arrived.
+// barrierWait completes a deferred reply when the results of several barriers have arrived.
 type barrierWait struct {
 	later   *request.Reply
-	missing atomic.Int32 // permits that have not arrived, plus one until await ends
+	missing atomic.Int32 // the barriers without a result, plus one until await ends
 }
 
-// await begins to wait. Elements of permits may be nil.
+// await begins to wait. Elements of barriers may be nil.
 func (w *barrierWait) await(permits []*readBarrier, later *request.Reply) {
 	w.later = later
 	w.missing.Store(1)
@@ -98,14 +99,15 @@ func (w *barrierWait) arrived() {
 	}
 }
 
-// mustWait reports whether a read cannot look at its keys now. While a long entry has locked the partition,
-// the connection's goroutine serves other clients.
+// mustWait reports whether a read cannot look at its keys now. That is also so while a long entry has locked the
+// partition. The connection's goroutine then serves other clients instead of blocking on the stripe.
 func (p *readBarrier) mustWait() bool {
 	return !p.arrived.Load() || p.err == nil && p.partition.Stalled()
 }
 
-// barrierFor returns the permit for a read of a partition. It asks the node, unless an earlier read of the
-// same input has done so. A permit that needed no wait is shared only for a moment, because a lease ends.
+// barrierFor returns the barrier for a read of a partition. It requests one from the node, unless an earlier read
+// of the same input has done so. A barrier that needed no wait is shared only within the same millisecond,
+// because it rests on a lease, which ends.
 func (c *Conn) barrierFor(r *request.Request, replica *partition.Partition) *readBarrier {
 	for len(c.barriers) <= replica.Number {
 		c.barriers = append(c.barriers, nil)
@@ -138,7 +140,8 @@ func (c *Conn) barrierFor(r *request.Request, replica *partition.Partition) *rea
 func (c *Conn) RequestReadBarrier(r *request.Request, key []byte) (more bool) {
 	slots := c.plan.Slots
 	p := c.barrierFor(r, c.engine.Partitions[slots.Of(key)])
-	return slots.Len() > 1 && (!p.arrived.Load() || p.err == nil) // a proxy forwards from a refused read on
+	// After a failed barrier, a proxy forwards that read and all later ones. Further barriers would be useless.
+	return slots.Len() > 1 && (!p.arrived.Load() || p.err == nil)
 }
 
 // AwaitReadBarriers implements request.LocalBackend.
@@ -150,7 +153,7 @@ func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.C
 	switch {
 	case r.Form == request.Transaction && !r.DeclaresReads:
 		return wire.Linearizable, 0
-	case r.AtLeader: // Admit has checked that. An old version can only make EXEC fail.
+	case r.AtLeader: // Admit has checked the leader, and an old version can only make EXEC fail
 		return wire.Local, 0
 	case c.plan.forProxy && level <= wire.Lease && !c.engine.Node.Leads(p):
 		return wire.Linearizable, wire.AtFollower
@@ -160,8 +163,8 @@ func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.C
 	default:
 		level, arg = request.DefaultLevel(c.engine.Live.Current())
 		if level == wire.SessionReads && (c.plan.forProxy || c.state.FromNode) {
-			// A proxy keeps no index for the default level, and a follower may have shown its client
-			// an entry that is not applied here yet.
+			// A proxy keeps no log index for the default level. And a follower may have shown the proxy's client
+			// an entry that this node has not applied yet. So the level must be stronger than the setting.
 			return wire.Lease, 0
 		}
 	}
@@ -193,8 +196,9 @@ func (c *Conn) noteSeen(p *partition.Partition) {
 	}
 }
 
-// renew prepares a read with a permit that has arrived. If the node no longer leads after a wait, a snapshot
-// may be replacing the replica's data. Otherwise the data is at least as new as permitted.
+// renew prepares a read whose barrier has arrived. The data is at least as new as the barrier requires. But the
+// node may have lost its leadership during the wait, and a snapshot may be replacing the replica's data. So renew
+// begins a local read, whose end will notice that.
 func (c *Conn) renew(p *readBarrier, r *request.Request) error {
 	if p.err == nil && p.grant.Wait && !p.used {
 		p.renewed, p.err = c.engine.Node.BeginRead(p.partition, wire.Local, 0, nil)
@@ -205,8 +209,9 @@ func (c *Conn) renew(p *readBarrier, r *request.Request) error {
 	return p.err
 }
 
-// endRead returns an error if the values that were read with a permit must not be returned. slots is
-// the table by which the partition was chosen.
+// endRead returns an error if the values that were read behind a barrier must not be sent: the lease has ended, a
+// snapshot has replaced the data, or a split has moved keys. slots is the table by which the partition was
+// chosen.
 func (e *Engine) endRead(p *readBarrier, slots *ring.Table) error {
 	if p.err != nil {
 		return nil // nothing was read
@@ -218,7 +223,7 @@ func (e *Engine) endRead(p *readBarrier, slots *ring.Table) error {
 	if grant.Wait {
 		grant = p.renewed
 	}
-	if p.used { // BeginRead has counted the first read
+	if p.used { // BeginRead has counted only the first read
 		p.partition.CountRead(p.level, p.grant)
 	}
 	p.used = true

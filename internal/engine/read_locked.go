@@ -10,12 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A transaction across partitions is acknowledged before its partitions have applied its writes. Until
-// then it is a pending batch, which locks its keys (package txn). So a read of a key that the batch writes
-// waits for its end, at every level except local.
+// A transaction across partitions is acknowledged before its partitions have applied its writes. Until then it is
+// a pending batch, which locks its keys (package txn). So a read of a key that the batch writes waits for the end
+// of the batch, at every level except local.
 //
-// A read of several keys looks at the locks while it holds its stripes. Otherwise a batch could write a,
-// and a later request b, between the look and the read: the read would return the old a and the new b.
+// A read of several keys checks the locks while it holds its stripes. Otherwise a batch could write a, and a
+// later request could write b, between the check and the read. The read would then return the old a and the new
+// b.
 
 // isLocked reports whether a read must wait for the pending batch of a partition. Without a batch, that
 // costs one atomic load.
@@ -37,7 +38,7 @@ func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 	return false
 }
 
-// meetsLock reports whether the present read must wait. The reader holds all its stripes.
+// meetsLock reports whether the current read must wait for a pending batch. The reader holds all its stripes.
 func (rd *reader) meetsLock(r *request.Request) bool {
 	for _, p := range rd.pending.barriers {
 		if p.isLocked(r) && !mutant.On(mutant.CheckBeforeRead) {
@@ -48,7 +49,7 @@ func (rd *reader) meetsLock(r *request.Request) bool {
 	return false
 }
 
-// findEarlierBatches finds the batches that a scan or a GETBATCH must wait for. Such a read does not show
+// findEarlierBatches finds the pending batches that a scan or a GETBATCH must wait for. Such a read does not show
 // one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 	once := r.Form == request.MultiOp || r.Form == request.NativeQuery
@@ -124,8 +125,8 @@ func (e *Engine) lockedSource(spec *command.Spec, args [][]byte) (batch partitio
 	return batch, false
 }
 
-// awaitsBatch reports whether a blocking command must look at its keys later. It is woken then. refusal is
-// its error if the last wait was in vain.
+// awaitsBatch reports whether a pending batch has locked a key of a blocking command. The command is then woken
+// when the batch has ended. If that wait has timed out, the next call returns the error as refusal.
 func (w *blockedCommand) awaitsBatch() (waits bool, refusal []byte) {
 	e := w.conn.engine
 	if err := w.lockErr.Load(); err != nil {

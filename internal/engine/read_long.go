@@ -12,27 +12,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A stripe has many keys, and a writer that waits for it keeps the other writers of its partition
-// waiting. So a read may hold its stripes only for command.CheckpointSteps of work and shortReplyBytes of
-// reply. Then it is stopped, and begins again as a long read:
+// A stripe has many keys, and a writer that waits for it keeps the other writers of its partition waiting. So a
+// read may hold its stripes only for command.CheckpointSteps of work and shortReplyBytes of reply. Then it is
+// stopped, and begins again as a long read:
 //
-//  1. In its turn, it locks its stripes again, pins its keys, and unlocks. That is its moment.
-//  2. A goroutine of its own runs the commands on the pinned entries. The connection's goroutine could
-//     not: a native connection carries the requests of many clients.
+//   - After the earlier requests of its connection, it locks its stripes again, pins its keys, and unlocks. The
+//     read shows the data of that moment.
+//   - A goroutine of its own runs the commands on the pinned entries. The connection's goroutine must not,
+//     because a native connection carries the requests of many clients.
 //
 // A long read delays no write, not even one to its own keys. See docs/decisions/0080.
 
 const (
 	shortReplyBytes = 4 << 20
-	// maxLongReads limits those of one connection, because their replies are in memory at the same time.
+	// maxLongReads limits the long reads of one connection, because their replies are in memory at the same time.
 	maxLongReads = 8
-	// After freeSteps, long reads take turns of timeSliceSteps. Many of them at once would leave no processor
-	// for Raft and for short requests.
+	// After freeSteps, a long read needs Engine.longReadSemaphore, and keeps it for timeSliceSteps. Many long
+	// reads at once would leave no processor for Raft and for short requests.
 	freeSteps      = 50_000
 	timeSliceSteps = 1_000_000
-	// hangUpTimeout limits a read whose client has closed its side, and may still wait for the reply.
+	// hangUpTimeout limits a read whose client has closed its side of the connection. Such a client may still
+	// wait for the reply.
 	hangUpTimeout = 5 * time.Second
-	// pinnedKeyBytes is the memory of a pinned key, beside store.Pinned.Copied.
+	// pinnedKeyBytes is the memory of a pinned key, in addition to store.Pinned.Copied.
 	pinnedKeyBytes = 192
 	// pinChargeBytes is the unit in which that memory is charged. The first unit is free.
 	pinChargeBytes = 64 << 10
@@ -42,15 +44,16 @@ const (
 type longRead struct {
 	reader
 	conn       *Conn
-	entries    map[string]*store.Pinned // of the keys that exist
+	entries    map[string]*store.Pinned // has the keys that exist
 	charged    int                      // bytes for the entries, the copies of their blobs, and the replies
 	replyBytes int                      // the part of charged for the replies
-	stepsLeft  int                      // until it waits for its next turn
-	semaphore  chan struct{}            // where it has a place: Engine.longReads, Engine.longStepSemaphore or nil
+	stepsLeft  int                      // until the end of its time slice
+	semaphore  chan struct{}            // the one of Engine that it holds, or nil
 	began      time.Time
 }
 
-// pin is runRead for the first step of a long read. Call start or release next.
+// pin is the first step of a long read: it pins the entries of the request's keys. It also returns their
+// partition, as runRead does. Call start or release next.
 func (c *Conn) pin(r *request.Request, partition *partition.Partition) (*longRead, *partition.Partition) {
 	rd, e := &c.reader, &c.reader.entry
 	l := &longRead{conn: c, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
@@ -90,7 +93,8 @@ func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 	return pinned != nil
 }
 
-// start is the second step. The reply goes to w, because the output belongs to the connection's goroutine.
+// start is the second step: it runs the commands on a new goroutine. The reply goes to w, because the output
+// belongs to the connection's goroutine.
 func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 	out := l.out
 	out.W, out.InOrder = w, false
@@ -110,15 +114,15 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info receipt) {
 	})
 }
 
-// chargeReply pays for the replies that a transaction has so far, or stops it. A command pays only while
-// it runs, and any number of long reads may wait with half a reply.
+// chargeReply charges the replies that a transaction has collected so far, or stops the read. A command charges
+// its reply only while it runs, and any number of long reads may be waiting with half a reply.
 func (l *longRead) chargeReply() {
 	if unpaid := cap(l.out.W.Buf) - l.replyBytes; unpaid >= pinChargeBytes && l.take(unpaid) {
 		l.replyBytes += unpaid
 	}
 }
 
-// take pays for memory until the end of the read, or stops the read.
+// take charges memory until the end of the read. If buffer-limit does not allow that, take stops the read.
 func (l *longRead) take(bytes int) bool {
 	if !l.account.Take(bytes) {
 		l.out.Err = command.ErrBufferLimit
@@ -149,7 +153,7 @@ func (rd *reader) MayContinue(steps int) bool {
 	return true
 }
 
-// whyStop returns the reason to end the read, or nil. Once there is a reason, there always is one.
+// whyStop returns the reason to end the read, or nil. After it has returned a reason, it never returns nil again.
 func (l *longRead) whyStop() error {
 	client := l.account.State()
 	switch {
@@ -177,7 +181,8 @@ func (l *longRead) release() {
 	l.account.Give(l.charged)
 }
 
-// Resume implements request.Step. It wakes all waiting reads, because any of them may end without a start.
+// Resume implements request.Step. It wakes all waiting reads instead of one, because that one might fail before
+// it starts, and would then wake no other.
 func (l *longRead) Resume(*request.Reply, int64) (complete bool) {
 	c := l.conn
 	c.pending--

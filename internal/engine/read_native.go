@@ -60,8 +60,8 @@ func (rd *reader) get(r *request.Request, client request.Client) *partition.Part
 	return at.Partition
 }
 
-// getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the
-// partition of all keys; nil if there are several.
+// getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the partition of the
+// keys, or nil if they are in several.
 func (rd *reader) getBatch(r *request.Request, client request.Client) *partition.Partition {
 	e, out := rd.engine, rd.out
 	start := len(out.W.Buf)
@@ -69,7 +69,7 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *partition
 	body := wire.BeginBatch(out.W.Buf)
 	refused := rd.refusals()
 
-	// The memory of a key is requested two steps before it is looked up.
+	// The memory of a key is prefetched two steps of the store.Prefetcher before the key is looked up.
 	const distance = 2 * store.StepLookups
 	prefetch := e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
@@ -113,7 +113,7 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *partition
 	return only
 }
 
-// refusals returns the status of each partition that may not be read; nil if there is none.
+// refusals returns the status of each partition whose read barrier has failed. It returns nil if none has.
 func (rd *reader) refusals() (refused map[*partition.Partition]wire.Status) {
 	if rd.pending == nil {
 		return nil

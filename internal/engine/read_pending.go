@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A deferred read keeps a copy of its request. It looks at its keys later: when it has its permits, it is
-// its turn, and there is room for the reply.
+// A deferred read keeps a copy of its request, and looks at its keys later. By then its read barriers have
+// arrived, the earlier replies of its connection are in the output, and the output can take its reply. So waiting
+// reads need no memory for their values.
 
 // pendingRead is a read in a cluster, or a long read that has not begun. It implements request.Step.
 type pendingRead struct {
@@ -22,13 +23,13 @@ type pendingRead struct {
 	plan     plan
 	barriers []*readBarrier
 	barrierWait
-	ownW    *resp.Writer // later.W before the read's turn
+	ownW    *resp.Writer // the reply's own buffer, which a long read uses instead of the output
 	request request.Copy
 	began   time.Time // zero unless the client wants timing
-	since   int64     // unix ms of its arrival, for the deadline
+	since   int64     // the time of its arrival in unix ms, for the timeout
 
-	// batches are the transactions across partitions that it must wait for. lockErr is the outcome of the
-	// last such wait, if waited is set.
+	// batches are the transactions across partitions that the read must wait for. If waited is set, lockErr is
+	// the outcome of the last such wait.
 	batches []partition.PendingBatch
 	waited  bool
 	lockErr error
@@ -48,10 +49,10 @@ func (c *Conn) newPendingRead(r *request.Request) *pendingRead {
 	return rd
 }
 
-// readAfterBarrier is read for a node in a cluster.
+// readAfterBarrier executes a read in a cluster.
 func (c *Conn) readAfterBarrier(r *request.Request, out *request.Reply) (pending bool) {
 	if c.plan.oneKey && !c.plan.forProxy {
-		c.plan.Slot = ring.Slot(r.FirstKey()) // for MOVED; the short form of Admit leaves it out
+		c.plan.Slot = ring.Slot(r.FirstKey()) // MOVED needs it, and the shortcut in Admit leaves it out
 	}
 	rd := c.newPendingRead(r)
 	out.Err = rd.requestBarriers(r)
@@ -82,7 +83,7 @@ func waitsInInput(r *request.Request) bool {
 	return r.Ordered() && r.Form == request.Single && r.Commands[0].Spec.Wait == nil
 }
 
-// postpone defers the reply. Resume is called when all permits have arrived.
+// postpone defers the reply. Resume is called when all barriers have arrived.
 func (rd *pendingRead) postpone(r *request.Request) {
 	c := rd.conn
 	rd.request.Set(r)
@@ -97,7 +98,7 @@ func (rd *pendingRead) postpone(r *request.Request) {
 // errCursor refuses an invalid scan cursor. Never change it.
 var errCursor = wire.NewError(wire.InvalidArgument, "the cursor names a partition that does not exist")
 
-// requestBarriers adds a permit for each partition that the request reads.
+// requestBarriers requests a read barrier for each partition that the request reads.
 func (rd *pendingRead) requestBarriers(r *request.Request) error {
 	e, slots := rd.conn.engine, rd.plan.Slots
 	add := func(partition *partition.Partition) {
@@ -109,7 +110,7 @@ func (rd *pendingRead) requestBarriers(r *request.Request) error {
 	case request.SingleOp:
 		op := &r.Ops[0]
 		at := e.LocateWithHint(slots, e.Partitions[slots.Of(op.Key)], op.Key, op.Hint)
-		op.Hint = at.Hint() // a split may have come since Prefetch
+		op.Hint = at.Hint() // a split may have moved the key since Prefetch
 		add(at.Partition)
 	case request.MultiOp:
 		var added [ring.Slots / 64]uint64 // one bit for each partition
@@ -149,7 +150,7 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		return false
 	}
 	if rd.isLong && rd.run(r, out) {
-		c.readBytes -= rd.request.Size() // without recycle, because the long read uses the request
+		c.readBytes -= rd.request.Size() // no recycle: the long read still uses the request
 		return false
 	}
 	if rd.batches != nil {
@@ -163,8 +164,8 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	return true
 }
 
-// run reads, and then checks that the permits were valid all the time. It writes no reply if it sets
-// batches or isLong. If started is true, a long read owns out.
+// run reads, and then checks that the barriers were valid all the time. If it sets batches or isLong, it writes
+// no reply, and the read must run again. If started is true, a long read has taken over out.
 func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	c := rd.conn
 	info := receipt{began: timingStart(r)}
@@ -224,7 +225,8 @@ func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *rec
 	return out.Err == nil
 }
 
-// refusal renews the permits. It returns an error if no partition may be read, or the client no longer waits.
+// refusal renews the barriers. It returns an error if no partition may be read, or if the client's timeout has
+// passed.
 func (rd *pendingRead) refusal(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, p := range rd.barriers {

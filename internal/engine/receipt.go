@@ -12,11 +12,11 @@ import (
 // receipt describes how a native request was executed. A client asks for that with Options.WantsReceipt,
 // WantsIndex and WantsTiming.
 type receipt struct {
-	partition  *partition.Partition // nil: several
+	partition  *partition.Partition // is nil if there are several
 	level      wire.Consistency
 	leaderOnly bool          // only the leader has acknowledged the write
-	began      time.Time     // of the execution
-	waited     time.Duration // for a permit, the disk or the quorum
+	began      time.Time     // the start of the execution
+	waited     time.Duration // for a read barrier, the disk or the quorum
 }
 
 // timingStart returns the present time if the client wants to know how long its request takes.

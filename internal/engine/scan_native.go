@@ -17,7 +17,7 @@ var (
 	errScanFrame = wire.NewError(wire.TooLarge,
 		"the entries at this cursor exceed the maximum frame size: raise max-value-bytes and "+
 			"output-limit of the server, or scan only the keys and get the values one by one")
-	// Without this error, a copy of the data would silently lack the entry.
+	// Without this error, a client that copies the data would silently miss the entry.
 	errScanType = wire.NewError(wire.WrongType,
 		"a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys "+
 			"and use the Redis commands of the value's type")
@@ -33,16 +33,17 @@ type page struct {
 	end     int // buf must not grow beyond it
 	entries int
 	visited int
-	// large are the collections of the present step. They are dumped after it, without a lock.
+	// large are the large collections of the current step. They are dumped after the step, when no lock is held.
 	large []*store.Pinned
 
 	full       bool
-	unreadable bool // the client cannot take a value
+	unreadable bool // a value has a type that the client has not asked for
 }
 
-// scanPage executes a native SCAN. In a cluster, it reads only the partition of its permit.
+// scanPage executes a native SCAN. In a cluster, it reads only the cursor's partition, for which it has a
+// barrier.
 func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Partition {
-	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
+	const maxVisits = 4096 // ends a page with few matches early, so that it does not block the event loop
 	e := c.engine
 	scan := &r.Query.Scan
 	only := store.Filter{Database: database.All}
@@ -151,7 +152,8 @@ func (p *page) add(e *store.Entry) {
 	p.entries++
 }
 
-// isLarge reports whether a collection has more than 64 MiB, with 64 bytes for the work on each element.
+// isLarge reports whether a collection has more than 64 MiB. Each element counts 64 bytes extra, for the work on
+// it.
 func isLarge(e *store.Entry) bool {
 	var c store.Collection
 	c.View(e)

@@ -22,9 +22,9 @@ func ParseSlot(arg []byte) (uint16, *resp.Error) {
 
 // ClusterScan holds the arguments of CLUSTERSCAN. One call lists keys of one partition.
 //
-// A cursor has the form of Valkey's: 0-{TAG}-PLACE. PLACE is a cursor of the native protocol. TAG has a slot of
-// its partition, so clients find the node as they do for a key. Partitions are scanned in the order of their
-// numbers. A split moves keys only to a partition with a higher number, so it makes the scan miss none.
+// A cursor has the same form as in Valkey: 0-{TAG}-NUMBER. NUMBER is a cursor of the native protocol. TAG has a
+// slot of its partition, so clients find the node as they do for a key. Partitions are scanned in the order of
+// their numbers. A split moves keys only to a partition with a higher number, so the scan misses no key.
 type ClusterScan struct {
 	Scan
 	// Begins is set for the cursor 0. Every node answers it, with no keys and the first real cursor.
@@ -32,7 +32,7 @@ type ClusterScan struct {
 	// Slot is the one in the cursor. If OneSlot is set, only its keys are listed.
 	Slot    uint16
 	OneSlot bool
-	tag     string // of Slot; "": not known yet
+	tag     string // a hash tag with that slot; "" if it is not known yet
 }
 
 var errCursor = resp.Err("Invalid cursor")
@@ -117,7 +117,7 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	keys.Write(w)
 }
 
-// tagOf returns a hash tag with a slot. On average it tries as many as there are slots.
+// tagOf searches a hash tag that has the given slot. On average it tries as many tags as there are slots.
 func tagOf(slot uint16) string {
 	var buf [8]byte
 	for i := int64(0); ; i++ {

@@ -6,14 +6,14 @@ type Copy struct {
 	Request
 	query *Query // is allocated at its first use
 	arena Arena
-	// A read of one short key needs no other memory. With thousands of them waiting, each further
-	// allocation is a cache miss.
+	// With these two arrays, a read of one short key needs no further allocation. That matters when thousands of
+	// reads wait, because each allocation would be a cache miss later.
 	oneOp    [1]Op
 	fewBytes [48]byte
 }
 
-// Set replaces the contents with a copy of r. The copied ops have only their keys: writes are
-// encoded before Execute returns. The copy has no Frame, and must not be one of a WATCH.
+// Set replaces the contents with a copy of r. The copy lacks what no backend needs after Execute: the Frame, the
+// values of the ops, and the bytes of Query.Watch.
 func (c *Copy) Set(r *Request) {
 	if c.arena.bytes == nil {
 		c.arena.bytes = c.fewBytes[:]
@@ -90,7 +90,7 @@ func (a *Arena) CopyArgs(args [][]byte) [][]byte {
 	return copies
 }
 
-// allocate returns room for n bytes.
+// allocate returns a slice of n bytes that is valid until Reset.
 func (a *Arena) allocate(n int) []byte {
 	a.size += n
 	if n > arenaBytes {

@@ -1,16 +1,15 @@
 package request
 
-// A cursor of the native protocol has the partition above CursorBits. Package dataset defines the
-// bits below, and sets bit 34 unless all of them are 0.
+// A cursor of the native protocol has the partition above CursorBits. Package dataset defines the bits below, and
+// sets bit 34 unless all of them are 0.
 //
-// JavaScript clients such as node-redis 4 convert cursors to numbers, which are exact only below
-// 2^53. With larger cursors they would scan for ever. So RESP clients get the upper bits of the
-// partition in the last bits of the place, which are 0 in those partitions. A cursor keeps its
-// meaning when the number of partitions grows.
+// JavaScript clients such as node-redis 4 convert cursors to numbers, which are exact only below 2^53. With
+// larger cursors they would scan for ever. So RESP clients get the upper bits of the partition in the last bits
+// of the offset, which are 0 in those partitions. A cursor keeps its meaning when the number of partitions grows.
 //
-//	                      52        48 47 35  34 33    9 8            0
-//	partitions 0 to 31    partition   | tag | 1 | place                  as in the native protocol
-//	other partitions      partition%32| tag | 0 | place | partition/32
+//	                      52        48 47 35  34 33     9 8            0
+//	partitions 0 to 31    partition   | tag | 1 | offset                  as in the native protocol
+//	other partitions      partition%32| tag | 0 | offset | partition/32
 const (
 	// CursorBits is the number of bits below the partition in a scan cursor: see docs/protocol.md.
 	CursorBits = 48

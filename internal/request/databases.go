@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Keyspace gives the keys of commands their database.
+// Keyspace adds the selected database to the keys of commands.
 type Keyspace struct {
 	Database int    // of the next command; see SELECT
 	stored   []byte // buffer for stored keys

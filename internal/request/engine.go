@@ -41,7 +41,8 @@ type Host interface {
 	Answer(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
 	// Receivers returns the number of subscribers that a message would reach now.
 	Receivers(ctx context.Context, sharded bool, channel []byte) int64
-	// Publish sends a message, which may tell of the writes up to a position of the log.
+	// Publish sends a message. It may reveal the writes up to position, so subscribers get it only when the log
+	// is safe up to there.
 	Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64)
 	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
 	ReportsMisses() bool
@@ -49,7 +50,8 @@ type Host interface {
 	// ReadEvents waits for the keyspace events of a partition after an index, and returns the body of the
 	// reply to a native WATCH with the flag wire.WatchEvents.
 	ReadEvents(ctx context.Context, partition int, after uint64) []byte
-	// TakeBuffers charges n bytes of buffer-limit to an account, and may end others to make room.
+	// TakeBuffers charges n bytes of buffer-limit to an account. It may close other clients or end other scripts
+	// to free that memory.
 	TakeBuffers(account *budget.Account, n int) error
 }
 

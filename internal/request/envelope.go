@@ -35,8 +35,9 @@ var (
 
 const anyVersion = "*"
 
-// BundleName is how a proxy spells EXEC in the envelope of commands that need not be atomic together.
-// Real transactions have capitals. A node may refuse a bundle with large replies.
+// BundleName is the spelling of EXEC in the envelope of a bundle: commands that a proxy sends together only to
+// save requests, and that need not be atomic. A real transaction has EXEC in capitals. A node may refuse a bundle
+// with large replies.
 const BundleName = "exec"
 
 // IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
@@ -83,7 +84,8 @@ func (r *Request) Unwrap(table *command.Table, users *auth.Users) error {
 	return r.decodeCommands(table, rest)
 }
 
-// restrict decodes the arguments of VEGA AS. The caller gains no right by them.
+// restrict decodes the arguments of VEGA AS, and narrows the caller's rights to the rules in them. It never adds
+// a right.
 func (c *Caller) restrict(table *command.Table, users *auth.Users, args [][]byte) (inner Command, err error) {
 	const firstWord = 4
 	at := command.Restricted(args)
@@ -140,7 +142,7 @@ func (r *Request) decodeChecks(args [][]byte) (rest [][]byte, err error) {
 }
 
 func (r *Request) decodeCommands(table *command.Table, args [][]byte) error {
-	const commonArgs = 3 // with their count
+	const commonArgs = 3 // a typical command has about so many arguments, including their count
 	r.Commands = make([]Command, 0, min(len(args)/commonArgs, 128))
 	for len(args) > 0 {
 		n, ok := resp.ParseInt(args[0])
@@ -218,7 +220,8 @@ type Role uint8
 const (
 	// Refused commands cannot be part of a transaction. Example: SAVE.
 	Refused Role = iota
-	// OnData commands are executed by the Backend, in their turn. Examples: GET, EVAL, KEYS, PUBLISH.
+	// OnData commands are executed by the Backend, in the order of the transaction. Examples: GET, EVAL, KEYS,
+	// PUBLISH.
 	OnData
 	// Anywhere commands need neither data nor the connection. Example: PING.
 	Anywhere

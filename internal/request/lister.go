@@ -22,18 +22,19 @@ const (
 	MaxSkippedInPage = 4 * store.MaxSkipped
 
 	// remoteStep replaces KeyStep if each step is a request to another node. One SCAN then takes up to
-	// remoteScanSteps while it has found less than COUNT: partitions may be empty, and matches rare.
+	// remoteScanSteps steps until it has found COUNT keys, because partitions may be empty and matches may be
+	// rare.
 	remoteStep      = 1000
 	remoteScanSteps = 16
 )
 
 // KeySource has the keys of a Lister: a node's tables, the workspace of a script, or a whole cluster.
 type KeySource interface {
-	// Walk visits about limit entries from a cursor on, and returns the next cursor; 0 at the end.
+	// Walk visits about limit entries from a cursor on. It returns the next cursor, or 0 at the end.
 	Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
 	// Failure returns an error if the listing must end, or would be wrong.
 	Failure() error
-	// RandomCursor returns the place at which RANDOMKEY begins.
+	// RandomCursor returns the cursor at which RANDOMKEY begins.
 	RandomCursor(db int) uint64
 }
 
@@ -53,7 +54,7 @@ type Lister struct {
 
 	only     store.Filter
 	list     KeyList
-	compared int    // bytes
+	compared int    // the bytes of keys that were compared with the pattern
 	buf      []byte // keys that were not compared yet
 	ends     []int  // end of each key in buf
 }
@@ -118,7 +119,8 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint64) bool) error {
 	for {
 		if l.Remote {
-			if err := l.list.Charge(l.Account, ScanPageBytes, l.OutputLimit); err != nil { // with the next page
+			// The next page arrives from another node before it can be counted, so it is charged in advance.
+			if err := l.list.Charge(l.Account, ScanPageBytes, l.OutputLimit); err != nil {
 				return err
 			}
 		}
@@ -159,7 +161,8 @@ func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	return err
 }
 
-// clusterScan needs a Source whose Walk stops at the end of a partition: the next may be on another node.
+// clusterScan executes CLUSTERSCAN. The Walk of the Source must stop at the end of a partition, because the next
+// partition may be on another node.
 func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 	scan, invalid := ParseClusterScan(args, l.Slots())
 	if invalid != nil {
@@ -194,7 +197,7 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	return next, err
 }
 
-// randomKey chooses among the first keys from a random place on. It gives up after about a million entries of
+// randomKey chooses among the first keys after a random cursor. It gives up after about a million entries of
 // other databases or users.
 func (l *Lister) randomKey(w *resp.Writer) error {
 	const most = 1 << 20

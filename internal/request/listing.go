@@ -104,8 +104,8 @@ func (l *KeyList) Add(key []byte) {
 // Size returns the size of the encoded keys in bytes.
 func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 
-// Charge pays for the list, for extra bytes that may be added to it, and for its copy in the reply.
-// It returns an error if the list exceeds limit bytes, or the account has no room.
+// Charge pays for the list, for extra bytes that may be added to it, and for its copy in the reply. It returns an
+// error if the list exceeds limit bytes, or if the account refuses the memory.
 func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	const step = 16 << 10
 	if limit > 0 && int64(l.Size()) > limit {
@@ -122,8 +122,8 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	return nil
 }
 
-// RemoveRepeats leaves each key once. A walk meets keys again after a split or a change of the leader, and
-// KEYS, unlike SCAN, must not show that. It fails if the account has no room for the work.
+// RemoveRepeats leaves each key only once. A walk meets keys again after a split or a change of the leader. SCAN
+// may show that, but KEYS must not. RemoveRepeats fails if the account refuses the memory for sorting.
 func (l *KeyList) RemoveRepeats(account resp.Account) error {
 	const sliceBytes = 24
 	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles it
@@ -146,7 +146,7 @@ func (l *KeyList) RemoveRepeats(account resp.Account) error {
 	return nil
 }
 
-// Release ends the charge.
+// Release returns the memory of the list to the account.
 func (l *KeyList) Release(account resp.Account) {
 	account.Give(l.charged)
 	l.charged = 0

@@ -25,8 +25,8 @@ type MonitorLines struct {
 	full     bool // the last line says that the rest is left out
 }
 
-// Add appends the line of a command with stored keys, unless it is one of administrators or has a
-// password. from is the client's address, or "lua". Text grows to about limit bytes.
+// Add appends the line of a command with stored keys. It leaves out commands for administrators, and commands
+// with a password. from is the client's address, or "lua". Text grows to about limit bytes.
 func (m *MonitorLines) Add(from string, c Command, limit int) {
 	if m.full || c.Spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
 		return

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// These functions look into replies in RESP: those of other nodes, and those of a transaction's parts.
+// The functions of this file look into RESP replies that are already encoded: those of other nodes, and those of
+// the commands of a transaction.
 
 // ErrorCode returns the first word of an error reply; "" for any other reply.
 func ErrorCode(reply []byte) string {

@@ -14,8 +14,8 @@ type Reply struct {
 	// Err is set if the request was not executed, or if its outcome is unknown. W then has nothing of
 	// this reply. See RESPError and StatusOf.
 	Err error
-	// Position is the place in this node's log that the reply depends on. The reply must not be sent
-	// before the log is safe up to there.
+	// Position is the position in this node's log of the newest write that the reply shows. The reply must not be
+	// sent before the log is safe up to there.
 	Position uint64
 	// Hits and Misses count the keys that reads have found, and not found.
 	Hits, Misses uint32
@@ -27,8 +27,8 @@ type Reply struct {
 
 	// Step completes the reply on the connection's goroutine, after Done. It may be nil.
 	Step Step
-	// InOrder delays Step until the earlier replies are in the output, and there is room. W is the
-	// output then. So waiting reads take no memory for their values.
+	// InOrder delays Step until the earlier replies are in the output, and the output can take more. W is then
+	// the output itself. So a waiting read needs no memory for its values.
 	InOrder bool
 	// Memory is charged to the connection until the reply is in the output, beside the request's own
 	// bytes. It must be set before Execute returns.
@@ -51,7 +51,8 @@ type Step interface {
 // does not block. Afterwards only Step may use the reply.
 func (r *Reply) Done() { r.Owner.Deliver() }
 
-// SmallReplyBytes is the size of a deferred reply that is part of the charge for its request.
+// SmallReplyBytes is the size up to which a deferred reply needs no charge, because the charge for its request
+// includes it.
 const SmallReplyBytes = 1 << 10
 
 // Charge counts a large deferred reply against buffer-limit. Many of them can exist before the first
@@ -65,8 +66,8 @@ func (r *Reply) Charge(client Client) {
 	r.Err = ErrReplyDropped
 }
 
-// MarkUnrecorded tells a native client that the partition has not stored this reply under the
-// idempotency key. So the reply is true of this attempt only: another attempt may have written.
+// MarkUnrecorded tells a native client that the partition has not stored this reply under the idempotency key. So
+// the reply holds only for this attempt, and another attempt may have written.
 func (r *Reply) MarkUnrecorded() { r.Head.Flags |= wire.ReplyRetryAfter }
 
 // BeginLimit sets the size limit of the next reply in w, in bytes. It holds until EndLimit. account
@@ -92,7 +93,8 @@ func EndLimit(w *resp.Writer, l *resp.Limit) {
 // at the same time, and their sizes are not known in advance. So the limit depends on the sizes of
 // earlier replies.
 type Window struct {
-	// Allowed grows by one with every reply, so it doubles in each round trip while all of it is used.
+	// Allowed grows by one with every reply. So it doubles in each round trip while the whole window is used,
+	// like the slow start of TCP.
 	Allowed int
 	// Largest is the size of the largest recent reply, in bytes.
 	Largest int

@@ -14,13 +14,14 @@ import (
 // Every command passes it or CheckIn, whether it arrives alone, in a transaction or in a script.
 // maxValue is the setting max-value-bytes.
 func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error {
-	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() { // its ops pass no check
+	// The ops inside a VEGA REPLAY are not checked one by one, so only an administrator may send it.
+	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() {
 		return ErrKeyDenied
 	}
 	if r.User != nil && !r.User.AllowsOnFastPath(spec, args) {
 		db := r.Database
 		if r.Form == Transaction || r.Form == AllOrNothing {
-			db = auth.AnyDatabase // it may contain SELECT: the check is repeated when the command runs
+			db = auth.AnyDatabase // a SELECT may come first, so the command is checked again when it runs
 		}
 		if err := r.User.Authorize(spec, args, db); err != nil {
 			return err

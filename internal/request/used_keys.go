@@ -19,7 +19,7 @@ type UsedKeys struct {
 	mu      sync.Mutex
 	read    map[string]struct{}
 	written map[string]uint64
-	bytes   int // above maxUsedKeysBytes: the list is incomplete
+	bytes   int // if it exceeds maxUsedKeysBytes, the list is incomplete
 }
 
 // NewUsedKeys returns an empty list.
@@ -27,7 +27,7 @@ func NewUsedKeys() *UsedKeys {
 	return &UsedKeys{read: map[string]struct{}{}, written: map[string]uint64{}}
 }
 
-// grow adds the size of a key, and reports whether there is room. u.mu is held.
+// grow adds the size of a key, and reports whether the list may still take it. The caller holds u.mu.
 func (u *UsedKeys) grow(key []byte) bool {
 	const overhead = 40
 	u.bytes += len(key) + overhead

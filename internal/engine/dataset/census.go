@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Statistics that no write keeps up to date. They visit all keys, so they run in the background.
+// This file has the statistics that no write keeps up to date. They visit all keys, so they run in the
+// background.
 
 // visitAll visits the entries of a partition that have not expired at now (unix ms), with a stripe locked.
 func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {

@@ -12,16 +12,16 @@ type Submission struct {
 	Now int64 // unix ms
 	// Parts has one log entry for each partition, in ascending order. In a cluster there is only one.
 	Parts []partition.Part
-	// ChecksFirst lets a single node refuse a write whose checks do not hold, before it reaches the log.
-	// That also happens if there are several parts.
+	// ChecksFirst lets a single node refuse a write whose checks do not hold, before the write reaches the log. A
+	// write with several parts is always checked first.
 	ChecksFirst bool
 	Sideloads   []*partition.Sideload // large values that the parts take; only with ChecksFirst
 	// Applied says that the tables of a single node have the changes already: see package inplace.
 	Applied bool
 }
 
-// SortParts puts parts into the order of their partitions. They are few and large, so insertion is
-// faster than slices.SortFunc.
+// SortParts puts parts into the order of their partitions. There are few of them and each is a large struct, so
+// an insertion sort is faster than slices.SortFunc.
 func SortParts(parts []partition.Part) {
 	for i := 1; i < len(parts); i++ {
 		part, at := parts[i], i
@@ -55,8 +55,8 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Node.Clustered() {
 			return position, err
 		}
-		// Unless every write is synced, the log's queue is only emptied on request. After an error of
-		// the log, the process ends.
+		// Unless every write is synced, the log empties its queue only on request. The error can be ignored,
+		// because the process ends after an error of the log.
 		_ = d.Node.FlushLog(d.LatestPosition())
 	}
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Dataset is the data of one node, with the server around it. It is safe for concurrent use.
+// Dataset is the data of one node, together with the settings and services of its server. It is safe for
+// concurrent use.
 type Dataset struct {
 	request.Environment
 	Node Node
 
 	// These are copied from the node, because calling it for each request would cost time.
-	Partitions []*partition.Partition // with room for those that splits will make
+	Partitions []*partition.Partition // includes those that future splits may create
 	Slots      *atomic.Pointer[ring.Table]
 	Memory     *store.Memory
 	Limiter    *memory.Limiter
@@ -75,8 +76,8 @@ func (d *Dataset) ReadLimits() command.Limits {
 	return command.Limits{Reply: c.OutputLimit, Scratch: c.BufferLimit, Work: int64(c.WorkLimit)}
 }
 
-// WriteLimits returns the limits of a write. Every replica executes it, and none may refuse it for
-// the state of its own buffers. So its scratch memory is a fixed part of buffer-limit.
+// WriteLimits returns the limits of a write. All replicas must get the same result, so the limits must not depend
+// on the buffers that one node has free. The scratch memory is therefore a fixed part of buffer-limit.
 func (d *Dataset) WriteLimits() command.Limits {
 	l := d.ReadLimits()
 	l.Scratch /= 4
@@ -84,19 +85,19 @@ func (d *Dataset) WriteLimits() command.Limits {
 	return l
 }
 
-// MaxNativeReplyBytes returns the size that the reply to a native COMMAND may have, in bytes. It leaves room for
-// the rounding of command.AppendLimits.
+// MaxNativeReplyBytes returns the size that the reply to a native COMMAND may have, in bytes. It is a little
+// below the size of a frame, because command.AppendLimits rounds the limit up.
 func (d *Dataset) MaxNativeReplyBytes() int64 {
 	frame := int64(d.Limits.MaxFrame)
 	return frame - frame/1000 - wire.MaxReplyHeader
 }
 
-// AwaitReadBarrier blocks until a linearizable read of p is permitted.
+// AwaitReadBarrier blocks until this node's replica of p is new enough for a linearizable read.
 func (d *Dataset) AwaitReadBarrier(p *partition.Partition) (partition.ReadGrant, error) {
 	answer := make(readWaiter, 1)
 	grant, err := d.Node.BeginRead(p, wire.Linearizable, 0, answer)
 	if err == nil && grant.Wait {
-		err = <-answer // the node always answers, also when it stops
+		err = <-answer // the node always answers, even when it stops
 	}
 	return grant, err
 }
@@ -141,6 +142,6 @@ func (c readWaiter) Failed(err error) { c <- err }
 // RetryDelay is how long a request waits for a partition that is busy for a moment.
 const RetryDelay = time.Millisecond
 
-// ErrReadBarrierExpired is the error if a permit has ended before the value could be returned, and the node
-// knows no other leader. Never change it.
+// ErrReadBarrierExpired is the error of a read whose barrier has expired before the value could be sent, if the
+// node knows no other leader. Never change it.
 var ErrReadBarrierExpired = wire.NewError(wire.Unavailable, "the read could not be confirmed in time; try again")

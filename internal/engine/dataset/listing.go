@@ -21,8 +21,8 @@ type Listing struct {
 	data         *Dataset
 	clustered    bool
 	fromReplicas bool // include all partitions that this node has
-	// strict: a partition without a known leader is a gap. A node without connection to the others
-	// leads nothing, and an empty result would be wrong.
+	// If strict is set, a partition without a known leader is a gap, and makes the listing fail. For example, a
+	// node that is cut off from the others leads nothing, and its empty result would be wrong.
 	strict bool
 	gap    bool
 }
@@ -64,7 +64,7 @@ func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(
 	if included {
 		next = l.data.ScanPartition(only, cursor, limit, visit)
 	}
-	if !included || !l.Includes(p) { // a replica that is removed meanwhile may have lost keys
+	if !included || !l.Includes(p) { // a replica that was removed during the scan may have lost keys
 		l.moved = cmp.Or(l.data.Node.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
@@ -83,7 +83,8 @@ func (l *Listing) Failure() error {
 	return nil
 }
 
-// RandomCursor implements request.KeySource. It chooses a partition by its size, and a place in it by chance.
+// RandomCursor implements request.KeySource. It chooses a partition with a probability proportional to its size,
+// and a random offset in it.
 func (l *Listing) RandomCursor(db int) uint64 {
 	d := l.data
 	at := rand.Int64N(max(d.CountKeys(db, l.Includes), 1))

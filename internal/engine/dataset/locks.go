@@ -17,18 +17,19 @@ type KeyLocation struct {
 // Stripe returns the part of the table that has the key.
 func (at KeyLocation) Stripe() *store.Stripe { return at.Partition.Table.Stripe(at.Hash) }
 
-// Hint returns the place in the form of package request.
+// Hint returns the location in the form of package request.
 func (at KeyLocation) Hint() request.Hint {
 	return request.Hint{Hash: at.Hash, Partition: int32(at.Partition.Number), Valid: true}
 }
 
-// Locate returns the location that a key has by a table of slots.
+// Locate returns the location that a key has according to a table of slots.
 func (d *Dataset) Locate(slots *ring.Table, key []byte) KeyLocation {
 	p := d.Partitions[slots.Of(key)]
 	return KeyLocation{p, p.Table.Hash(key)}
 }
 
-// LocateWithHint is Locate for a key that Prefetch may have located. home is its partition, if that is known.
+// LocateWithHint works like Locate, but uses the result of Prefetch if there is one. The caller passes the key's
+// partition if it knows it, and nil otherwise.
 func (d *Dataset) LocateWithHint(
 	slots *ring.Table, partition *partition.Partition, key []byte, hint request.Hint,
 ) KeyLocation {
@@ -61,7 +62,7 @@ func (l *StripeLocks) Add(at KeyLocation) {
 	}
 	if i == len(l.partitions) || l.partitions[i].partition != p {
 		l.partitions = append(l.partitions, partitionLock{})
-		for last := len(l.partitions) - 1; last > i; last-- { // they are few, so this is faster than copy
+		for last := len(l.partitions) - 1; last > i; last-- { // there are few, so the loop is faster than copy
 			l.partitions[last] = l.partitions[last-1]
 		}
 		l.partitions[i] = partitionLock{partition: p}
@@ -69,7 +70,7 @@ func (l *StripeLocks) Add(at KeyLocation) {
 	l.partitions[i].stripes |= 1 << p.Table.StripeIndex(at.Hash)
 }
 
-// Only returns the partition of all stripes; nil if there are several.
+// Only returns the partition of all stripes, or nil if they are in several.
 func (l *StripeLocks) Only() *partition.Partition {
 	if len(l.partitions) != 1 {
 		return nil

@@ -6,15 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Sample reports some of one goroutine's requests within partitions to the statistics that decide about
-// automatic splits. The zero value is ready.
+// Sample reports a sample of one goroutine's requests to the statistics that decide about automatic splits. The
+// zero value is ready to use.
 type Sample struct {
 	sampler crosspartition.Sampler
-	chosen  bool                // the present request is reported
+	chosen  bool                // the current request is in the sample
 	span    crosspartition.Span // of its keys
 }
 
-// Begin is called for each request, and reports whether it is chosen. Only those that count can be.
+// Begin is called for each request, and reports whether it is in the sample. A request with counts false never
+// is.
 func (s *Sample) Begin(counts bool) bool {
 	s.chosen = counts && s.sampler.Due()
 	return s.chosen
@@ -33,7 +34,8 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	if !s.chosen {
 		return
 	}
-	// The keys of a batch or a bundle do not belong together, so the first one stands for all.
+	// The keys of a MultiOp or a bundle are together only by chance, and a split may separate them. So only the
+	// first one is reported.
 	bundled := r.Form == request.Transaction && r.Native && r.Bundled
 	keys := 0
 	for key := range r.Keys() {

@@ -8,18 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Layout of a scan cursor, see docs/protocol.md:
+// This is the layout of a scan cursor (see docs/protocol.md):
 //
-//	63     48 47 34 33            0
-//	partition | tag | place in table
+//	63     48 47 34 33             0
+//	partition | tag | offset in table
 //
-// The place is the upper part of the table's own cursor; a page ends where the lower part is 0.
-// Each table has its own order, and the tag says to which table a place belongs. If
-// the tag does not match, the scan starts the partition again, so that no entry is missed. This happens
-// after a restart, or if another node continues the scan. So clients can use a cursor on every node.
+// The offset is the upper part of the table's own cursor. A page ends where the lower part is 0. Each table has
+// its own order, and the tag says to which table an offset belongs. If the tag does not match, the scan starts
+// the partition again, so that no entry is missed. This happens after a restart, or if another node continues the
+// scan. So clients can use a cursor on every node.
 //
-// At the start of a partition, tag and place are 0. Cursor 0 starts a scan, and as a result it means
-// the end. From partition 32 on, the last bits of a place are 0: see request.CursorSpare.
+// At the start of a partition, tag and offset are 0. The cursor 0 starts a scan, and as a result it means the
+// end. From partition 32 on, the last bits of an offset are 0: see request.CursorSpare.
 const (
 	offsetBits = 34
 	offsetMask = 1<<offsetBits - 1
@@ -58,7 +58,7 @@ func cursorAt(p *partition.Partition, place uint64) uint64 {
 	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | place
 }
 
-// cursorAfter returns the start of the partition after this one; 0 after the last.
+// cursorAfter returns the cursor for the start of the next partition, or 0 after the last one.
 func (d *Dataset) cursorAfter(partition int) uint64 {
 	if partition+1 >= len(d.Present()) {
 		return 0
@@ -80,11 +80,12 @@ func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes fu
 	})
 }
 
-// ScanEach is Scan with a function in place of ScanPartition.
+// ScanEach works like Scan, but calls scanPartition for each partition. Package remote uses it to ask other
+// nodes.
 func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry),
 	scanPartition func(cursor uint64, limit int, visit func(*store.Entry)) uint64,
 ) uint64 {
-	const mostPartitions = 256 // in one call, if they are empty
+	const mostPartitions = 256 // limits the empty partitions that one call passes
 	mostSkipped := only.Skipped + store.MaxSkipped
 	var visited, keyBytes int
 	counted := func(entry *store.Entry) {
@@ -105,9 +106,9 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 	return cursor
 }
 
-// belongs reports whether an entry in a partition's table is still its own. After a split, the table
-// has copies of the moved entries until it has deleted them. A single node has no splits. A staging key is
-// not part of the data.
+// belongs reports whether an entry in a partition's table is part of that partition. After a split, the table
+// still has the moved entries until it has deleted them. A single node has no splits. A staging key is never part
+// of the data.
 func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 	if database.IsStaging(entry.Key) {
 		return false
@@ -141,7 +142,8 @@ func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) []wire.D
 	return all
 }
 
-// countDatabases counts again if SWAPDB has exchanged two databases meanwhile.
+// countDatabases counts the keys of each database. If SWAPDB exchanges two databases meanwhile, it counts again,
+// because it may have seen some partitions before the swap and others after it.
 func (d *Dataset) countDatabases(includes func(*partition.Partition) bool) (all [database.Count]store.Count) {
 	for {
 		swaps := d.swaps.Load()

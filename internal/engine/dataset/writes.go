@@ -16,7 +16,7 @@ type PartitionWrites struct {
 	now       int64 // see AddAt
 }
 
-// Of returns the ops for a partition; nil: there are none.
+// Of returns the ops for a partition, or nil if there are none.
 func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	for i := range w {
 		if w[i].Partition == p {
@@ -26,7 +26,7 @@ func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	return nil
 }
 
-// AddAt adds an op with its time in unix ms. With 0 in all calls, the ops have the time of their commit.
+// AddAt adds an op with its time in unix ms. If all calls pass 0, the ops get the time of their commit.
 func (w *Writes) AddAt(p *partition.Partition, op []byte, now int64) {
 	to := w.Of(p)
 	if to == nil {

@@ -33,7 +33,7 @@ var functionCommands = map[string]functionCommand{
 type Call struct {
 	Name    string           // of the subcommand, in lower case
 	Args    [][]byte         // beginning with FUNCTION
-	Session *command.Session // the idempotency key; nil: the client will not repeat the call
+	Session *command.Session // the idempotency key; nil if the client will not repeat the call
 	// Admin is set if the user may see the arguments of other clients' calls, and write to a standby.
 	Admin bool
 	// ToEachNode is set for a client of Redis Cluster, which sends a change to every primary. The first node
@@ -139,7 +139,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
 	}
-	if policy == "replay" { // FLUSH on a standby
+	if policy == "replay" { // the same as FLUSH, but allowed on a standby
 		policy, f.replays = "flush", true
 	}
 	switch {
@@ -265,7 +265,7 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 			_, shown := database.Split(arg)
 			words = append(words, string(shown))
 		}
-		if !f.admin { // keys and arguments belong to another client
+		if !f.admin { // the keys and arguments belong to another client
 			words = words[:min(len(words), 2)]
 		}
 		running = func() { w.Pairs("name", run.Name, "command", words, "duration_ms", run.Duration.Milliseconds()) }

@@ -32,7 +32,7 @@ type Options struct {
 	Scripts *script.Engine
 	Buffers *budget.Budget // pays for the compiled code
 	Logger  *slog.Logger
-	// Running returns the function that has run for the longest time; nil: none is running.
+	// Running returns the function that has run for the longest time, or nil if none is running.
 	Running func() *Run
 }
 
@@ -48,7 +48,7 @@ type Libraries struct {
 	o       Options
 	mu      sync.Mutex
 	present *librarySet // guarded by mu
-	charged int         // its bytes; guarded by mu
+	charged int         // the memory of present; guarded by mu
 }
 
 // New returns Libraries that compile the Store's libraries whenever it has new ones.
@@ -86,7 +86,9 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 			if compiled, err = f.o.Scripts.ReloadLibrary(string(l.Code)); err != nil {
 				f.o.Logger.Error("a function library cannot be used by this version of VegaDB",
 					"library", l.Name, "error", err)
-				compiled = &script.Library{Name: l.Name} // without functions, but it stays in the list
+				// The library stays in the list without its functions, so that the next change does not delete
+				// its source.
+				compiled = &script.Library{Name: l.Name}
 			}
 		}
 		set.add(library{compiled, l})
@@ -105,8 +107,8 @@ func compiledBytes(all []library) (n int) {
 	return n
 }
 
-// checkSize returns an error if libraries need more memory than compiled code may have, and more
-// than the ones before them.
+// checkSize returns an error if the libraries need more memory than compiled code may have. It allows a change
+// that does not increase their memory, so that a client can delete libraries after buffer-limit was lowered.
 func (f *Libraries) checkSize(all, before []library) error {
 	if most := script.CodeBytes(f.o.Buffers.Limit()); compiledBytes(all) > max(most, compiledBytes(before)) {
 		return resp.Errorf("ERR", "the compiled libraries would need more than %d bytes: see buffer-limit", most)
@@ -114,7 +116,7 @@ func (f *Libraries) checkSize(all, before []library) error {
 	return nil
 }
 
-// find returns the compiled form of a library with the same code; nil: there is none.
+// find returns the compiled form of a library with the same code, or nil.
 func (s *librarySet) find(l meta.Library) *script.Library {
 	if s == nil {
 		return nil

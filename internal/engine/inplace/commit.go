@@ -21,8 +21,8 @@ func (t *Transaction) Log(key, entry []byte) {
 	p.ops++
 }
 
-// logEffect is Log for the effect of the last Apply. If there is none, the partition gets an entry all the
-// same, because the reply may depend on earlier ones.
+// logEffect logs the effect of the last Apply. If the write had no effect, the partition gets an entry all the
+// same, because the reply may depend on earlier entries that are not durable yet.
 func (t *Transaction) logEffect(p *lockedPartition) {
 	t.beginEntry(p)
 	if len(t.effects.Ops) > 0 {
@@ -34,8 +34,8 @@ func (t *Transaction) logEffect(p *lockedPartition) {
 	}
 }
 
-// beginEntry writes the header, and the time at which the ops had their results. The entry's own stamp
-// can be later.
+// beginEntry writes the header of a partition's entry, and the time at which the ops were executed. Recovery
+// needs that time, because the timestamp of the entry can be later.
 func (t *Transaction) beginEntry(p *lockedPartition) {
 	if p.ops > 0 {
 		return
@@ -46,8 +46,8 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 	p.ops = 1
 }
 
-// StoreReply makes a partition remember the reply under an idempotency key. It returns an
-// error if the request was executed before, or if there is no room. Only Commit or Rollback may follow.
+// StoreReply makes a partition remember the reply under an idempotency key. It returns an error if the request
+// was executed before, or if the reply exceeds the partition's budget. Only Commit or Rollback may follow.
 func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id command.Session, reply []byte) error {
 	in, ok := t.tryPartition(sessionPartition)
 	if !ok || !sessionPartition.MayStoreReply(id, len(reply), t.request.Now) {
@@ -67,7 +67,9 @@ func (t *Transaction) Commit() (position uint64, err error) {
 	parts := t.submitted[:0]
 	for i := range t.locked {
 		p := &t.locked[i]
-		if t.writtenKeys > 0 { // the history must order the writes after what they have read
+		// A partition that was only read gets an entry, too. The change log needs it to order the writes after
+		// what they have read.
+		if t.writtenKeys > 0 {
 			t.beginEntry(p)
 		}
 		if p.ops > 0 {
@@ -114,8 +116,8 @@ func (t *Transaction) unlock() {
 	t.key = nil
 }
 
-// bufferedEvents keeps the changes of a transaction from the tables' observer. It implements
-// command.ChangeObserver.
+// bufferedEvents holds the changes of a transaction back from the tables' observer until the commit. It
+// implements command.ChangeObserver.
 type bufferedEvents struct {
 	transaction *Transaction
 	changes     []store.Change

@@ -22,7 +22,7 @@ var (
 
 // Limits of one transaction.
 const (
-	maxWrittenKeys = 1024 // with repetitions
+	maxWrittenKeys = 1024 // a key counts each time that it is written
 	maxUndoBytes   = 256 << 10
 )
 
@@ -33,9 +33,9 @@ type Transaction struct {
 	request *request.Request
 	slots   *ring.Table
 
-	locked []lockedPartition // the locked partitions
-	// key is the argument of the latest Use, at is its place, and in is its index in parts. Most commands
-	// use no other key.
+	locked []lockedPartition // the first Use adds partitions in ascending order
+	// key is the argument of the latest Use, at is its location, and in is the index of its partition in locked.
+	// They save a second search, because most commands use no other key.
 	key []byte
 	at  dataset.KeyLocation
 	in  int
@@ -44,18 +44,18 @@ type Transaction struct {
 	writtenKeys int
 	events      bufferedEvents
 	effects     command.Effects // of the last Apply
-	position    uint64          // in the log, that the reads depend on
+	position    uint64          // the newest write in the log that the reads have seen
 
 	submitted []partition.Part // buffer
 }
 
-// lockedPartition is a locked partition.
+// lockedPartition is a partition that the transaction has locked, with its log entry so far.
 type lockedPartition struct {
 	partition *partition.Partition
-	index     uint64 // of its next entry, and so the version of the keys that are written
-	stripes   uint64 // that are locked, one bit for each
+	index     uint64 // the index of its next entry, which is the version of the written keys
+	stripes   uint64 // has a bit for each locked stripe
 	entry     []byte
-	ops       int // in entry; 0: it has not been begun
+	ops       int // the number of ops in entry; 0 until beginEntry
 }
 
 // New returns a Transaction for the data of a node.
@@ -108,7 +108,8 @@ func (t *Transaction) Use(key []byte, write bool) error {
 	return nil
 }
 
-// tryPartition returns the index of a partition in parts. It tries to lock a new one.
+// tryPartition returns the index of a partition in locked. If the partition is not locked yet, tryPartition tries
+// to lock it without waiting.
 func (t *Transaction) tryPartition(p *partition.Partition) (in int, ok bool) {
 	if in := t.indexOf(p); in >= 0 {
 		return in, true
@@ -143,7 +144,7 @@ func (t *Transaction) lockDeclared(first []byte, at dataset.KeyLocation) bool {
 	return true
 }
 
-// want adds the stripe of a key to parts, which it keeps in ascending order. It locks nothing.
+// want adds the stripe of a key to locked, which it keeps in ascending order. It takes no lock yet.
 func (t *Transaction) want(at dataset.KeyLocation) {
 	i := 0
 	for i < len(t.locked) && t.locked[i].partition.Number < at.Partition.Number {
@@ -155,7 +156,7 @@ func (t *Transaction) want(at dataset.KeyLocation) {
 	t.locked[i].stripes |= stripeBit(at)
 }
 
-// insertPartition inserts a part at an index. It reuses the buffer of an earlier request.
+// insertPartition inserts a partition into locked at an index. It reuses the entry buffer of an earlier request.
 func (t *Transaction) insertPartition(i int, p *partition.Partition) {
 	last := len(t.locked)
 	t.locked = slices.Grow(t.locked, 1)[:last+1]
@@ -164,7 +165,8 @@ func (t *Transaction) insertPartition(i int, p *partition.Partition) {
 	t.locked[i] = lockedPartition{partition: p, entry: buffer}
 }
 
-// lockPartition locks the partition of a part. If that fails, it removes this part and those after it.
+// lockPartition locks the partition at an index of locked. If that fails, it removes this partition and those
+// after it.
 func (t *Transaction) lockPartition(i int, wait bool) bool {
 	index, ok := t.data.Node.LockSolo(t.locked[i].partition, t.request.Now, wait)
 	t.locked[i].index = index
@@ -183,7 +185,7 @@ func (t *Transaction) indexOf(p *partition.Partition) int {
 	return -1
 }
 
-// locate returns the place and the part of a key of the present command.
+// locate returns the location and the partition of a key of the running command.
 func (t *Transaction) locate(key []byte) (dataset.KeyLocation, *lockedPartition) {
 	if t.key != nil && bytes.Equal(key, t.key) {
 		return t.at, &t.locked[t.in]
@@ -192,7 +194,7 @@ func (t *Transaction) locate(key []byte) (dataset.KeyLocation, *lockedPartition)
 	return at, &t.locked[t.indexOf(at.Partition)]
 }
 
-// Find implements command.Data for the keys of the present command.
+// Find implements command.Data for the keys of the running command.
 func (t *Transaction) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at, p := t.locate(key)
 	s = at.Stripe()
@@ -211,9 +213,10 @@ func (t *Transaction) VersionOf(key []byte) uint64 {
 	return p.index
 }
 
-// Apply executes an entry with one op, like command.Applier.ApplyWithin. Its keys are those of the
-// present command. If it has several, they may be in any partitions, and the caller must Log the change of
-// each key. Otherwise Apply logs its effect, which the history needs: the entry is not executed again.
+// Apply executes an entry with one op, like command.Applier.ApplyWithin. Use must have been called for its keys.
+// If several is set, they are in several partitions, and the caller must Log the change of each key. Otherwise
+// Apply itself logs the effect of the op, such as SREM for an SPOP. The change log needs effects, and cannot
+// compute them later, because the entry is not executed again.
 func (t *Transaction) Apply(
 	a *command.Applier, limits command.Limits, key, entry []byte, several bool, sink command.Sink,
 ) (used command.Usage, refused bool, err error) {

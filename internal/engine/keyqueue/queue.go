@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// All is the number of elements of a key that does not lose them when they are read.
+// All stands for the number of elements of a key that does not lose them when they are read, such as a stream.
 const All = math.MaxInt
 
 // Queues has one queue for each key with waiting requests. The zero value is ready to use. It is
@@ -19,8 +19,9 @@ type Queues struct {
 	// filled counts the queues by the hash of their keys, so that most changes need no lock.
 	filled [4096]atomic.Int32
 	mu     sync.Mutex
-	queues map[name]*queue // guarded by mu, with everything in it and in the tickets
-	// targets counts the trying tickets by their Target. It is guarded by mu. anyTarget is set unless it is empty.
+	queues map[name]*queue // guarded by mu, like all fields of the queues and the waiters
+	// targets counts the trying waiters by their Target. It is guarded by mu. anyTarget is set while it is not
+	// empty, so that IsTarget usually needs no lock.
 	targets   map[string]int
 	anyTarget atomic.Bool
 }
@@ -31,21 +32,22 @@ type name struct {
 	key  string
 }
 
-// queue exists while it has a place, or a ticket that tries.
+// queue is the queue of one key. It exists while it has a link, or a waiter that is trying.
 type queue struct {
 	name
 	all         *Queues
 	first, last *link
-	trying      int // tickets that were woken for this key, and those that are removing elements
+	trying      int // counts the waiters that were woken for this key, or are removing elements
 	// elements is the length of the key after its last change, as far as it is known.
 	elements int
 	// changes counts the changes of the key.
 	changes uint64
-	// wakeOrder has the woken tickets from the first with KeepsOrder on. Wake was called only for the first.
+	// wakeOrder has the woken waiters that must try one after the other: a waiter with KeepsOrder, and all that
+	// were woken after it. Wake has been called only for the first one.
 	wakeOrder []*Waiter
 }
 
-// link is the place of a ticket in a queue.
+// link is the node of a waiter in the doubly linked list of one queue.
 type link struct {
 	waiter     *Waiter
 	queue      *queue
@@ -56,16 +58,16 @@ type link struct {
 type Waiter struct {
 	// Wake is called once when the request should try again. It must not block, and must not use the Queues.
 	Wake func()
-	// KeepsOrder is set if later tickets are woken only when the request has its place in the log, because
+	// KeepsOrder is set if later waiters must not be woken before this request is proposed to the log, because
 	// they could overtake it. See Arrived and WakeNext.
 	KeepsOrder bool
-	// Target is the key to which the request moves its element, as BLMOVE does; nil: none.
+	// Target is the key to which the request moves its element, as BLMOVE does. It is nil for other commands.
 	Target []byte
 
 	links   []link
 	waiting bool
-	trying  *queue // nil: none
-	// notBefore is the value of queue.changes from which on the ticket is woken: see Decline.
+	trying  *queue // the queue whose element it is trying to get, or nil
+	// notBefore is the lowest value of queue.changes at which the waiter is woken: see Decline.
 	notBefore uint64
 }
 
@@ -75,8 +77,8 @@ func (q *Queues) slot(key string) *atomic.Int32 {
 	return &q.filled[maphash.String(seed, key)%uint64(len(q.filled))]
 }
 
-// Wait lets a ticket wait for any of its keys. If it already has its places, it keeps them. The
-// keys are locked, and have nothing for it.
+// Wait lets a waiter wait for any of its keys. If it is in their queues already, it keeps its positions. The
+// caller has locked the keys, and they have no element for the waiter.
 func (q *Queues) Wait(t *Waiter, kind uint8, keys [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -107,8 +109,8 @@ func (q *Queues) Wait(t *Waiter, kind uint8, keys [][]byte) {
 	}
 }
 
-// Decline follows Wait for a ticket with one key, whose n elements are too few for it. The next
-// tickets are woken for them. The ticket keeps its place, and is woken after the next change of the key.
+// Decline follows Wait for a waiter with one key, whose n elements are too few for it. The next waiters are woken
+// for these elements. The waiter keeps its position, and is woken after the next change of the key.
 func (q *Queues) Decline(t *Waiter, n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,7 +119,8 @@ func (q *Queues) Decline(t *Waiter, n int) {
 	of.wake(n)
 }
 
-// Keys returns for how many keys requests wait, and for how many of them as a value of this kind.
+// Keys returns the number of keys for which requests wait. ofKind counts those in which they expect a value of
+// this kind.
 func (q *Queues) Keys(kind uint8) (all, ofKind int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -134,9 +137,9 @@ func (q *Queues) Keys(kind uint8) (all, ofKind int) {
 	return len(keys), ofKind
 }
 
-// Take must be called before a ticket's request removes an element of a key, which is locked and
-// has n of them. It wakes others for the rest. It returns false if the ticket is new, and earlier
-// ones need all n: then call Wait.
+// Take must be called before a waiter's request removes an element of a key. The caller has locked the key, which
+// has n elements. Take wakes other waiters for the remaining ones. It returns false if the waiter is new, and
+// earlier waiters need all n elements. The caller must then call Wait.
 func (q *Queues) Take(t *Waiter, kind uint8, key []byte, n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -145,7 +148,8 @@ func (q *Queues) Take(t *Waiter, kind uint8, key []byte, n int) bool {
 		if of != nil && t.links == nil && of.trying >= n {
 			return false
 		}
-		if was := t.trying; was != nil { // it was woken for another key, which may have something for the next one
+		// The waiter was woken for another key. That key may still have its element, which the next waiter gets.
+		if was := t.trying; was != nil {
 			t.stopTrying()
 			was.wake(was.trying + 1)
 		}
@@ -160,8 +164,8 @@ func (q *Queues) Take(t *Waiter, kind uint8, key []byte, n int) bool {
 	return true
 }
 
-// Leave ends a ticket. If left is set, the key may still have the element for which the ticket was
-// woken, and the next one is woken.
+// Leave removes a waiter. If left is set, the key may still have the element for which the waiter was woken, so
+// the next waiter is woken.
 func (q *Queues) Leave(t *Waiter, left bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -183,9 +187,9 @@ func (q *Queues) Leave(t *Waiter, left bool) {
 	was.wake(most)
 }
 
-// Keep takes a ticket out of the queues, but keeps its element from other tickets until Leave is
-// called. It is for a client that must come back to fetch the element. It returns false if there
-// are no others.
+// Keep takes a waiter out of the queues, but reserves its element until Leave is called. It is for a remote
+// client, which must send another request to fetch the element. Keep returns false if there are no other waiters
+// from which to keep it.
 func (q *Queues) Keep(t *Waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -244,8 +248,8 @@ func (q *Queues) countTarget(key []byte, change int) {
 	q.anyTarget.Store(len(q.targets) > 0)
 }
 
-// Changed must be called after a key was changed, and before it is unlocked. kind is that of its
-// value, which has n elements (0: unknown); gone says that it was removed.
+// Changed must be called after a key was changed, and before it is unlocked. kind is the kind of its value, and n
+// is the number of its elements, or 0 if that is unknown. gone says that the key was removed.
 func (q *Queues) Changed(kind uint8, key []byte, n int, gone bool) {
 	if q.filled[maphash.Bytes(seed, key)%uint64(len(q.filled))].Load() == 0 {
 		return
@@ -256,18 +260,20 @@ func (q *Queues) Changed(kind uint8, key []byte, n int, gone bool) {
 		if gone {
 			n = 0
 		} else if n == 0 {
-			n = of.trying + 1 // the next ticket will find out
+			n = of.trying + 1 // wake one more waiter, which finds out the number
 		}
 		of.elements = n
 		of.changes++
 		of.wake(n)
 	}
-	if of := q.queues[name{store.KindStream, string(key)}]; of != nil { // readers also learn that their group is gone
+	// All readers of a stream are woken by any change of the key, so that they also learn that their group is
+	// gone.
+	if of := q.queues[name{store.KindStream, string(key)}]; of != nil {
 		of.wake(All)
 	}
 }
 
-// WakeIf wakes all tickets that wait for a key for which f is true.
+// WakeIf wakes all waiters of the keys for which f is true.
 func (q *Queues) WakeIf(f func(key string) bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -279,7 +285,8 @@ func (q *Queues) WakeIf(f func(key string) bool) {
 	}
 }
 
-// wake wakes the first waiting tickets until most of them try. The Queues are locked.
+// wake wakes the first waiters of the queue, until the number of those that are trying has reached most. The
+// caller holds Queues.mu.
 func (of *queue) wake(most int) {
 	for p := of.first; p != nil && of.trying < most; p = p.next {
 		if t := p.waiter; t.waiting && t.notBefore <= of.changes {
@@ -313,7 +320,8 @@ func (t *Waiter) stopTrying() {
 	of.dropIfUnused()
 }
 
-// wakeNext removes a ticket from the turns. If it was the first, the next ones are woken.
+// wakeNext removes a waiter from wakeOrder. If it was the first, wakeNext wakes the following ones, up to and
+// including the next one with KeepsOrder.
 func (of *queue) wakeNext(t *Waiter) {
 	i := slices.Index(of.wakeOrder, t)
 	if i != 0 {
@@ -333,7 +341,7 @@ func (of *queue) wakeNext(t *Waiter) {
 	}
 }
 
-// WakeNext says that the request of a ticket has its place in the log. The next ticket is woken.
+// WakeNext is called when the request of a waiter has been proposed to the log. It wakes the next waiter.
 func (q *Queues) WakeNext(t *Waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -342,15 +350,15 @@ func (q *Queues) WakeNext(t *Waiter) {
 	}
 }
 
-// Arrived says that a remote request for a key has its place in the log. The next ticket is woken.
-// Arrived returns the ticket that has kept an element for the request, or nil. Call Leave for it after
-// the request has been executed.
+// Arrived is called when a remote request for a key has been proposed to the log. It wakes the next waiter. It
+// returns the waiter that has reserved an element for the request, or nil. Call Leave for that waiter after the
+// request has been executed.
 func (q *Queues) Arrived(kind uint8, key []byte) *Waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	of := q.queues[name{kind, string(key)}]
 	if of == nil || len(of.wakeOrder) == 0 || of.wakeOrder[0].links != nil {
-		return nil // no ticket has been answered yet: see Keep
+		return nil // no waiter has reserved an element: see Keep
 	}
 	t := of.wakeOrder[0]
 	of.wakeNext(t)

@@ -16,7 +16,7 @@ import (
 
 // Keys is the data of this server during one step.
 type Keys interface {
-	// Version returns the version of a key; 0: it is absent.
+	// Version returns the version of a key, or 0 if it is absent.
 	Version(key []byte) (uint64, error)
 	// Unchanged reports whether a key still has a version.
 	Unchanged(key []byte, version uint64) (bool, error)
@@ -37,18 +37,18 @@ type Migration struct {
 	refusal error // the target's first error reply
 }
 
-// migrant is a key on its way.
+// migrant is a key that is being moved.
 type migrant struct {
 	key      []byte // as stored
 	version  uint64
-	value    []byte // as from DUMP; nil: the key is absent
-	ttl      int64  // ms; 0: none
-	copied   bool   // the target has an older value from here
+	value    []byte // the reply of DUMP; nil if the key is absent
+	ttl      int64  // in ms; 0 if the key does not expire
+	copied   bool   // an earlier round has sent an older value to the target
 	restored bool   // the target has confirmed the value
 }
 
 const (
-	migrateBytes = 16 << 20 // values that are read at once, and at least one
+	migrateBytes = 16 << 20 // limits the values of one round, which has at least one
 	migrateTries = 16       // how often a key is copied again, because it was changed meanwhile
 )
 
@@ -114,7 +114,7 @@ func (m *Migration) parse(args [][]byte) error {
 	if timeout <= 0 {
 		timeout = 1000
 	}
-	port, _ := resp.ParseInt(args[2]) // as in Redis, nobody answers at port 0
+	port, _ := resp.ParseInt(args[2]) // as in Redis, an invalid port becomes 0, and the connection fails
 	t.address, t.database = net.JoinHostPort(string(args[1]), strconv.FormatInt(port, 10)), db
 	t.timeout = time.Duration(min(timeout, maxMigrateMs)) * time.Millisecond
 	return nil

@@ -17,21 +17,21 @@ type target struct {
 	network  network.Network
 	address  string
 	database int64
-	login    [][]byte      // arguments of AUTH; nil: none
+	login    [][]byte      // the arguments of AUTH, or nil
 	timeout  time.Duration // for connecting, and for each step of reading or writing
-	conn     net.Conn      // nil: not yet connected
+	conn     net.Conn      // is nil until the first key is sent
 	in       *resp.ReplyReader
 	unhook   func() bool
 }
 
-// Redis's errors.
+// These errors have the texts of Redis.
 var (
 	errMigrateConnect = resp.NewError("IOERR", "error or timeout connecting to the client")
 	errMigrateWrite   = resp.NewError("IOERR", "error or timeout writing to target instance")
 	errMigrateRead    = resp.NewError("IOERR", "error or timeout reading to target instance")
 )
 
-// Read gives the target the whole timeout for every piece.
+// Read implements io.Reader. The timeout begins anew for each call, so a long reply may take longer in total.
 func (t *target) Read(p []byte) (int, error) {
 	if err := t.conn.SetReadDeadline(time.Now().Add(t.timeout)); err != nil {
 		return 0, err

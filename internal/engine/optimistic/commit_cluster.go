@@ -310,6 +310,10 @@ func (c *clusterCommitter) confirmReads() error {
 	return errConflict
 }
 
+// SHORTCUT. A job that only reads could run at the coordinator like all others, with the same result. In the
+// scope TwoStep it runs on the node that has received it, so reads do not load the coordinator or wait for its
+// commits. After maxReadAttempts it takes the plain path.
+
 // confirmEach is the second step for TwoStep jobs. They do not depend on each other, so only the jobs with a
 // changed key run again. confirmEach moves the others to the front, and returns their number.
 func (c *clusterCommitter) confirmEach() (ended int) {

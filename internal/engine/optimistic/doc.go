@@ -1,18 +1,38 @@
 // Package optimistic is the engine's strategy for requests whose writes are known only after they have
 // run: scripts, and commands or transactions that no single partition can execute. The comment of package
-// engine explains why it works. Read the files in this order:
+// engine explains why it works.
 //
-//	job.go         a request, from its start to its reply
-//	lane.go        which jobs run together, and which wait
-//	slow_semaphore.go  the limit on slow scripts
-//	batch.go       the loop: attempt, commit, and what follows a conflict
-//	batch_*.go     its log entry, and its reservations
-//	pipeline.go    in a cluster, batches that run while earlier ones are being committed
-//	workspace*.go  the copies of the keys, and the commands on them
-//	across*.go     in a cluster, the reservations and the commit for jobs with keys of several partitions
-//	script*.go     Lua, and ending a script
-//	replay.go      on a standby, the job that applies the writes of its source
-//	in_place.go      on a single node, the attempt on the tables themselves that comes before a job
+// A workspace executes the commands. It gets their keys from a source, and a supervisor decides how long it
+// may run. A committer makes the writes of a batch take effect. There are three combinations:
+//
+//	                          source         supervisor      committer
+//	one node's tables         localSource    batch           localCommitter
+//	partitions of a cluster   clusterSource  batch           clusterCommitter
+//	in place (a shortcut)     inPlaceSource  inPlaceAttempt  (inplace.Transaction)
+//
+// Read the files in this order. The first group is the plain path:
+//
+//	job.go             a request, from its start to its reply, and its outcome
+//	lane.go            which jobs run together, and which wait
+//	batch.go           the loop: attempt, commit, and what follows a conflict
+//	workspace*.go      the commands of a job, and their memory
+//	source.go          the interfaces source and supervisor
+//	copies.go          the copies of the keys
+//	source_local.go    copies from this node
+//	commit_local.go    the commit to this node's log; batch_commit.go builds the entries
+//
+//	batch_reserve.go   reservations after conflicts
+//	batch_slow.go      slow jobs; slow_semaphore.go limits their number
+//	retries.go         a request that its client repeats; keyless.go if it has no declared keys
+//	script*.go         EVAL and FCALL, and ending a script
+//	listing.go         KEYS, FLUSHDB and their relatives in a job
+//	source_cluster.go  copies from any node
+//	commit_cluster.go  two-phase commit, and reads in two steps; delay.go if a partition does not answer
+//	replay.go          on a standby, the job that applies the writes of another cluster
+//	migrate.go         the steps of MIGRATE
+//
+//	in_place.go        a shortcut on a single node, with source_in_place.go
+//	pipeline.go        a shortcut in a cluster: batches that run while earlier ones are being committed
 //
 // # Invariants
 //
@@ -21,4 +41,10 @@
 //     jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have.
 //   - All memory of a job is charged before it is allocated (workspace_memory.go).
+//
+// # Goroutines and locks
+//
+// A lane with jobs has one goroutine, and each slow job has another one. A batch, with its workspace and its
+// copies, belongs to one of them at a time, and needs no lock. lane.mu guards the queue of a lane, Scripts.mu
+// the list of running scripts, and slowSemaphore.mu the queue of slow jobs. No goroutine holds two of them.
 package optimistic

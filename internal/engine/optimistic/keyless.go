@@ -10,21 +10,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// In a cluster, a job without declared keys belongs to the partition of the first key that it uses.
-// Only that partition knows whether the job was executed. So each attempt of the client must find the
-// same first key:
+// In a cluster, a job without declared keys belongs to the partition of the first key that it uses. Only that
+// partition knows whether the job was executed. So every retry of the client must use the same first key:
 //
-//   - math.random gives the same numbers in all attempts.
-//   - TIME, RANDOMKEY, PUBLISH, os.clock and the like cannot. If a job uses one of them before its first
-//     key, a retry (request.Options.MayBeRetry) is not executed. It gets the stored reply, or an error.
+//   - math.random gives the same numbers in all attempts, because its seed comes from the idempotency key.
+//   - TIME, RANDOMKEY, PUBLISH, os.clock and the like can give other results. If a job uses one of them before
+//     its first key, a retry (request.Options.MayBeRetry) is not executed. It gets the stored reply, or an error.
 
 // errMayHaveRun is not stored, so the client reports an unknown outcome. Never change it.
 var errMayHaveRun = resp.Err(
 	"an earlier attempt may have run the script in another partition: declare one of its keys")
 
-// keylessState is the state of one attempt of a job for these rules.
+// keylessState is what one attempt of a job has to remember for these rules.
 type keylessState struct {
-	seeds          uint64 // how many scripts have got one
+	seeds          uint64 // counts the scripts that have got a seed
 	firstKeyVaries bool
 }
 
@@ -37,7 +36,8 @@ func (k *keylessState) seed(j *job) int32 {
 	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq)).Int32()
 }
 
-// noteVaryingInput records that the job has got a value which another attempt may not get.
+// noteVaryingInput records that the job has got a value which another attempt may not get. That matters only
+// before its first key.
 func (ws *workspace) noteVaryingInput() {
 	if ws.source.sessionPartition() == nil {
 		ws.keyless.firstKeyVaries = true

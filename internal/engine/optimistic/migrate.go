@@ -15,7 +15,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(out *request.Rep
 	e := c.runner
 	template := c.newJob(r, at)
 	repeatable := template.session != nil
-	template.request.User = nil // the user may use the keys, but perhaps not DUMP and DEL
+	template.request.User = nil // the user may use the keys, but may lack the right to DUMP and DEL
 	var position uint64
 	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
 		j := &job{
@@ -51,7 +51,7 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 		return failure
 	}
 	e.lanes.add(j)
-	<-j.answered // always, also when the engine stops
+	<-j.answered // a job is always answered, even when the engine stops
 	if j.outcome == outcomeOpen {
 		return nil
 	}

@@ -12,46 +12,53 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// In a cluster, a lane proposes the entry of a batch and runs the next batch at once. That one must
-// see the writes of the batches in flight, and must not take effect without them. Ordinary checks of
-// versions ensure both, because the version of a key is the index of the entry that has changed it:
+// SHORTCUT. On the plain path, a lane waits for each commit before it runs the next batch. In a cluster that is a
+// Raft round, so the lane proposes the entry and runs the next batch at once. This saves 20 to 30 % of the CPU,
+// and more time on slow disks. The plain path gives the same result.
+//
+// The next batch must see the writes of the batches in flight, and must not take effect without them. Ordinary
+// checks of versions ensure both, because the version of a key is the index of the entry that has changed it:
 //
 //	index 7  [check n: 3]            [INCR n] [DEL lock]
 //	index 9  [check n: 7] [lock: 0]  [SET lock me]
 //
-//   - The copies that a batch has changed stay in the workspace until its entry is applied.
-//   - The next batch begins when Raft has given that entry its index, and is accepted only in the same
-//     term. In a later term, the index may belong to the entry of another leader.
-//   - The next entry checks a key that has this index as its version: the witness, here n. It does so
-//     also if its own jobs do not use the key. The check of lock would not do: somebody else may have
-//     deleted it. So an entry fails if the one before it has failed, for whatever reason.
-//   - A batch that has only read or deleted leaves no witness. The next batch waits for its outcome.
-//   - But nothing depends on a batch that has only stored replies, such as "the queue is empty", unless
-//     the lane must keep the order of its jobs. The order of a stream is in the entries: command.Session.After.
+//   - The copies that a batch has changed stay in the copySet until its entry is applied.
+//   - The next batch begins when Raft has given that entry its index, and is accepted only in the same term. In a
+//     later term, the index may belong to the entry of another leader.
+//   - The next entry checks a key that has this index as its version: the chain key, here n. It does so even if
+//     its own jobs do not use the key. The check of lock is not enough, because another client may have deleted
+//     that key. So an entry fails if the one before it has failed, for whatever reason.
+//   - A batch that has only read or deleted leaves no chain key. The next batch waits for its outcome.
+//   - But nothing depends on a batch that has only stored replies, such as "the queue is empty", unless the lane
+//     must keep the order of its jobs. The order of a stream is in the entries: command.Session.After.
 //
-// Everything unusual first waits for all batches in flight (drain): a conflict, a slow script, a
-// reservation, and a batch that needs no entry. See docs/decisions/0056.
+// In every unusual case, the lane first waits for all batches in flight (drain) and takes the plain path: after a
+// conflict, for a slow script, for a reservation, and for a batch that needs no entry. See docs/decisions/0056.
 
 const (
-	// maxInFlight limits the batches in flight of one lane. More of them mean smaller commits.
+	// maxInFlight limits the batches in flight of one lane. With more of them, each would have fewer jobs, and
+	// the fixed cost of a commit would count more.
 	maxInFlight = 8
-	// maxInFlightBytes is the memory of these batches from which on the next one waits.
+	// maxInFlightBytes limits the memory of these batches. When they have reached it, the next batch waits.
 	maxInFlightBytes = 4 << 20
 )
 
-// pipeline has the batches in flight of a workspace. Only the workspace's goroutine uses it.
+// pipeline has the batches of a lane that are in flight: proposed to Raft, but not applied yet. Only the
+// goroutine that serves the lane uses it.
 type pipeline struct {
 	runner    *Runner
 	partition *partition.Partition // of all batches in flight
 
-	// Batches are numbered from 0. Those from ended to proposed-1 are in flight.
+	// Batches are numbered from 0. Those with the numbers from ended to proposed-1 are in flight.
 	ended, proposed uint64
 	inFlight        [maxInFlight]inFlightBatch
 	bytes           int // of the batches in flight
-	// dependOn is one more than the number of the newest batch on which later ones depend; 0: none.
+	// dependOn is the number of the newest batch on which later ones depend, plus one. 0 means that there is
+	// none.
 	dependOn uint64
-	// grown is what the copies have grown by since the pipeline was empty. The copy of a busy collection
-	// never ends otherwise, and shares ever fewer nodes with its original.
+	// grown is how much the copies have grown since the pipeline was last empty. It counts towards
+	// maxInFlightBytes, so that the pipeline drains now and then. Otherwise the copy of a busy collection would
+	// live for ever, and share fewer and fewer nodes with its original.
 	grown int
 	// changed has the keys whose copies are newer than the node's tables, each with the number of the
 	// last batch that has changed it. It may also have keys of batches that have ended.
@@ -61,8 +68,8 @@ type pipeline struct {
 	failed   bool
 	returned []*job
 
-	// signal wakes the goroutine: a batch has its outcome, or the lane has a new job. With wantsIndex, it
-	// also tells that a batch has its index.
+	// signal wakes the lane's goroutine when a batch has its outcome, or when the lane has a new job. While
+	// wantsIndex is set, it also does when a batch has got its index.
 	signal     chan struct{}
 	wantsIndex atomic.Bool
 }
@@ -74,10 +81,10 @@ type inFlightBatch struct {
 	messages []dataset.Message
 	position uint64
 	bytes    int
-	chainKey usedKey // without its version; Partition is nil if there is none
+	chainKey usedKey // has no version; its Partition is nil if the batch has no chain key
 	onlyTerm uint64
 
-	// The node's goroutines write these. The atomic fields come last, and publish the others.
+	// The node's goroutines write these fields. They write an atomic field last, which makes the others visible.
 	outcome  [1]commitOutcome
 	err      error
 	term     uint64
@@ -97,10 +104,10 @@ func (p *pipeline) numbered(number uint64) *inFlightBatch { return &p.inFlight[n
 
 func (p *pipeline) empty() bool { return p.ended == p.proposed }
 
-// newest returns the batch that was proposed last. The pipeline is not empty.
+// newest returns the batch that was proposed last. The pipeline must not be empty.
 func (p *pipeline) newest() *inFlightBatch { return p.numbered(p.proposed - 1) }
 
-// dependency returns the batch in flight with which the next one must fail; nil: none.
+// dependency returns the batch in flight without which the next one must not take effect, or nil.
 func (p *pipeline) dependency() *inFlightBatch {
 	if p.dependOn <= p.ended {
 		return nil
@@ -126,7 +133,7 @@ func (p *pipeline) acceptsBatch() bool {
 func (p *pipeline) awaitJobs(l *lane) bool {
 	defer p.wantsIndex.Store(false)
 	for p.collect(); !p.empty(); p.collect() {
-		// Other lanes get their turn if there are too few workspaces.
+		// If other lanes wait for an idle batch, this lane takes no new jobs, and so returns its batch soon.
 		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrWakes(p) {
 			p.wantsIndex.Store(true)
 			if p.newest().index.Load() != 0 {
@@ -138,16 +145,17 @@ func (p *pipeline) awaitJobs(l *lane) bool {
 	return false
 }
 
-// drain waits for all batches in flight, and reports whether they have taken effect. If not, the copies
-// are of no use, and no job may commit before those of takeBack.
+// drain waits for all batches in flight, and reports whether they have taken effect. If one has failed, the
+// copies are useless, and no job may commit before the jobs that takeBack returns.
 func (p *pipeline) drain() bool {
 	for p.collect(); !p.empty(); p.collect() {
-		<-p.signal // the node always answers, also when it stops
+		<-p.signal // the node always answers, even when it stops
 	}
 	return !p.failed
 }
 
-// takeBack returns the jobs of failed batches, in their order. The pipeline is empty, or none has failed.
+// takeBack returns the jobs of the failed batches, in their order. If a batch has failed, the pipeline must be
+// empty.
 func (p *pipeline) takeBack() []*job {
 	jobs := p.returned
 	p.returned = nil
@@ -177,7 +185,7 @@ func (p *pipeline) end(f *inFlightBatch) {
 		setOutcomes(f.jobs, outcomeStored)
 		e.publish(f.messages, f.position)
 	case !errors.Is(f.err, partition.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
-		if first { // the others have only failed with it
+		if first { // later batches have failed only because this one has
 			e.prepareRerun(f.jobs, f.err)
 		}
 		p.returned = append(p.returned, f.jobs...)
@@ -189,7 +197,7 @@ func (p *pipeline) end(f *inFlightBatch) {
 	}
 }
 
-// prepareRerun lets the next attempt of jobs wait for its commit, where batch.execute handles all errors.
+// prepareRerun makes the next attempt of jobs take the plain path, where batch.runAttempts handles all errors.
 func (e *Runner) prepareRerun(jobs []*job, err error) {
 	conflict := errors.Is(err, errConflict) && !e.answerRepeated(jobs)
 	for _, j := range jobs {
@@ -214,7 +222,7 @@ func (p *pipeline) propose(c *localCommitter) bool {
 	if before := p.dependency(); before != nil && !mutant.On(mutant.UnchainedBatch) {
 		b.checkChainKey(before.chainKey, before.index.Load())
 	}
-	if mutant.On(mutant.PredictedIndex) { // bug: other entries may be on their way, too
+	if mutant.On(mutant.PredictedIndex) { // bug: the entries of other lanes may get an index first
 		f.index.Store(p.runner.Node.Applied(c.partition) + 1 + p.proposed - p.ended)
 	}
 	s := c.submission()
@@ -243,7 +251,7 @@ func (p *pipeline) propose(c *localCommitter) bool {
 func (p *pipeline) wake() {
 	select {
 	case p.signal <- struct{}{}:
-	default: // it will wake up anyway
+	default: // a signal is pending already
 	}
 }
 
@@ -291,8 +299,8 @@ func (c *copySet) checkChainKey(chainKey usedKey, index uint64) {
 	c.used = append(c.used, chainKey)
 }
 
-// noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It
-// returns the key that will be a witness for the longest time, and whether any key was changed.
+// noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It returns the
+// chain key, which is the changed key that expires last, and whether any key was changed.
 func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (chainKey usedKey, changes bool) {
 	var until uint64
 	for i := range c.used {
@@ -306,7 +314,8 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (chainKe
 		}
 		changed[k.key] = number
 		changes = true
-		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until { // never is the highest number
+		// A key that never expires has the ExpireAt 0, which becomes the highest number here.
+		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until {
 			chainKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
 			until = expiry
 		}

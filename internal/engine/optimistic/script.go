@@ -21,7 +21,7 @@ var (
 	errNoClusterFlag    = resp.Err("Can not run script on cluster, 'no-cluster' flag is set.")
 )
 
-// compileSteps is the work of compiling one byte of a script.
+// compileSteps is the work of compiling one byte of a script, in the steps of command.Limits.
 const compileSteps = 4
 
 // runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
@@ -80,7 +80,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.allowOOM = s.Flags().AllowOOM
 	ws.mayWrite = ws.mayWrite || !ws.readOnly && ws.userMayWrite()
 	err = ws.supervisor.runLua(w, s, in, cmd)
-	// A transaction goes on with its own state.
+	// The next command of a transaction must not inherit the state of the script.
 	ws.Database = outerDatabase
 	ws.inScript = false
 	ws.readOnly = false
@@ -106,8 +106,8 @@ func (ws *workspace) compile(source []byte) (*script.Script, error) {
 	return s, nil
 }
 
-// countScriptKeys returns the number of keys of EVAL and its relatives, 0 after an error, and the
-// database in which the script begins if it has none.
+// countScriptKeys parses the argument numkeys of EVAL and its relatives. keys is 0 after an error. db is the
+// database in which the script begins if it has no keys.
 func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	db, number := database.Split(args[2]) // see request.Keyspace.StoreKeys
 	n, ok := resp.ParseInt(number)
@@ -137,9 +137,10 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	return nil
 }
 
-// answerUnknownScript answers an EVALSHA of a script that this node does not know. The client sends
-// EVAL next. If the request can be a repetition, another leader may have executed it before it failed.
-// So NOSCRIPT is only valid if the partition has not executed it: otherwise the script would run twice.
+// answerUnknownScript answers an EVALSHA of a script that this node does not know. After NOSCRIPT, the client
+// sends EVAL as a new request. But this EVALSHA may be a retry, whose first attempt an earlier leader has
+// executed. So NOSCRIPT is a valid reply only if the partition has not executed the request. Otherwise the script
+// would run twice.
 func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	j := ws.job
 	keyless := j.partition == nil && j.slot == request.NoSlot

@@ -11,18 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// A script may run for as long as its client waits for it and no other client does. Ending it is
+// A script may run for as long as its own client waits for it, and no other client has to. Ending a script is
 // always safe, because it writes nothing before its end.
 
 const (
-	// scriptTimeout is how long a script may keep others waiting, or run after its client has closed
-	// its side of the connection: such a client may still read the reply.
+	// scriptTimeout is how long a script may keep other requests waiting. It is also how long a script may run
+	// after its client has closed its side of the connection, because such a client may still read the reply.
 	scriptTimeout = 5 * time.Second
-	// After a script was ended for that, others get shortScriptTimeout for twice scriptTimeout. Otherwise
-	// each endless script in a queue would cost the whole time again.
+	// After a script was ended for keeping others waiting, shortScriptTimeout applies for twice scriptTimeout.
+	// Otherwise each of ten endless scripts in a lane would cost the whole time again.
 	shortScriptTimeout = 100 * time.Millisecond
-	// timeForReply is how long before its sender's deadline a script is ended. So the sender learns that
-	// nothing was written. At the deadline itself, it would report an unknown outcome.
+	// A script is ended timeForReply before the deadline of its sender, so that the sender learns that nothing
+	// was written. At the deadline itself, the sender would have to report an unknown outcome.
 	timeForReply = 200 * time.Millisecond
 )
 
@@ -42,8 +42,8 @@ func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 	e.coordinatorKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
 }
 
-// whyStop returns the reason to end the script of a workspace now, or nil. The script's goroutine calls
-// it now and then.
+// whyStop returns the reason to end the running job of a batch now, or nil. since is the start of its script or
+// transaction. The job's own goroutine calls whyStop periodically.
 func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	j, now := b.ws.job, time.Now()
 	client := j.conn.client.State()
@@ -72,11 +72,13 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	return errTooSlow
 }
 
-// othersWait reports whether the job of another client waits for a slow job, or for its workspace. A
-// native connection can carry the requests of many clients.
+// othersWait reports whether the job of another client waits for a slow job, or for its batch. A native
+// connection can carry the requests of many clients, so its other jobs count, unless they belong to the same
+// stream.
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
-	// If the server reads no more input of the client, it would not notice that the client has left.
+	// If the server has stopped reading the client's input, it would not notice that the client has left. That
+	// counts like a waiting client, or the script could run for ever.
 	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters() {
 		return true
 	}
@@ -85,7 +87,7 @@ func (s *Scripts) othersWait(j *job) bool {
 	l := lanes.of(j)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := j // of its own stream
+	last := j // the last job of j's own stream so far
 	for _, other := range l.waiting {
 		if other.hasPredecessor(last) {
 			last = other

@@ -14,18 +14,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// killAfter is how long a script in a cluster has run before SCRIPT KILL ends it. That command reaches all
-// nodes, and most of them have only harmless scripts.
+// In a cluster, SCRIPT KILL ends a script only if it runs for at least killAfter. The command reaches all nodes,
+// and most of them are running only harmless short scripts.
 const killAfter = 100 * time.Millisecond
 
 var errNotBusy = resp.NewError("NOTBUSY", "No scripts in execution right now.")
 
-// Scripts has the running scripts of an engine, so that SCRIPT KILL, a shutdown or a client that needs their
-// memory can end them. It is safe for concurrent use.
+// Scripts is the list of an engine's running scripts. SCRIPT KILL, a shutdown, and a client that needs their
+// memory use it to end them. It is safe for concurrent use.
 type Scripts struct {
 	runner      *Runner
 	started     time.Time
-	timeout     atomic.Int64 // scriptTimeout; tests change it
+	timeout     atomic.Int64 // is scriptTimeout, unless a test has changed it
 	strictUntil atomic.Int64 // unix ns; until then shortScriptTimeout applies
 	overdue     atomic.Int32 // scripts that have exceeded the setting busy-reply-threshold
 
@@ -56,21 +56,21 @@ func (s *Scripts) Len() int {
 	return len(s.running)
 }
 
-// scriptRun describes the script or function that runs in a workspace. Each run uses it again. Other
-// goroutines use it only under Scripts.mu, and while it is in Scripts.running.
+// scriptRun describes the script or function that runs in a batch. The batch reuses it for each script. Other
+// goroutines use it only under Scripts.mu, and only while it is in Scripts.running.
 type scriptRun struct {
 	Control  script.Control
-	number   uint64 // tells the runs apart
+	number   uint64 // changes with each run, so that a late Kill cannot hit the next one
 	Since    time.Time
-	Function string          // "": a script
-	Account  *budget.Account // of its memory
-	Command  [][]byte        // with which the client has called it
+	Function string          // is "" for a script
+	Account  *budget.Account // pays for its memory
+	Command  [][]byte        // the arguments with which the client has called it
 
 	alarm *time.Timer // for busy-reply-threshold; nil until it is needed
 	armed bool
 }
 
-// begin registers a run. Its Function, Account and Command are set.
+// begin registers a run. The caller has set its Function, Account and Command.
 func (s *Scripts) begin(run *scriptRun) {
 	run.Control = script.Control{}
 	run.Since = time.Now()
@@ -104,7 +104,7 @@ func (s *Scripts) end(run *scriptRun) {
 	run.Command = nil
 }
 
-// stopAll ends all scripts, also later ones.
+// stopAll ends all scripts, including those that start later.
 func (s *Scripts) stopAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +114,8 @@ func (s *Scripts) stopAll() {
 	}
 }
 
-// oldest returns the function, or the script, that has run for the longest time; nil: none. mu is held.
+// oldest returns the function, or the script, that has run for the longest time. It returns nil if there is none.
+// The caller holds mu.
 func (s *Scripts) oldest(function bool) *scriptRun {
 	for _, run := range s.running {
 		if (run.Function != "") == function {
@@ -124,7 +125,7 @@ func (s *Scripts) oldest(function bool) *scriptRun {
 	return nil
 }
 
-// Function describes the function that has run for the longest time; nil: none is running.
+// Function describes the function that has run for the longest time. It returns nil if none is running.
 func (s *Scripts) Function() *functions.Run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +154,7 @@ func (s *Scripts) Kill(function bool) error {
 	switch {
 	case run != nil:
 	case s.overdue.Load() > 0:
-		return request.ErrBusyScript // it needs FUNCTION KILL instead of SCRIPT KILL, or the reverse
+		return request.ErrBusyScript // the client has sent SCRIPT KILL for a function, or the reverse
 	default:
 		return errNotBusy
 	}

@@ -5,25 +5,27 @@ import (
 	"sync"
 )
 
-// spareBatches is the number of workspaces beside those for slow jobs.
+// spareBatches is the number of batches that remain when slow jobs have taken all that they may.
 const spareBatches = 4
 
-// slowSemaphore limits how many slow jobs run at once, so that workspaces remain for short jobs on other
-// keys. A job that gets no turn waits in its lane, and then begins again. It is safe for concurrent use.
+// slowSemaphore limits how many slow jobs run at once, so that batches remain for short jobs on other keys. A job
+// that cannot acquire it waits in its lane without a goroutine, and begins again when it has got the semaphore.
+// It is safe for concurrent use.
 type slowSemaphore struct {
 	mu      sync.Mutex
 	free    int    // guarded by mu
 	waiting []*job // guarded by mu; in the order of their arrival
 }
 
-// The values of job.turn.
+// These are the values of job.semaphoreState.
 const (
 	semaphoreUnused = iota
 	semaphoreAwaited
 	semaphoreHeld
 )
 
-// tryAcquire reports whether a job has a turn. Otherwise it gets one later.
+// tryAcquire reports whether a job holds the semaphore now. If not, the job is queued, and gets it from a later
+// release.
 func (t *slowSemaphore) tryAcquire(j *job) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -39,7 +41,8 @@ func (t *slowSemaphore) tryAcquire(j *job) bool {
 	return j.semaphoreState.Load() == semaphoreHeld
 }
 
-// release ends a job's turn, or its waiting for one. It returns the job that gets the turn; nil: none.
+// release gives up a job's hold on the semaphore, or takes the job out of the queue. It returns the job that gets
+// the semaphore instead, or nil.
 func (t *slowSemaphore) release(j *job) (next *job) {
 	if j.semaphoreState.Load() == semaphoreUnused {
 		return nil
@@ -59,7 +62,7 @@ func (t *slowSemaphore) release(j *job) (next *job) {
 	return next
 }
 
-// hasWaiters reports whether a job waits for a turn.
+// hasWaiters reports whether a job waits for the semaphore.
 func (t *slowSemaphore) hasWaiters() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -73,7 +76,7 @@ func (ls *lanes) semaphoreOf(j *job) *slowSemaphore {
 	return &ls.slowCommands
 }
 
-// releaseSemaphore passes the turn of a job to the next one.
+// releaseSemaphore passes the semaphore from a job to the next one, and wakes the lane of that job.
 func (ls *lanes) releaseSemaphore(j *job) {
 	if next := ls.semaphoreOf(j).release(j); next != nil {
 		l := ls.of(next)

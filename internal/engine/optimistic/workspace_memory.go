@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// valueCopies is how often a script has a value in memory while it reads or writes it. Its limit
-	// is higher by that many times its largest value, so that it can use every value.
+	// valueCopies is how many copies of a value a script has in memory while it reads or writes the value. Its
+	// memory limit is raised by that many times its largest value, so that a script can use every value that the
+	// server stores.
 	valueCopies = 5
 	// maxWorkspaceBytes limits the copies, writes and replies of a batch of jobs.
 	maxWorkspaceBytes = 256 << 20
-	// chargeStep is the unit in which jobs charge buffer-limit. Their first step is free, so that small
-	// jobs work when it is used up.
+	// chargeStep is the unit in which jobs charge buffer-limit. The first unit is free, so that small jobs still
+	// work when buffer-limit is used up.
 	chargeStep = 128 << 10
-	// usedKeyBytes is the memory of a used key beside the copies of its name, and messageBytes that of
-	// a message beside its channel and payload.
+	// usedKeyBytes is the memory of a used key without its name. messageBytes is that of a message without its
+	// channel and payload.
 	usedKeyBytes = 192
 	messageBytes = 96
 )
@@ -29,17 +30,17 @@ var errWorkspaceFull = resp.Err("the values that the script uses and writes exce
 type jobMemory struct {
 	script.Budget // pays for that memory
 	runner        *Runner
-	bytes         int // of copies, keys, writes, messages and replies
-	earlier       int // of the batches in flight
-	charged       int // the part of the account that covers bytes and earlier
+	bytes         int // the sum of copies, keys, writes, messages and replies
+	earlier       int // the bytes of the batches in flight
+	charged       int // what Budget has granted for bytes and earlier
 	copies        int // the size of the table of copies that bytes includes
 	grown         int // the part of copies that writes have added
-	borrowed      int // the part of bytes that only the present command uses
+	borrowed      int // the part of bytes that only the running command uses
 
-	// Of the running script.
-	control *script.Control // nil: none is running
-	before  int             // bytes at its start
-	largest int             // value among its arguments, copies and the replies that it got
+	// These fields belong to the running script.
+	control *script.Control // is nil if no script is running
+	before  int             // the value of bytes at its start
+	largest int             // the size of the largest value among its arguments, copies and replies
 }
 
 // bufferBudget is the script.Budget of a batch. It charges the setting buffer-limit.
@@ -63,14 +64,14 @@ func (b *bufferBudget) Give(n int) { b.account.Give(n) }
 // jobAccount is the resp.Account of the replies to a job's reads.
 type jobAccount struct{ ws *workspace }
 
-// Take counts the bytes as work, too: a few elements can make a reply of any size.
+// Take also counts the bytes as work, because a few elements can make a reply of any size.
 func (a jobAccount) Take(n int) bool {
 	return a.ws.supervisor.MayContinue(command.StepsOf(n)) && a.ws.memory.Take(n) == nil
 }
 
 func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
 
-// reset returns the memory of all jobs, except so many bytes of batches in flight.
+// reset returns the memory of all jobs to the budget, except the given bytes of the batches in flight.
 func (m *jobMemory) reset(inFlight int) {
 	if excess := m.charged - inFlight/chargeStep*chargeStep; excess > 0 {
 		m.Give(excess)
@@ -123,7 +124,7 @@ func (ws *workspace) charge(n int) error {
 	return nil
 }
 
-// borrow is charge for bytes that stay only until endCommand. It is store.Options.Admit for the copies.
+// borrow works like charge, for bytes that stay only until endCommand. It is store.Options.Admit for the copies.
 func (ws *workspace) borrow(n int) bool {
 	if ws.charge(n) != nil {
 		return false

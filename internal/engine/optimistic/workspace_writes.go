@@ -61,8 +61,8 @@ type writeResults struct {
 	spec    *command.Spec
 	w       *resp.Writer
 	mode    uint8
-	merged  dataset.Merged // of a command with an op for each key
-	changed bool           // valid for a command of Spec.Do
+	merged  dataset.Merged // for a command with an op for each key
+	changed bool           // the op has changed a key; valid only for a command with Spec.Do
 }
 
 func (s *writeResults) Result(_ int, r *command.Result) {
@@ -123,8 +123,8 @@ func (ws *workspace) apply(w *resp.Writer, op *writeOp) (applied bool, err error
 	return ws.source.apply(*op)
 }
 
-// writeLimits returns what the present job has left of the limits of a write. The job's entry has no
-// limits: the replicas execute only the commands that have stayed within them here.
+// writeLimits returns how much the running job has left of the limits of a write. The job's log entry needs no
+// limits, because it contains only commands that have stayed within them here.
 func (ws *workspace) writeLimits(w *resp.Writer) command.Limits {
 	l := ws.runner.WriteLimits()
 	l.Reply = min(ws.maxReplyBytes(w), max(ws.runner.Buffers.Available()/2, budget.Small))

@@ -16,7 +16,7 @@ import (
 type Read struct {
 	Key       string
 	Partition int
-	Version   uint64 // 0: absent or expired
+	Version   uint64 // 0 if the key was absent or had expired
 }
 
 // confirmHead is the beginning of a request Confirm.
@@ -37,9 +37,9 @@ func (h confirmHead) encode() (out exchange.Writer) {
 	return out
 }
 
-// Confirm is the second step of a read. It returns the keys that are not known to be unchanged. With
-// listed, as for Commit, any write is an error: then current is false, although stale may be empty.
-// The error is not ErrStalled: the keys of such a partition count as stale.
+// Confirm is the second step of a read. It returns the keys that are not known to be unchanged. listed says that
+// the jobs depend on all keys, as for Commit. Then any write since the reservation makes current false, although
+// stale may be empty. The error is never ErrStalled: the keys of a partition that does not answer count as stale.
 func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, current bool, err error) {
 	if mutant.On(mutant.CollectOnce) && !listed {
 		return nil, true, nil
@@ -90,7 +90,7 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 	return stale, confirmed == len(requests) && len(stale) == 0, err
 }
 
-// confirm is the leader's side.
+// confirm answers View.Confirm at the leader.
 func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	head := confirmHead{idle: in.Bool(), unchanged: in.Bool(), index: in.Number(), lastSlot: in.Int()}
 	var checks []command.KeyVersion
@@ -100,7 +100,8 @@ func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *excha
 	if _, err := s.data.AwaitReadBarrier(p); err != nil {
 		return err
 	}
-	// A batch that is pending now may have been acknowledged. A later one comes after the read.
+	// A batch that is pending now may have been acknowledged already, so the read must wait for it. A batch that
+	// begins later counts as coming after the read.
 	err := awaitFinish(ctx, p, func(l *partition.Locks) bool {
 		written := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return l.Writes(c.Key) })
 		return head.idle || written && !mutant.On(mutant.ValidatePastLock)
@@ -117,7 +118,8 @@ func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *excha
 			changed.Int(i)
 		}
 	}
-	// A split removes its keys from the table only after the slots have changed.
+	// A split changes the slots before it removes the moved keys from the table. So if a key was missing above
+	// because of a split, the slots show that split now.
 	slots := s.data.Slots.Load()
 	moved := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return slots.Of(c.Key) != p.Number })
 	_, last := slots.Range(p.Number)

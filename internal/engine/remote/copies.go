@@ -9,11 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A job gets no copy of a large value of which this node has no replica. Its commands go to the leader
-// instead (execute.go), and the table of copies has an empty string as a placeholder.
+// A job gets no copy of a large value of which this node has no replica. Its commands go to the leader instead
+// (execute.go), and the table of copies has an empty string as a placeholder.
 //
-// The value comes here after all if the commands have cost as much as fetching it would, or if a command
-// cannot travel: it has patterns, it has large values of two partitions, or it makes a large new value.
+// The value is fetched after all if the commands have cost as much as fetching it would. It is also fetched if
+// the leader cannot execute a command: because the command has patterns, uses large values of two partitions, or
+// creates a large new value.
 
 // roundTripBytes is the size of a value whose transfer costs about as much as a round trip.
 const roundTripBytes = 16 << 10
@@ -26,18 +27,18 @@ type Workspace interface {
 	Table() *store.Table
 	// BeginSlowStep is called before a wait that must not delay other jobs. An error ends the job's attempt.
 	BeginSlowStep() error
-	// Replace removes the copy of a key, and calls load, which adds about so many bytes to the table.
+	// Replace removes the copy of a key, and calls load, which adds about the given number of bytes to the table.
 	Replace(key string, bytes int, load func() error) error
 }
 
-// remoteKey is a key with a placeholder.
+// remoteKey is a key whose value has stayed at its leader, and whose copy is a placeholder.
 type remoteKey struct {
 	key       string
 	version   uint64   // at its leader
-	writes    [][]byte // entries with the writes of the attempt so far
+	writes    [][]byte // the entries with which the attempt has changed the key so far
 	partition int
 	kind      uint8
-	bytes     int // of the value
+	bytes     int // the size of the value
 	trips     int
 }
 
@@ -116,15 +117,16 @@ func (v *View) FetchValues(keys ...[]byte) error {
 	return nil
 }
 
-// route is the way of a command to the leader of its distant keys.
+// route says to which leader a command is sent, and with which keys.
 type route struct {
 	partition  int
 	remoteKeys []*remoteKey
-	// others are its other keys, whose copies travel with it.
+	// others are the command's keys that the leader does not have. Their copies are sent with the command.
 	others [][]byte
 }
 
-// routeOf returns nil if the command must run here. All its keys have their copies then.
+// routeOf decides where a command is executed. It returns nil if the command must run on this node. All its keys
+// have real copies then.
 func (v *View) routeOf(keys [][]byte) (*route, error) {
 	var largest *remoteKey
 	for _, key := range keys {
@@ -160,9 +162,9 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 	return r, v.FetchValues(r.others...)
 }
 
-// Execute lets a leader execute a command if one of its keys has a placeholder, and brings the copies up
-// to date. Those that it changes get this version. If the outcome is nil, nothing has happened, and all
-// keys have their copies. The error may be ErrChanged.
+// Execute lets a leader execute a command if one of its keys has a placeholder, and brings the copies up to date.
+// The copies that the command has changed get the given version. If the outcome is nil, nothing was executed, and
+// all keys have real copies. The error may be ErrChanged.
 func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, error) {
 	r, err := v.routeOf(keys)
 	if r == nil || err != nil {

@@ -2,7 +2,7 @@
 // requests for that: a View sends them, and the Service of a partition's leader answers.
 //
 //	view.Begin()
-//	refused := view.Reserve(wish)        // only after conflicts
+//	refused := view.Reserve(request)     // only after conflicts
 //	local, err := view.Open(partition)   // true: read this node's replica. Otherwise view.Copy
 //	err = view.Commit(parts)             // or, if nothing was written, view.Confirm(keys)
 //	view.End()
@@ -20,7 +20,7 @@
 // # Partitions that do not answer
 //
 // A View waits only for a short time, because a batch has the jobs of many clients. Then the partition
-// counts as stalled. Its jobs wait for a Pause outside of their batch, while a probe waits for the
+// counts as stalled. Its jobs wait for a Delay outside of their batch, while a probe waits for the
 // partition (stalls.go).
 //
 // # Requests
@@ -29,12 +29,12 @@
 //
 //	request    fields                                         answer
 //	AwaitTurn  –                                              – (when the partition can be reserved whole)
-//	Reserve    owner, lease ms, whole, patient, key…          index, clock, all refused, refused key…
+//	Reserve    owner, lease ms, whole, slow, key…             index, clock, all refused, refused key…
 //	Release    owner                                          –
 //	Fetch      most bytes, key…                               index, (state, version, expiry, kind, parts)…
 //	Confirm    idle, unchanged, index, slot, (key, version)…  index, all changed, number of a changed key…
 //	Redeem     (key, version)…                                version…
-//	Sessions   (id, sequence, acked, after, reply bytes)…     (new, has room, status, reply)…
+//	Sessions   (id, sequence, acked, after, reply bytes)…     (new, reply fits, status, reply)…
 //	List       database, cursor, limit                        cursor, (key, kind, expiry)…
 //	Count      database                                       keys
 //	Execute    see View.send                                  see Outcome.read

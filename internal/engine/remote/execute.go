@@ -16,9 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A large value stays at its leader, and the commands travel: RPUSH on a list of a million elements costs
-// one round trip. The leader executes each command on copies, which share their memory with the originals. It
-// keeps nothing, so each request repeats the earlier writes of the attempt.
+// SHORTCUT. The plain path fetches a value from its leader and runs the command here, with the same result.
+//
+// A large value stays at its leader, and the commands are sent there. So RPUSH on a list of a million elements
+// costs only one round trip. The leader executes each command on copies, which share their memory with the
+// originals. It keeps nothing between two commands, so each request repeats the earlier writes of the attempt.
 
 // Command is a command for View.Execute.
 type Command struct {
@@ -30,37 +32,38 @@ type Command struct {
 	Now      int64
 	Limits   command.Limits
 
-	// slowID is not 0 if the job has left its lane, so that the command may take any time.
+	// slowID is set after the job has left its lane. The command may then take any time, and the leader
+	// recognizes a repeated request by this number.
 	slowID uint64
 }
 
 // Outcome is the result of a Command.
 type Outcome struct {
 	Used command.Usage
-	// stopped is set if the command needs more than shortSteps and is not slow. It must be sent again.
+	// stopped is set if the command needs more than shortSteps and has no slowID. It must be sent again with one.
 	stopped bool
 	// Result.Bytes is the reply of a read.
 	Result       command.Result
 	Hits, Misses uint32
 
-	// The rest is for a write. Refused is that of command.Applier.ApplyWithin.
+	// The other fields are for a write. Refused is the result of command.Applier.ApplyWithin.
 	Refused bool
 	Steps   command.Steps
-	// changed has the keys that it has changed. Only small ones have their values.
+	// changed has the keys that the write has changed. Only the small ones come with their values.
 	changed map[string]*fetchedValue
 }
 
 // ErrChanged means that another client has changed a key with a placeholder.
 var ErrChanged = errors.New("a key has changed")
 
-// The versions of the leader's copies.
+// These are the versions of the leader's copies. A key has versionAfter if the command has changed it.
 const (
 	versionBefore = 1
 	versionAfter  = 2
 )
 
 const (
-	// shortSteps is the work for which a batch can wait.
+	// shortSteps is the work for which the other jobs of a batch can wait.
 	shortSteps = 100_000
 	// slowStepTime is how long a slow job waits for each step that work-limit allows.
 	slowStepTime = time.Microsecond
@@ -105,7 +108,7 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	if err != nil || !o.stopped {
 		return o, err
 	}
-	if c.slowID != 0 { // the leader shuts down
+	if c.slowID != 0 { // a slow command stops only when the leader shuts down
 		return nil, v.stall(r.partition)
 	}
 	if err := v.workspace.BeginSlowStep(); err != nil {
@@ -129,7 +132,7 @@ func readList(in *exchange.Reader) (list [][]byte) {
 	return list
 }
 
-// append encodes all but changed.
+// append encodes all fields except changed.
 func (o *Outcome) append(out *exchange.Writer) {
 	r := &o.Result
 	for _, n := range []int64{o.Used.Reply, o.Used.Growth, o.Used.Work, r.Int, r.ExpireAt} {
@@ -178,7 +181,7 @@ type execution struct {
 	keys    [][]byte
 	applier *command.Applier
 	now     int64
-	ctx     context.Context // of the engine
+	ctx     context.Context // ends when the engine stops
 	slow    bool            // see Command
 	steps   int
 }
@@ -319,7 +322,7 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 	return nil
 }
 
-// Find implements command.Data. Nobody else uses the copies, so they need no lock.
+// Find implements command.Data. No other goroutine uses the copies, so they need no lock.
 func (x *execution) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	h = x.copies.Hash(key)
 	s = x.copies.Stripe(h)

@@ -15,7 +15,7 @@ import (
 const (
 	// smallBytes limits the values in an answer to Prefetch or Copy.
 	smallBytes = 256 << 10
-	// maxValueBytes limits the memory of a value that travels to the coordinator, or to another partition.
+	// maxValueBytes limits the memory of a value that is sent to the coordinator, or to another partition.
 	maxValueBytes = 128 << 20
 )
 
@@ -23,7 +23,7 @@ const (
 const (
 	keyAbsent = iota
 	keyWithValue
-	keyWithoutValue // the answer has no room for it
+	keyWithoutValue // the value would exceed the size of the answer
 )
 
 // fetchedValue is a key as its leader has it. It may have expired.
@@ -32,16 +32,17 @@ type fetchedValue struct {
 	version  uint64
 	expireAt int64
 	kind     uint8
-	bytes    int // its memory
-	// parts has the value as a store.Image returns it, so that a copy has the same order of elements. nil:
-	// the answer had no room.
+	bytes    int // the memory of the value
+	// parts has the value in the pieces of the store, so that a copy has the same order of elements as the
+	// original. It is nil if the value was too large for the answer.
 	parts []store.Entry
 }
 
 // complete reports whether the key is absent, or its value has come with it.
 func (v *fetchedValue) complete() bool { return !v.exists || v.parts != nil }
 
-// load puts the value into a table that lacks the key. Unless it is complete, that is an empty string.
+// load puts the value into a table that lacks the key. If the value is not complete, load puts a placeholder
+// there, which is an empty string.
 func (v *fetchedValue) load(t *store.Table, key []byte, version uint64) error {
 	if !v.complete() {
 		return t.Load(&store.Entry{Key: key, Version: version, ExpireAt: v.expireAt})
@@ -55,8 +56,8 @@ func (v *fetchedValue) load(t *store.Table, key []byte, version uint64) error {
 	return nil
 }
 
-// Prefetch gets the small values of keys in one round trip, as far as they have no local replica. keys
-// has those of each partition.
+// Prefetch gets the small values of keys in one round trip, unless this node has a usable replica of them. keys
+// is indexed by partition.
 func (v *View) Prefetch(keys map[int][]string) {
 	wanted := map[int][]string{}
 	for partition := range keys {
@@ -77,7 +78,8 @@ func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 	return v.fetched[key], err
 }
 
-// fetchLarge returns the complete value of a key, without its history. The error may be ErrChanged.
+// fetchLarge returns the complete value of a key as its leader has it, without the writes of the attempt. The
+// error may be ErrChanged.
 func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 	defer delete(v.fetched, d.key)
 	if d.bytes > maxValueBytes {
@@ -96,7 +98,8 @@ func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 	}
 }
 
-// fetch adds keys to v.fetched. Each answer has at most mostBytes of values. expectedBytes gives it more time.
+// fetch adds keys to v.fetched. Each answer has at most mostBytes of values. The timeout is extended by the time
+// that the transfer of expectedBytes takes.
 func (v *View) fetch(keys map[int][]string, mostBytes, expectedBytes int) error {
 	requests := map[int]exchange.Writer{}
 	for partition := range keys {
@@ -133,7 +136,7 @@ func readValue(in *exchange.Reader) *fetchedValue {
 	return value
 }
 
-// fetch is the leader's side.
+// fetch answers View.fetch at the leader.
 func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	maxBytes := int64(min(in.Int(), maxValueBytes))
 	var keys [][]byte
@@ -150,7 +153,7 @@ func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchang
 	return nil
 }
 
-// appendKey appends what readValue reads, and subtracts the value from room.
+// appendKey appends what readValue reads, and subtracts the size of the value from maxBytes.
 func appendKey(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) {
 	if large := appendValue(out, t, key, maxBytes); large != nil {
 		appendParts(out, large)
@@ -185,7 +188,9 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int
 	if e.Large() {
 		return store.DetachValue(&e)
 	}
-	e.Load() // t may have copies. If the memory is refused, their job fails as a whole
+	// t may be a job's table of copies, whose long strings must be loaded first. If the memory for that is
+	// refused, the job fails as a whole, so there is no error to handle here.
+	e.Load()
 	appendPart(out, store.Whole, e.Value)
 	out.Bool(false)
 	return nil

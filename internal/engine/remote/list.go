@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Scan is dataset.Dataset.Scan for all partitions of the cluster. The entries of other nodes have no value.
-// After an error, next is 0.
+// Scan works like dataset.Dataset.Scan, for all partitions of the cluster. The entries from other nodes have no
+// value. After an error, next is 0.
 func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64, err error) {
 	data := v.client.data
 	next = data.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
@@ -47,7 +47,7 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 	return db, nil
 }
 
-// list is the leader's side.
+// list answers View.Scan at the leader.
 func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	cursor, limit := in.Number(), min(in.Int(), request.KeyStep)
@@ -76,7 +76,7 @@ func (v *View) CountKeys(db int) (n int64, err error) {
 	return n, err
 }
 
-// count is the leader's side.
+// count answers View.CountKeys at the leader.
 func (s *Service) count(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	if err != nil {

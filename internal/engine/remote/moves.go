@@ -8,11 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A value that changes its partition, as in RENAME, goes whole into the log of the new one. Several limits
-// apply on its way, and the client gets the same error from all of them.
+// If a value changes its partition, as in RENAME, all of it goes into the log of the new partition. It can exceed
+// several limits on the way there. The client gets the same error from all of them.
 
-// LargeMoveBytes is the size from which values that change their partition are taken for the reason why a
-// request exceeds a limit.
+// If a request exceeds a limit and moves at least LargeMoveBytes to other partitions, its error is
+// ErrValueTooLarge.
 const LargeMoveBytes = 1 << 20
 
 // ErrValueTooLarge refuses a request that would move a large value. It is shared, so never change it.
@@ -33,7 +33,7 @@ func (v *View) Move(value *store.Entry, encode func() []byte) ([]byte, error) {
 	return entry, nil
 }
 
-// blameMoves converts the error of a commit whose values fit into a record only one at a time.
+// blameMoves converts the error of a commit whose moved values each fit into a log record, but not together.
 func (v *View) blameMoves(err error) error {
 	refusal, refused := errors.AsType[*wire.Error](err)
 	if refused && refusal.Status == wire.TooLarge && v.movedBytes >= LargeMoveBytes {

@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// shortLease is how long a leader keeps the reservation of a batch of short jobs, beside its patience.
+	// shortLease, plus the View's timeout, is how long a leader keeps the reservation of a batch of short jobs.
 	shortLease = 200 * time.Millisecond
 	// shortWait is how long such a batch waits for the reservation of another job.
 	shortWait = 20 * time.Millisecond
-	// slowWait replaces it for a slow job.
+	// slowWait replaces shortWait for a slow job.
 	slowWait = reserve.Longest + time.Second
 )
 
@@ -33,10 +33,10 @@ type LockRequest struct {
 	// Keys has the keys of each partition. With Whole, only the partitions count.
 	Keys  map[int][]string
 	Whole bool
-	// Slow is for a single job that delays no other. It waits for its turn, and may keep the reservation
-	// for reserve.Longest.
+	// Slow is for a single job that has left its lane. It may wait for the reservations of other jobs, and may
+	// keep its own for reserve.Longest.
 	Slow     bool
-	MayWrite bool // the users have that right
+	MayWrite bool // a user of the jobs has the right to write
 }
 
 // Refusal has the keys and partitions that other jobs have reserved for longer than a batch can wait.
@@ -48,8 +48,8 @@ type Refusal struct {
 // Empty reports whether nothing was refused.
 func (r *Refusal) Empty() bool { return len(r.Keys) == 0 && len(r.Partitions) == 0 }
 
-// Reserve makes the leaders hold back other writes, and waits for those that are on their way. The
-// reservation ends with Commit or End. Partitions that do not answer have a Pause afterwards.
+// Reserve makes the leaders hold back other writes, and waits for those that are proposed already. The
+// reservation ends with Commit or End. Partitions that do not answer have a Delay afterwards.
 func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 	if w.Whole && w.Slow {
 		semaphore := v.client.data.Node.Transactions().WholeTurn
@@ -61,7 +61,8 @@ func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 	lease, timeout := shortLease+v.timeout, v.timeout
 	if w.Slow {
 		lease, timeout = reserve.Longest, 2*reserve.Longest
-		if !w.MayWrite && !w.Whole { // for whole partitions, the leader sees whether a write waits
+		// for whole partitions, the leader itself shortens the lease when a write waits
+		if !w.MayWrite && !w.Whole {
 			lease = reserve.Brief
 		}
 	}
@@ -81,12 +82,12 @@ func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 
 	refused = Refusal{Keys: map[string]bool{}, Partitions: map[int]bool{}}
 	now := v.client.data.Node.Now()
-	// After an error the checks decide, as without a reservation.
+	// After an error, the attempt goes on without a reservation, and the checks of its commit decide.
 	_ = v.ask(exchange.Reserve, requests, timeout, func(partition int, in *exchange.Reader) {
 		index, clock := in.Number(), int64(in.Number())
 		v.stateOf(partition).reservedAt = index
 		v.client.replicas[partition].raiseLowWatermark(index)
-		if clock-now <= monoclock.Tolerance { // otherwise that leader refuses the batch
+		if clock-now <= monoclock.Tolerance { // a leader whose clock is further ahead refuses the batch
 			v.Clock = max(v.Clock, clock)
 		}
 		if in.Bool() {
@@ -103,9 +104,9 @@ func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 	return refused
 }
 
-// awaitAllFree waits until all partitions of a wish can be reserved, without stopping any write. Otherwise the
-// job would block the free partitions while it waits for the last one. Their writers would get as much time
-// afterwards, the next job would wait for that in the same way, and so on without an end.
+// awaitAllFree waits until all partitions of a lock request can be reserved, without stopping any write.
+// Otherwise the job would block the free partitions while it waits for the last one. Their writers would get as
+// much time afterwards. The next job would wait for that in the same way, and so on without an end.
 func (v *View) awaitAllFree(w *LockRequest) {
 	if len(w.Keys) == 1 {
 		return
@@ -114,7 +115,7 @@ func (v *View) awaitAllFree(w *LockRequest) {
 	for partition := range w.Keys {
 		requests[partition] = nil
 	}
-	// After an error, the reservation itself waits.
+	// After an error, the request for the reservation does the waiting.
 	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 
@@ -129,8 +130,8 @@ func (v *View) limitSemaphore(semaphore <-chan struct{}) {
 	}
 }
 
-// Overdue reports whether a slow job has had its reservation for longer than it may let others wait.
-// conflict says that other writes have wanted its keys.
+// Overdue reports whether a slow job has had its reservation for longer than it may let other writes wait.
+// conflict says that other writes have wanted its keys, which can shorten that time to reserve.Brief.
 func (v *View) Overdue(conflict bool) bool {
 	longest := reserve.Longest
 	if conflict && v.brief {
@@ -154,7 +155,7 @@ func (v *View) release() {
 	}
 }
 
-// The leader's side.
+// The rest of this file runs at the leader.
 
 type leaseName struct {
 	owner     uint64
@@ -194,7 +195,7 @@ func (s *Service) awaitFree(p *partition.Partition, answer exchange.Answer) {
 	}
 }
 
-// reserve registers the lease before it returns, so that a Release behind it finds it.
+// reserve registers the lease before it returns, so that a Release that arrives next finds it.
 func (s *Service) reserve(p *partition.Partition, from ring.NodeID, in *exchange.Reader, answer exchange.Answer) {
 	name := leaseName{in.Number(), p.Number}
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
@@ -247,8 +248,8 @@ func (s *Service) keepLease(ctx context.Context, name leaseName, l *lease, r *le
 	}
 }
 
-// acquire reserves the keys or the partition, as far as they become free in time,
-// and waits for the earlier writes.
+// acquire reserves the partition, or those of the keys that become free in time. Then it waits for the writes
+// that were proposed before.
 func (s *Service) acquire(
 	ctx context.Context, p *partition.Partition, l *lease, r *leaseRequest,
 ) (refused map[string]struct{}, allRefused bool, err error) {
@@ -276,7 +277,7 @@ func (s *Service) acquire(
 	if !l.keys.Granted() {
 		refused = s.awaitKeys(waitCtx, l.keys, r.slow)
 	}
-	if len(refused) > 0 { // the batch's other jobs go on
+	if len(refused) > 0 { // reserve the other keys, so that the batch's other jobs can run
 		l.keys.Release()
 		l.keys = &reserve.Keys{Names: maps.Clone(r.keys), Partition: p}
 		maps.DeleteFunc(l.keys.Names, func(key string, _ struct{}) bool {
@@ -291,7 +292,7 @@ func (s *Service) acquire(
 // awaitKeys waits until a reservation is granted, or returns the keys that others have.
 func (s *Service) awaitKeys(ctx context.Context, own *reserve.Keys, slow bool) map[string]struct{} {
 	if ahead, age := s.reservations.Ahead(own); age > shortWait && !slow {
-		return ahead // it belongs to a slow job
+		return ahead // an old reservation belongs to a slow job, and will not end soon
 	}
 	select {
 	case <-own.Ready():
@@ -302,7 +303,7 @@ func (s *Service) awaitKeys(ctx context.Context, own *reserve.Keys, slow bool) m
 	}
 }
 
-// release gives up what a ready lease has. It may be called more than once.
+// release frees the reservations of a lease that is ready. It may be called more than once.
 func (l *lease) release() {
 	if l.keys != nil {
 		l.keys.Release()
@@ -332,7 +333,7 @@ func (s *Service) release(name leaseName) {
 		return
 	}
 	l.end()
-	if l.isReady() { // at once, so that the next request of the coordinator finds the keys free
+	if l.isReady() { // do not wait for keepLease: the coordinator's next request must find the keys free
 		l.release()
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// longestRequest limits the waiting of a request at the leader. Its sender has given up by then.
+// longestRequest limits how long a request waits at the leader. Its sender has given up by then.
 const longestRequest = 2 * time.Second
 
 // Service answers the requests of Views for the partitions that this node leads. It implements
@@ -25,7 +25,7 @@ type Service struct {
 	data          *dataset.Dataset
 	reservations  *reserve.Table
 	resolveTokens func([]request.Check)
-	slowCommands  sync.Map // that run now: see execute
+	slowCommands  sync.Map // has the slow commands that are running: see execute
 
 	mu          sync.Mutex
 	leases      map[leaseName]*lease // guarded by mu
@@ -34,7 +34,7 @@ type Service struct {
 	goroutines  sync.WaitGroup       // one for each request that may block
 }
 
-// NewService returns the Service of an engine. redeem replaces the tickets of WATCH by versions.
+// NewService returns the Service of an engine. resolveTokens replaces the absence tokens of WATCH by versions.
 func NewService(data *dataset.Dataset, reservations *reserve.Table, resolveTokens func([]request.Check)) *Service {
 	return &Service{
 		data: data, reservations: reservations, resolveTokens: resolveTokens, leases: map[leaseName]*lease{},
@@ -119,7 +119,7 @@ func (s *Service) whileReadable(p *partition.Partition, read func() error) error
 	return n.EndRead(p, grant)
 }
 
-// awaitFinish waits for the pending batch of a replica if locks is true for it.
+// awaitFinish waits for the end of a replica's pending batch, if the function locks returns true for its locks.
 func awaitFinish(ctx context.Context, p *partition.Partition, locks func(*partition.Locks) bool) error {
 	if p.Locks() == nil {
 		return nil

@@ -30,7 +30,8 @@ func (l *Lookup) execute(data *dataset.Dataset) {
 
 func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }
 
-// LookUp fills in the answers. "New" may be out of date: the partition decides when it votes.
+// LookUp fills in the answers. New may be out of date when LookUp returns, so the partition checks again when it
+// votes.
 func (v *View) LookUp(lookups []Lookup) error {
 	requests, asked := map[int]exchange.Writer{}, map[int][]*Lookup{}
 	for i := range lookups {
@@ -64,7 +65,7 @@ func (v *View) LookUp(lookups []Lookup) error {
 	})
 }
 
-// lookUpSessions is the leader's side.
+// lookUpSessions answers View.LookUp at the leader.
 func (s *Service) lookUpSessions(
 	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
@@ -88,8 +89,8 @@ func (s *Service) lookUpSessions(
 	return nil
 }
 
-// ResolveAbsenceTokens lets the leaders replace their tickets in checks: see request.FirstAbsenceToken.
-// After an error, some tickets remain.
+// ResolveAbsenceTokens lets the leaders replace the tokens that they have issued: see request.FirstAbsenceToken.
+// After an error, some checks still have their tokens.
 func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	requests, asked := map[int]exchange.Writer{}, map[int][]*request.Check{}
 	for _, check := range checks {
@@ -109,7 +110,7 @@ func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	})
 }
 
-// resolveAbsenceTokens is the leader's side.
+// resolveAbsenceTokens answers View.ResolveAbsenceTokens at the leader.
 func (s *Service) resolveAbsenceTokens(
 	_ context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {

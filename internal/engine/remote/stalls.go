@@ -23,13 +23,13 @@ type Delay struct {
 // Ended reports whether the job can run again.
 func (p *Delay) Ended() bool { return p.ended.Load() }
 
-// Failed reports whether the Pause has ended without an answer of its partition.
+// Failed reports whether the Delay has ended without an answer from its partition.
 func (p *Delay) Failed() bool { return p.failed.Load() }
 
-// Failure returns the error for a job that cannot wait any longer; nil: the Pause has a fixed length.
+// Failure returns the error for a job that cannot wait any longer. It returns nil for a Delay of a fixed length.
 func (p *Delay) Failure() error { return p.failure }
 
-// NewDelay returns a Pause of a fixed length.
+// NewDelay returns a Delay of a fixed length.
 func (c *Client) NewDelay(d time.Duration) *Delay {
 	p := new(Delay)
 	time.AfterFunc(d, func() {
@@ -63,8 +63,8 @@ func (c *Client) timeout() time.Duration {
 	return max(least, c.needed>>min(time.Since(c.neededAt)/halfLife, 8))
 }
 
-// stall returns the Pause of a partition that has not answered within patience. A goroutine of the engine
-// calls it.
+// stall returns the Delay of a partition that has not answered within timeout, and starts a probe for it. Only a
+// goroutine of the engine may call it.
 func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	return c.stalls[partition]
 }
 
-// probe ends a Pause when the partition's leader has a majority and no pending batch.
+// probe ends a Delay when the partition's leader has a majority and no pending batch, or after MaxDelay.
 func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()

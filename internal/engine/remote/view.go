@@ -27,25 +27,25 @@ type Client struct {
 
 	mu     sync.Mutex
 	stalls map[int]*Delay // by partition; guarded by mu
-	// needed is the patience that a slow partition has last needed, at the time neededAt. Guarded by mu.
+	// needed is the timeout that a slow partition has last needed, at the time neededAt. Guarded by mu.
 	needed   time.Duration
 	neededAt time.Time
 }
 
 // replica records whether this node's replica of a partition is recent enough to be read.
 type replica struct {
-	lowWatermark atomic.Uint64 // an index that its leader is known to have applied
-	// laggingUntil is a time in unix ns. Until then, nobody waits for the replica to reach floor.
+	lowWatermark atomic.Uint64 // the replica may be read once it has applied this index
+	// laggingUntil is a time in unix ns. Until then, no View waits for the replica to reach lowWatermark.
 	laggingUntil atomic.Int64
 }
 
 func (r *replica) raiseLowWatermark(index uint64) {
-	if index > r.lowWatermark.Load() { // a lost race only costs a conflict
+	if index > r.lowWatermark.Load() { // a lost race leaves it too low, which only costs a conflict
 		r.lowWatermark.Store(index)
 	}
 }
 
-// NewClient returns the Client of an engine. wake is called when a Pause has ended.
+// NewClient returns the Client of an engine. wake is called when a Delay has ended.
 func NewClient(data *dataset.Dataset, wake func()) *Client {
 	c := &Client{data: data, wake: wake, replicas: make([]replica, len(data.Partitions)), stalls: map[int]*Delay{}}
 	c.lastOwner.Store(rand.Uint64() >> 1) // so that owners differ between nodes and restarts
@@ -61,7 +61,7 @@ var ErrStalled = errors.New("a partition does not answer")
 type View struct {
 	// Slots is the table of partitions at Begin.
 	Slots *ring.Table
-	// Clock is the latest time in the answers to Reserve, in unix ms; 0: none.
+	// Clock is the latest time in the answers to Reserve, in unix ms. It is 0 without a reservation.
 	Clock int64
 	// Waited is the time that the attempt has spent waiting for other nodes.
 	Waited time.Duration
@@ -74,23 +74,23 @@ type View struct {
 	fetched    map[string]*fetchedValue // see Prefetch
 	hasStalls  bool
 
-	owner            uint64    // of the reservations
-	slowSince        time.Time // when a slow job has got its reservation; zero: it has none
-	brief            bool      // reserve.Brief applies to it
-	releaseSemaphore func()    // see limitSemaphore; nil: the View has no turn
-	movedBytes       int       // of the entries of Move since Begin
+	owner            uint64    // names the View's reservations at the leaders
+	slowSince        time.Time // when a slow job has got its reservation, or zero
+	brief            bool      // reserve.Brief applies to that reservation
+	releaseSemaphore func()    // is nil unless limitSemaphore has set it
+	movedBytes       int       // the size of the entries that Move has returned
 }
 
 // partitionState is what a View knows of one partition.
 type partitionState struct {
-	delay *Delay // nil: the partition has answered so far
+	delay *Delay // is nil as long as the partition answers
 
 	reserved   bool
-	reservedAt uint64 // index in the answer to Reserve
+	reservedAt uint64 // the log index in the answer to Reserve
 
 	opened, local bool
 	grant         partition.ReadGrant // for the local replica
-	// since is an index that every state which the attempt has read includes. It is valid if hasRead is set.
+	// since is the lowest log index at which the attempt has read the partition. It is valid if hasRead is set.
 	since   uint64
 	hasRead bool
 }
@@ -143,7 +143,8 @@ func (v *View) stateOf(partition int) *partitionState {
 	return s
 }
 
-// DelayOf returns the Pause of a partition that does not answer; nil: it does, as far as is known.
+// DelayOf returns the Delay of a partition that does not answer. It returns nil if the partition answers, as far
+// as this node knows.
 func (v *View) DelayOf(partition int) *Delay { return v.stateOf(partition).delay }
 
 // HasStalls reports whether DelayOf can return anything but nil.
@@ -165,8 +166,8 @@ func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()
 	}
 }
 
-// ask sends requests to the leaders of their partitions side by side, and calls read for each answer.
-// The error is ErrStalled, or that of a leader.
+// ask sends requests to the leaders of their partitions in parallel, and calls read for each answer. The error is
+// ErrStalled, or that of a leader.
 func (v *View) ask(
 	kind exchange.Kind, requests map[int]exchange.Writer, timeout time.Duration,
 	read func(partition int, in *exchange.Reader),
@@ -207,8 +208,8 @@ func (v *View) ask(
 	return failure
 }
 
-// Open reports whether the attempt reads a partition from this node's replica. The replica has then
-// reached its floor. Otherwise its keys come from Copy. The error is ErrStalled.
+// Open reports whether the attempt reads a partition from this node's replica, which has then reached its low
+// watermark. Otherwise the caller gets the keys with Copy. The error is ErrStalled.
 func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	s := v.stateOf(p.Number)
 	if s.delay != nil {
@@ -230,11 +231,12 @@ func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	return s.local, nil
 }
 
-// catchUp reports whether a replica has reached its floor in time.
+// catchUp waits until a replica has reached its low watermark, and reports whether it has in time.
 func (v *View) catchUp(p *partition.Partition) bool {
 	const lagTime = time.Second
 	r := &v.client.replicas[p.Number]
-	lowWatermark := max(r.lowWatermark.Load(), v.stateOf(p.Number).reservedAt) // other goroutines may lower r.floor
+	// Other goroutines may lower r.lowWatermark, but the replica must include the index of the reservation.
+	lowWatermark := max(r.lowWatermark.Load(), v.stateOf(p.Number).reservedAt)
 	if p.Complete() >= lowWatermark {
 		return true
 	}
@@ -264,12 +266,13 @@ func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) 
 	if awaitFinish(ctx, p, locks) == nil {
 		return nil
 	}
-	// Perhaps only this replica is cut off. Then the next attempt asks the leader.
+	// Perhaps only this replica is cut off from its leader. With a higher low watermark, the next attempt does
+	// not use it, and asks the leader.
 	v.client.replicas[p.Number].raiseLowWatermark(p.Complete() + 1)
 	return v.stall(p.Number)
 }
 
-// Intact reports whether the partitions are those of Begin, and no snapshot has replaced a local replica.
+// Intact reports whether the partitions are the same as at Begin, and no snapshot has replaced a local replica.
 // Otherwise the attempt may have seen values that never existed.
 func (v *View) Intact() bool {
 	data := v.client.data
@@ -281,7 +284,8 @@ func (v *View) Intact() bool {
 	return data.Slots.Load() == v.Slots
 }
 
-// voteTimeoutFactor is how many times its patience a View waits for votes. A vote needs a write to the disks.
+// A View waits for votes voteTimeoutFactor times as long as for other answers, because a vote needs a write to
+// the disks.
 const voteTimeoutFactor = 4
 
 // Commit commits one entry of command.Commit for each partition, in ascending order. listed says that the
@@ -298,7 +302,8 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 		_, last := v.Slots.Range(partition)
 		b.Parts[i] = coordinator.Part{Partition: partition, LastSlot: last, Body: parts[i].Entry}
 		if listed {
-			// If Reserve has failed, the vote must be no. But AfterIndex 0 would allow any index.
+			// If Reserve has failed, reservedAt is 0 and the vote must be no. But the AfterIndex 0 would allow
+			// any index.
 			b.Parts[i].AfterIndex = max(v.stateOf(partition).reservedAt, 1)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 const (
 	// Longest is how long any reservation may last.
 	Longest = 5 * time.Second
-	// Brief replaces it for whole partitions, as soon as a write waits. It is also for the keys of a user
-	// who may only read.
+	// Brief replaces Longest for whole partitions, as soon as a write waits. It also applies to the keys of a
+	// user who may only read.
 	Brief = 200 * time.Millisecond
 )
 
@@ -26,7 +26,7 @@ var ErrTooLong = resp.Errorf("ERR",
 		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read)",
 	Longest, Brief)
 
-// Table has reservations. It is safe for concurrent use.
+// Table has the reservations of one node. It is safe for concurrent use.
 type Table struct {
 	data    *dataset.Dataset
 	wake    func()
@@ -35,13 +35,12 @@ type Table struct {
 	active atomic.Int32 // len(keys), so that a write usually needs no lock
 	mu     sync.Mutex
 	keys   []*Keys // guarded by mu; in the order of their arrival
-	// semaphores has an element in the channel of a partition while it is reserved. On a single node, the
-	// partition is nil. Guarded by mu.
+	// semaphores has a channel for each partition, which contains an element while the partition is reserved. A
+	// single node uses only the key nil, for all its partitions. Guarded by mu.
 	semaphores map[*partition.Partition]chan struct{}
 }
 
-// New returns an empty Table. wake is called without a lock when a reservation has ended for which somebody
-// waits.
+// New returns an empty Table. wake is called, without a lock, when a reservation has ended for which a job waits.
 func New(data *dataset.Dataset, wake func()) *Table {
 	t := &Table{data: data, wake: wake, semaphores: map[*partition.Partition]chan struct{}{}}
 	t.SetLongest(Longest)
@@ -51,15 +50,15 @@ func New(data *dataset.Dataset, wake func()) *Table {
 // SetLongest replaces Longest. It is for tests.
 func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 
-// Keys is a reservation of keys. It is granted when no earlier one has any of them. So there is no
+// Keys is a reservation of keys. It is granted when no earlier reservation has any of these keys. So there is no
 // deadlock, and no job is overtaken for ever.
 type Keys struct {
 	Names     map[string]struct{}  // never changes after Add
-	Partition *partition.Partition // of the keys; nil on a single node, and for several partitions
+	Partition *partition.Partition // has the keys; nil on a single node, and across partitions
 
 	table *Table
 	since time.Time   // when it was granted; guarded by Table.mu
-	timer *time.Timer // nil until then; guarded by Table.mu
+	timer *time.Timer // ends it; nil until it is granted; guarded by Table.mu
 	ready chan struct{}
 
 	granted atomic.Bool
@@ -71,7 +70,7 @@ type Keys struct {
 // Ready returns a channel that is closed when the reservation is granted.
 func (k *Keys) Ready() <-chan struct{} { return k.ready }
 
-// Granted reports whether the reservation has had its turn. It may have ended since.
+// Granted reports whether the reservation was granted. It may have ended since.
 func (k *Keys) Granted() bool { return k.granted.Load() }
 
 // Ended reports whether the reservation was released, or has expired.
@@ -106,7 +105,8 @@ func (t *Table) HasAny(keys iter.Seq[[]byte]) bool {
 	return false
 }
 
-// OwnerOf returns the reservation for which a write of a key must wait, unless that is own; nil: none.
+// OwnerOf returns the reservation for which a write of a key must wait, or nil. It ignores the caller's own
+// reservation.
 func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 	if !t.Active() {
 		return nil
@@ -165,7 +165,7 @@ func (t *Table) Add(own *Keys) {
 	t.tryToGrant(len(t.keys) - 1)
 }
 
-// tryToGrant grants the reservation at index i, if it is its turn. t.mu is held.
+// tryToGrant grants the reservation at index i, unless an earlier one has one of its keys. The caller holds t.mu.
 func (t *Table) tryToGrant(i int) (granted bool) {
 	k := t.keys[i]
 	if k.Granted() || k.Ended() || slices.ContainsFunc(t.keys[:i], k.overlaps) {
@@ -181,7 +181,7 @@ func (t *Table) tryToGrant(i int) (granted bool) {
 	return true
 }
 
-// Release ends a reservation, and continues the jobs that wait for it. Only the first call counts.
+// Release ends a reservation, and wakes the jobs that wait for it. Only the first call counts.
 func (k *Keys) Release() {
 	if k.ended.Swap(true) {
 		return
@@ -195,8 +195,8 @@ func (k *Keys) Release() {
 	t.remove(k)
 }
 
-// gapAfter returns how long the next reservation of the same keys must wait. The writes that have
-// waited get a fifth of the time, or a queue of slow jobs would keep them out for ever.
+// gapAfter returns how long the next reservation of the same keys must wait. The writes that have waited get a
+// fifth of the time. Otherwise a queue of slow jobs would keep them out for ever.
 func (t *Table) gapAfter(ended *Keys) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// Partitions stops all other writes: on a single node to any partition, in a cluster to one.
+// Partitions is a reservation that stops all other writes: to one partition of a cluster, or to all partitions of
+// a single node.
 type Partitions struct {
 	*partition.Hold
 	Partition *partition.Partition // nil on a single node
@@ -22,7 +23,7 @@ type Partitions struct {
 	end      func() // only its first call counts
 }
 
-// ErrReserved is an error of AddPartitions.
+// ErrReserved is the error of AddPartitions if it has given up waiting for another job.
 var ErrReserved = errors.New("another job has reserved the partition")
 
 // semaphoreOf returns the channel that has an element while a partition is reserved.
@@ -35,8 +36,8 @@ func (t *Table) semaphoreOf(partition *partition.Partition) chan struct{} {
 	return t.semaphores[partition]
 }
 
-// AwaitFree returns when no job has reserved a partition, and the other writers have had their time after
-// the last one, or when ctx ends. It reserves nothing.
+// AwaitFree returns when no job has reserved a partition and the other writers have had their time after the last
+// reservation, or when ctx ends. It reserves nothing.
 func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	semaphore := t.semaphoreOf(partition)
 	select {
@@ -46,8 +47,8 @@ func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	}
 }
 
-// AddPartitions returns when the tables have all earlier writes. If giveUp is closed while another job
-// has the partitions, the error is ErrReserved.
+// AddPartitions reserves a partition, or all partitions if the argument is nil. It returns when the tables have
+// all earlier writes. If giveUp is closed while another job has the reservation, the error is ErrReserved.
 func (t *Table) AddPartitions(
 	ctx context.Context, giveUp <-chan struct{}, only *partition.Partition,
 ) (*Partitions, error) {
@@ -74,14 +75,16 @@ func (t *Table) AddPartitions(
 			<-semaphore
 			return
 		}
-		// The other writers get at least half of the time.
+		// Writes have waited. The next reservation waits as long as this one has lasted, so that other writers
+		// get at least half of the time.
 		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-semaphore })
 	})
 	p.checkAfter(min(Brief, longest))
 	return p, nil
 }
 
-// checkAfter ends the reservation after each interval if a write waits, or if the deadline has passed.
+// checkAfter looks at the reservation after each interval, and ends it if a write waits or the deadline has
+// passed.
 func (p *Partitions) checkAfter(interval time.Duration) {
 	p.timer.Store(time.AfterFunc(interval, func() {
 		if !p.Wanted() && time.Now().Before(p.deadline) {
