@@ -76,10 +76,10 @@ type barrierWait struct {
 }
 
 // await begins to wait. Elements of barriers may be nil.
-func (w *barrierWait) await(permits []*readBarrier, later *request.Reply) {
+func (w *barrierWait) await(barriers []*readBarrier, later *request.Reply) {
 	w.later = later
 	w.missing.Store(1)
-	for _, p := range permits {
+	for _, p := range barriers {
 		if p == nil || p.arrived.Load() {
 			continue
 		}

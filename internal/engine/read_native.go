@@ -73,12 +73,12 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *partition
 	const distance = 2 * store.StepLookups
 	prefetch := e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
-	var places [2 * distance]dataset.KeyLocation
+	var locations [2 * distance]dataset.KeyLocation
 	var only *partition.Partition
 	for i := range len(r.Ops) + distance {
 		if i < len(r.Ops) {
 			at := e.Locate(rd.slots, r.Ops[i].Key)
-			places[i%len(places)] = at
+			locations[i%len(locations)] = at
 			if prefetch {
 				loads.Add(at.Partition.Table, at.Hash)
 			}
@@ -90,7 +90,7 @@ func (rd *reader) getBatch(r *request.Request, client request.Client) *partition
 		if n < 0 {
 			continue
 		}
-		at, capacity := places[n%len(places)], cap(body)
+		at, capacity := locations[n%len(locations)], cap(body)
 		body = rd.appendItem(body, r, r.Ops[n].Key, at, refused, end)
 		if body == nil {
 			out.Err = request.ErrFrameSize

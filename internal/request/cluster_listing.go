@@ -76,7 +76,7 @@ func (s *ClusterScan) narrowToPattern() {
 func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error {
 	_, rest, _ := strings.Cut(cursor, "-{")
 	tag, digits, _ := strings.Cut(rest, "}-")
-	place, bad := strconv.ParseUint(digits, 10, 64)
+	native, bad := strconv.ParseUint(digits, 10, 64)
 	if bad != nil || tag == "" {
 		return errCursor
 	}
@@ -86,8 +86,8 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 	}
 	s.Slot, s.tag = slot, tag
 	s.narrowToPattern()
-	s.Cursor = place
-	if partition := slots.OfSlot(s.Slot); CursorPartition(place) != partition { // a split has moved the slot
+	s.Cursor = native
+	if partition := slots.OfSlot(s.Slot); CursorPartition(native) != partition { // a split has moved the slot
 		s.Cursor = uint64(partition) << CursorBits
 	}
 	return nil

@@ -157,7 +157,7 @@ var withinPartitions = []entry{
 	{mutant.IncompleteUndo, "a key stays that a script has created before it was undone", "store `Undo.Restore`",
 		"storage/store", "TestUndo_RestoresStrings"},
 	{mutant.UndoneEvent, "subscribers hear of the writes of a script that was undone", "inplace `Transaction.Rollback`",
-		"server", "TestDirectAttempt_ObserversSeeNothingThatIsUndone"},
+		"server", "TestInPlaceAttempt_ObserversSeeNothingThatIsUndone"},
 	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "raftgroup `Loop.applyWatched`",
 		"node", "TestLongEntry_DelaysOnlyItsOwnPartition"},
 	{mutant.UnchainedBatch, "a batch of scripts takes effect although the one before it has failed",

@@ -54,8 +54,8 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 	return cursorAt(d.Partitions[number], at>>tagBits)
 }
 
-func cursorAt(p *partition.Partition, place uint64) uint64 {
-	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | place
+func cursorAt(p *partition.Partition, offset uint64) uint64 {
+	return uint64(p.Number)<<request.CursorBits | tagOf(p.Table)<<offsetBits | offset
 }
 
 // cursorAfter returns the cursor for the start of the next partition, or 0 after the last one.

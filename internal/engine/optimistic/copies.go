@@ -31,7 +31,7 @@ type copySet struct {
 	tableSize store.Memory
 	used      []usedKey
 	usedAt    map[string]int // the index of a key in used
-	// position is the place in the log of the newest write that the jobs have seen.
+	// position is the position in the log of the newest write that the jobs have seen.
 	position uint64
 	// unwritten is the highest version of a copy that this attempt has not changed.
 	unwritten uint64

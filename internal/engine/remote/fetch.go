@@ -198,9 +198,9 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int
 
 func appendParts(out *exchange.Writer, large *store.DetachedValue) {
 	defer large.Close()
-	image := large.NewView()
-	defer image.Close()
-	for parts := image.Next(nil); len(parts) > 0; parts = image.Next(parts) {
+	view := large.NewView()
+	defer view.Close()
+	for parts := view.Next(nil); len(parts) > 0; parts = view.Next(parts) {
 		for i := range parts {
 			appendPart(out, parts[i].Part, parts[i].Value)
 		}

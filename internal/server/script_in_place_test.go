@@ -37,7 +37,7 @@ func (h *harness) undone() uint64 { return h.engine().Runner().UndoneAttempts() 
 
 // Each command of the conformance files runs in a transaction that needs a workspace. PING lets its direct
 // attempt commit. ECHO has it undone, so that a job executes the command a second time.
-func TestDirectAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
+func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 	t.Parallel()
 	var commands, undone uint64
 	commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
@@ -80,7 +80,7 @@ redis.call('PUBLISH', 'news', 'x')
 for i = 1, tonumber(ARGV[1]) do end
 return redis.call('GET', 'n')`
 
-func TestDirectAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
+func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 	for name, test := range map[string]struct {
 		count  string
 		undone uint64 // at least; a pause of the process can undo a short script, too
@@ -119,7 +119,7 @@ func TestDirectAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 	}
 }
 
-func TestDirectAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
+func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "/data", fs: vfs.NewMem(), policy: wal.Never})
 	c := h.connect()
 	const script = "redis.call('SET', 'filler', string.rep('x', 50000)) return redis.call('INCR', 'n')"
@@ -137,7 +137,7 @@ func TestDirectAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 }
 
 // Scripts lock undeclared keys in opposite orders, beside readers of both keys.
-func TestDirectAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
+func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	const move = "redis.call('DECR', ARGV[1]) redis.call('INCR', ARGV[2]) return 1"
 	h.connect().send("MSET a 0 b 0\r\n" + asRequest("SCRIPT", "LOAD", move))
@@ -160,7 +160,7 @@ func TestDirectAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 	}
 }
 
-func TestDirectAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
+func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	c.send(asRequest("SCRIPT", "LOAD", writeThen))
@@ -179,7 +179,7 @@ func TestDirectAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 
 // A restart checks the session of an entry at the entry's time. The attempt must not use the older time of
 // an idle partition instead.
-func TestDirectAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing.T) {
+func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing.T) {
 	options := harnessOptions{dir: "/data", fs: vfs.NewMem(), policy: wal.Never}
 	var before map[string]string
 	t.Run("run", func(t *testing.T) {
@@ -199,7 +199,7 @@ func TestDirectAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing
 	}
 }
 
-func TestDirectAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
+func TestInPlaceAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
 	var h *harness
 	passes := false
 	h = newHarness(t, harnessOptions{server: func(o *Options) {
