@@ -2,9 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -222,7 +219,7 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 	a.observe()
 	limit := max(r.Timeout-margin, time.Millisecond)
 	a.timer = time.AfterFunc(limit, a.stop)
-	c.awaits.add(a)
+	c.awaits.Store(a, nil)
 	if named {
 		a.name = awaitName{key.ID, key.Seq}
 		c.engine.namedAwaits.Store(a.name, a)
@@ -342,15 +339,15 @@ func (a *await) check() error {
 	return a.conn.client.PresentUser().Authorize(a.cmd.Spec, a.cmd.Args, auth.AnyDatabase)
 }
 
-func (a *await) end(keepsTicket bool) {
+func (a *await) end(keepsElement bool) {
 	a.ended = true
 	a.timer.Stop()
-	a.conn.awaits.remove(a)
+	a.conn.awaits.Delete(a)
 	if !a.keeps.Load() {
 		a.conn.engine.namedAwaits.CompareAndDelete(a.name, a)
 	}
 	a.conn.countAwaits(-1)
-	if keepsTicket {
+	if keepsElement {
 		a.stopObserving()
 	} else {
 		a.Leave(false)
@@ -367,47 +364,6 @@ func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Waiter {
 		}
 	}
 	return nil
-}
-
-// awaitSet has the awaits of a connection. It is safe for concurrent use.
-type awaitSet struct {
-	mu  sync.Mutex
-	all map[*await]struct{} // guarded by mu
-}
-
-func (s *awaitSet) add(a *await) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.all == nil {
-		s.all = map[*await]struct{}{}
-	}
-	s.all[a] = struct{}{}
-}
-
-func (s *awaitSet) remove(a *await) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.all, a)
-}
-
-func (s *awaitSet) list() []*await {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.all))
-}
-
-func (s *awaitSet) interrupt() {
-	for _, a := range s.list() {
-		a.stop()
-	}
-}
-
-// leaveAll ends the awaits of a closed connection, on its goroutine.
-func (s *awaitSet) leaveAll() {
-	for _, a := range s.list() {
-		a.end(false)
-		a.deliver()
-	}
 }
 
 // KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.

@@ -11,21 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// encoder builds the log entries of a direct request, one for each partition.
-type encoder struct {
-	parts []partition.Part // in the order of their first use, until finishEntries sorts them
-}
-
-// size returns the memory of the entries, which are kept for reuse.
-func (enc *encoder) size() (bytes int) {
-	for i := range cap(enc.parts) {
-		bytes += cap(enc.parts[:i+1][i].Entry)
-	}
-	return bytes
-}
-
-func (enc *encoder) reset() { enc.parts = enc.parts[:0] }
-
 // noItem is the item of an op that checks a version.
 const noItem = -1
 
@@ -35,7 +20,7 @@ func (w *write) encode(r *request.Request) ([]partition.Part, error) {
 	w.replies.Proto = w.out.W.Proto
 	for _, check := range r.Checks {
 		n := w.entryIndex(r, e.Partitions[slots.Of(check.Key)])
-		part := &w.encoder.parts[n]
+		part := &w.parts[n]
 		part.Entry = command.AppendCheck(part.Entry, check.Key, e.Node.VersionOffset().Index(check.Version))
 		w.sinks[n].items = append(w.sinks[n].items, noItem)
 	}
@@ -61,7 +46,7 @@ func (w *write) encode(r *request.Request) ([]partition.Part, error) {
 
 // entryIndex returns the index of a partition's entry. It begins the entry if there is none yet.
 func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
-	parts := w.encoder.parts
+	parts := w.parts
 	for i := range parts {
 		if parts[i].Partition == p {
 			return i
@@ -76,10 +61,10 @@ func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
 	if n == cap(w.sinks) {
 		w.sinks = append(w.sinks, sink{})
 	}
-	w.encoder.parts = parts[:n+1]
+	w.parts = parts[:n+1]
 	w.sinks = w.sinks[:n+1]
 
-	part := &w.encoder.parts[n]
+	part := &w.parts[n]
 	part.Partition = p
 	if key, ok := r.IdempotencyKey(); ok {
 		part.Entry = command.BeginSession(part.Entry[:0], key)
@@ -153,7 +138,7 @@ func (w *write) encodeEachKey(r *request.Request, cmd *request.Command, index in
 
 // encodeInto appends one op to an entry.
 func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte, now int64) error {
-	part, s := &w.encoder.parts[n], &w.sinks[n]
+	part, s := &w.parts[n], &w.sinks[n]
 	if spec.Kind == command.KindRead {
 		part.Entry = command.AppendCall(part.Entry, args)
 		s.needsLimits = s.needsLimits || !spec.ShortRead
@@ -177,7 +162,7 @@ func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte
 
 // finishEntries completes the headers, and returns the entries that have ops.
 func (w *write) finishEntries() []partition.Part {
-	parts := w.encoder.parts
+	parts := w.parts
 	for i := range parts {
 		part, s := &parts[i], &w.sinks[i]
 		part.Sink = s
@@ -252,7 +237,7 @@ func (w *write) encodeOps(r *request.Request) error {
 			loads.Add(p.Table, p.Table.Hash(op.Key))
 		}
 		n := w.entryIndex(r, p)
-		part := &w.encoder.parts[n]
+		part := &w.parts[n]
 		part.Entry = e.appendOp(part.Entry, op, r.Now)
 		w.sinks[n].items = append(w.sinks[n].items, int32(i))
 	}

@@ -52,9 +52,12 @@ func (rd *reader) meetsLock(r *request.Request) bool {
 // findEarlierBatches finds the pending batches that a scan or a GETBATCH must wait for. Such a read does not show
 // one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
-	once := r.Form == request.MultiOp || r.Form == request.NativeQuery
-	if once && rd.waited || !once && !mutant.On(mutant.CheckBeforeRead) {
+	waitsOnce := r.Form == request.MultiOp || r.Form == request.NativeQuery
+	if waitsOnce && rd.waited {
 		return
+	}
+	if !waitsOnce && !mutant.On(mutant.CheckBeforeRead) {
+		return // other reads check the locks while they hold their stripes: see meetsLock
 	}
 	for _, p := range rd.barriers {
 		if p.isLocked(r) {

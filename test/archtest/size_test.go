@@ -27,7 +27,7 @@ var ceilings = map[string]int{
 	"internal/changelog": 7_450,
 	"internal/cluster":   105_440,
 	"internal/command":   42_220,
-	"internal/engine":    92_510,
+	"internal/engine":    92_210,
 	"internal/node":      121_760,
 	"internal/protocol":  42_110,
 	"internal/request":   12_810,

@@ -43,8 +43,7 @@ type Call struct {
 
 // Execute executes a call, and writes its reply unless it returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	a := access{Libraries: f, session: c.Session, admin: c.Admin, toEachNode: c.ToEachNode}
-	return functionCommands[c.Name](ctx, a, w, c.Args)
+	return functionCommands[c.Name](ctx, access{Libraries: f, Call: c}, w, c.Args)
 }
 
 // Restore adds libraries by their sources, and replaces those with the same name.
@@ -86,13 +85,13 @@ func (l library) sameName(other library) bool { return l.Name == other.Name }
 
 // repeats reports whether the client has probably added a library at another node already.
 func (f access) repeats(present, added library) bool {
-	return f.toEachNode && bytes.Equal(present.source.Code, added.source.Code)
+	return f.ToEachNode && bytes.Equal(present.source.Code, added.source.Code)
 }
 
 func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	err := f.change(ctx, func(all []library) ([]library, error) {
 		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
-		if len(left) == len(all) && !f.toEachNode {
+		if len(left) == len(all) && !f.ToEachNode {
 			return nil, resp.Err("Library not found")
 		}
 		return left, nil
@@ -143,7 +142,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 		policy, f.replays = "flush", true
 	}
 	switch {
-	case f.replays && !f.admin:
+	case f.replays && !f.Admin:
 		return resp.NewError("NOPERM", "only an administrator may write to a standby")
 	case len(args) > 4:
 		return functionArguments(args)
@@ -265,7 +264,7 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 			_, shown := database.Split(arg)
 			words = append(words, string(shown))
 		}
-		if !f.admin { // the keys and arguments belong to another client
+		if !f.Admin { // the keys and arguments belong to another client
 			words = words[:min(len(words), 2)]
 		}
 		running = func() { w.Pairs("name", run.Name, "command", words, "duration_ms", run.Duration.Milliseconds()) }

@@ -153,10 +153,8 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 // access is the access of one request to the libraries.
 type access struct {
 	*Libraries
-	session    *command.Session // nil: the client will not repeat the request
-	admin      bool             // see Call
-	toEachNode bool             // see Call
-	replays    bool             // it copies the libraries of a standby's source
+	Call
+	replays bool // it copies the libraries of a standby's source
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If
@@ -167,7 +165,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		if err != nil {
 			return err
 		}
-		if f.session != nil && f.o.Store.LibrariesSetBy(ctx, f.session) {
+		if f.Session != nil && f.o.Store.LibrariesSetBy(ctx, f.Session) {
 			return nil // the reply to an earlier attempt was lost
 		}
 		all, err := edit(slices.Clone(now.all))
@@ -182,7 +180,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		for i, l := range all {
 			sources[i] = l.source
 		}
-		err = f.o.Store.SetLibraries(ctx, f.session, now.source, sources, f.replays)
+		err = f.o.Store.SetLibraries(ctx, f.Session, now.source, sources, f.replays)
 		if !errors.Is(err, catalog.ErrLibrariesChanged) {
 			return err
 		}

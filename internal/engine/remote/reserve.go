@@ -184,15 +184,12 @@ type leaseRequest struct {
 
 // awaitFree answers when a partition can be reserved whole.
 func (s *Service) awaitFree(p *partition.Partition, answer exchange.Answer) {
-	started := s.start(func() {
+	s.start(answer, func() {
 		ctx, cancel := context.WithTimeout(s.data.Ctx, slowWait)
 		defer cancel()
 		s.reservations.AwaitFree(ctx, p)
 		answer(nil, nil)
 	})
-	if !started {
-		answer(nil, dataset.ErrShuttingDown)
-	}
 }
 
 // reserve registers the lease before it returns, so that a Release that arrives next finds it.

@@ -49,14 +49,15 @@ func (s *Service) Close() {
 	s.goroutines.Wait()
 }
 
-// start runs f on a goroutine. It returns false after Close.
-func (s *Service) start(f func()) bool {
+// start runs f on a goroutine. After Close, it answers with an error instead.
+func (s *Service) start(answer exchange.Answer, f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
+	if s.closed {
+		answer(nil, dataset.ErrShuttingDown)
+	} else {
 		s.goroutines.Go(f)
 	}
-	return !s.closed
 }
 
 // Serve implements node.LeaderService.
@@ -91,16 +92,13 @@ func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer excha
 		answer(nil, exchange.ErrDamaged)
 		return
 	}
-	started := s.start(func() {
+	s.start(answer, func() {
 		ctx, cancel := context.WithTimeout(s.data.Ctx, longestRequest)
 		defer cancel()
 		var out exchange.Writer
 		err := s.whileReadable(p, func() error { return execute(ctx, p, in, &out) })
 		answer(out, node.WireError(cmp.Or(in.Err(), err)))
 	})
-	if !started {
-		answer(nil, dataset.ErrShuttingDown)
-	}
 }
 
 // whileReadable calls read if this node leads p, and fails if a snapshot has replaced the table meanwhile.
