@@ -186,7 +186,7 @@ func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 			}
 		}
 	}
-	r.reads.applied(r)
+	r.reads.applied(r.applied)
 	return nil
 }
 

@@ -2,6 +2,9 @@ package raftgroup
 
 import "go.etcd.io/raft/v3/raftpb"
 
+// commitNotices has the commitNotice of each follower.
+type commitNotices []commitNotice
+
 // commitNotice is the newest commit index that this leader has sent to a follower.
 type commitNotice struct {
 	id      uint64
@@ -10,22 +13,22 @@ type commitNotice struct {
 }
 
 // canSkip reports whether an append can be skipped, because the next one to its follower makes it
-// unnecessary. later holds the messages after m.
+// unnecessary. later holds the messages after m, and last is the end of the log.
 //
 // An append without entries only gives the follower the new commit index. With many writers, half of all
 // messages would be of this kind. It can also be skipped without a next one if some entries are not
 // committed yet: their commit is announced soon. Two messages in a row are never both skipped. A message
 // without a new commit index is not skipped either: the follower answers it with its own state. If the
 // newest entries are never committed, the next heartbeat carries the commit index.
-func (r *Raft) canSkip(m *raftpb.Message, later []*raftpb.Message) bool {
+func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, last uint64) bool {
 	if m.GetType() != raftpb.MsgApp {
 		return false
 	}
 	if isSuperseded(m, later) {
 		return true
 	}
-	n := r.commitNoticeOf(m.GetTo())
-	if len(m.GetEntries()) == 0 && m.GetCommit() > n.commit && !n.skipped && m.GetCommit() < r.log.last() {
+	n := all.of(m.GetTo())
+	if len(m.GetEntries()) == 0 && m.GetCommit() > n.commit && !n.skipped && m.GetCommit() < last {
 		n.commit, n.skipped = m.GetCommit(), true
 		return true
 	}
@@ -46,13 +49,13 @@ func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	return false
 }
 
-// commitNoticeOf returns the record for replica id.
-func (r *Raft) commitNoticeOf(id uint64) *commitNotice {
-	for i := range r.commitNotices {
-		if r.commitNotices[i].id == id {
-			return &r.commitNotices[i]
+// of returns the notice for replica id.
+func (all *commitNotices) of(id uint64) *commitNotice {
+	for i := range *all {
+		if n := &(*all)[i]; n.id == id {
+			return n
 		}
 	}
-	r.commitNotices = append(r.commitNotices, commitNotice{id: id})
-	return &r.commitNotices[len(r.commitNotices)-1]
+	*all = append(*all, commitNotice{id: id})
+	return &(*all)[len(*all)-1]
 }

@@ -56,11 +56,10 @@ type replicaNode struct {
 
 // Alone returns the configuration of a group that was created on a single node.
 func Alone(node ring.NodeID) *Configuration {
-	return &Configuration{Voters: []uint64{FirstReplica}, nodes: []replicaNode{{FirstReplica, node}}}
+	return Among(Replica{FirstReplica, node, Voter})
 }
 
-// Among returns the configuration of a group that starts with the given replicas. Tests and simulations use
-// it, so that they need not grow each group from one replica.
+// Among returns the configuration of a group that starts with the given replicas.
 func Among(replicas ...Replica) *Configuration {
 	c := &Configuration{}
 	for _, r := range replicas {
@@ -108,7 +107,7 @@ func (c *Configuration) ReplicaOn(node ring.NodeID) uint64 {
 
 // Has reports whether replica id belongs to the group, as voter or learner.
 func (c *Configuration) Has(id uint64) bool {
-	return slices.Contains(c.Voters, id) || slices.Contains(c.Learners, id) || slices.Contains(c.Outgoing, id)
+	return c.votes(id) || slices.Contains(c.Learners, id)
 }
 
 // Replicas returns the replicas with their roles, sorted by id. In a joint configuration, the voters of the
@@ -117,7 +116,7 @@ func (c *Configuration) Replicas() []Replica {
 	all := make([]Replica, 0, len(c.nodes))
 	for _, p := range c.nodes {
 		switch {
-		case slices.Contains(c.Voters, p.id), slices.Contains(c.Outgoing, p.id):
+		case c.votes(p.id):
 			all = append(all, Replica{p.id, p.node, Voter})
 		case slices.Contains(c.Learners, p.id):
 			all = append(all, Replica{p.id, p.node, Learner})
@@ -165,14 +164,10 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 
 // Append encodes the configuration.
 func (c *Configuration) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, c.Index)
-	dst = binary.AppendUvarint(dst, c.Revision)
+	dst = varint.Append(dst, c.Index, c.Revision)
 	for _, ids := range [][]uint64{c.Voters, c.Learners, c.Outgoing, c.LearnersNext} {
-		ids = slices.Sorted(slices.Values(ids))
 		dst = binary.AppendUvarint(dst, uint64(len(ids)))
-		for _, id := range ids {
-			dst = binary.AppendUvarint(dst, id)
-		}
+		dst = varint.Append(dst, slices.Sorted(slices.Values(ids))...)
 	}
 	leave := byte(0)
 	if c.AutoLeave {
@@ -215,44 +210,48 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	if err := proto.Unmarshal(e.Payload, &cc); err != nil {
 		return nil, fmt.Errorf("index %d: a configuration change that cannot be read: %w", e.Index, err)
 	}
-	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: e.Index}
-	cfg, progress, err := confchange.Restore(changer, c.confState())
+	changer, err := c.changer(e.Index)
 	if err != nil {
 		return nil, fmt.Errorf("index %d: the configuration before it makes no sense: %w", e.Index, err)
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
-	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 { // see Raft.applyConfChange
+	t := &changer.Tracker
+	autoLeave, entersJoint := cc.EnterJoint()
+	switch {
+	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see Raft.applyConfChange
 		for _, one := range cc.Changes {
-			if cfg, progress, err = changer.Simple(one); err != nil {
+			if t.Config, t.Progress, err = changer.Simple(one); err != nil {
 				break
 			}
-			changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
 		}
-	} else if cc.LeaveJoint() {
-		cfg, progress, err = changer.LeaveJoint()
-	} else if autoLeave, joint := cc.EnterJoint(); joint {
-		cfg, progress, err = changer.EnterJoint(autoLeave, cc.Changes...)
-	} else {
-		cfg, progress, err = changer.Simple(cc.Changes...)
+	case cc.LeaveJoint():
+		t.Config, t.Progress, err = changer.LeaveJoint()
+	case entersJoint:
+		t.Config, t.Progress, err = changer.EnterJoint(autoLeave, cc.Changes...)
+	default:
+		t.Config, t.Progress, err = changer.Simple(cc.Changes...)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("index %d: a configuration change that cannot be made: %w", e.Index, err)
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
-	return c.changed(e.Index, changer.Tracker.ConfState(), cc.GetContext())
+	return c.changed(e.Index, t.ConfState(), cc.GetContext())
+}
+
+// changer returns the configuration in the form in which Raft computes changes.
+func (c *Configuration) changer(lastIndex uint64) (changer confchange.Changer, err error) {
+	changer = confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: lastIndex}
+	changer.Tracker.Config, changer.Tracker.Progress, err = confchange.Restore(changer, c.confState())
+	return changer, err
 }
 
 // check returns an error if Raft could not accept the configuration with a snapshot.
 func (c *Configuration) check() error {
-	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: c.Index}
-	cfg, progress, err := confchange.Restore(changer, c.confState())
+	changer, err := c.changer(c.Index)
 	switch {
 	case err != nil:
 		return err
 	case len(c.Voters) == 0:
 		return errors.New("it has no voters")
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
 	return c.confState().Equivalent(changer.Tracker.ConfState())
 }
 

@@ -34,7 +34,12 @@ func (h *Host) Persisted(batch uint64) {
 		n++
 	}
 	h.unsynced = slices.Delete(h.unsynced, 0, n)
-	n = 0
+	h.answerEarly(batch)
+}
+
+// answerEarly answers the early proposals whose records are durable.
+func (h *Host) answerEarly(batch uint64) {
+	n := 0
 	for n < len(h.early) && h.early[n].batch <= batch {
 		e := &h.early[n]
 		h.counters.Early++

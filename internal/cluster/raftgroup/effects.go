@@ -75,14 +75,9 @@ func (fx *Effects) Reset() {
 
 const maxKeptOut = 4 << 20
 
-// out returns the bytes that are to be sent to a node. put replaces them.
-func (fx *Effects) out(node ring.NodeID) []byte { return fx.Out[node] }
-
-func (fx *Effects) put(node ring.NodeID, b []byte) {
-	if fx.Out == nil {
-		fx.Out = make(map[ring.NodeID][]byte)
-	}
-	fx.Out[node] = b
+// add appends encoded messages to those for a node.
+func (fx *Effects) add(node ring.NodeID, messages []byte) {
+	fx.Out[node] = append(fx.Out[node], messages...)
 }
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
@@ -91,7 +86,7 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if m.GetType() == raftpb.MsgHeartbeat {
-		r.recordReadContext(m)
+		r.readContexts.record(m)
 	}
 	node, ok := r.nodeOf(m.GetTo())
 	if !ok {
@@ -120,11 +115,9 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	r.host.spare.release(node, r.host.now, fx)
-	if isLarge(m) {
-		if !r.isInFlight(m) {
-			r.sendLarge(node, m, fx)
-		}
-		return
+	if !isLarge(m) {
+		fx.Out[node] = AppendMessage(fx.Out[node], r.c.Group, m)
+	} else if r.large.begin(node, m, r.host.now) {
+		fx.addLarge(node, r.c.Group, m)
 	}
-	fx.put(node, AppendMessage(fx.out(node), r.c.Group, m))
 }

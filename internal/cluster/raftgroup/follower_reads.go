@@ -59,10 +59,9 @@ func (h *Host) ReadAtFollower(group uint32, w Waiter) bool {
 	return true
 }
 
-// isMajorityWith reports whether this replica and another one are a majority of the voters.
-func (r *Raft) isMajorityWith(id uint64) bool {
-	c := r.conf
-	return len(c.Voters) <= 3 && !c.Joint() && r.isPeer(id) && c.votes(id) && c.votes(r.c.Hard.Replica)
+// areMajority reports whether two replicas are a majority of the voters.
+func (c *Configuration) areMajority(a, b uint64) bool {
+	return len(c.Voters) <= 3 && !c.Joint() && a != b && c.votes(a) && c.votes(b)
 }
 
 // askLeader adds the question of a follower to the round that begins.
@@ -71,8 +70,8 @@ func (r *Raft) askLeader() {
 	if len(reads) == 0 {
 		return
 	}
-	if !r.isMajorityWith(r.lead) || r.installing {
-		r.failFollowerReads()
+	if !r.conf.areMajority(r.c.Hard.Replica, r.lead) || r.installing {
+		r.reads.failFollowing()
 		return
 	}
 	for i := len(reads) - 1; i >= 0 && reads[i].round == 0; i-- {
@@ -87,19 +86,20 @@ func (r *Raft) askLeader() {
 // answerFollower returns the commit index and the time for the question of a follower; 0: it is refused.
 func (r *Raft) answerFollower(e *roundEntry) (commit uint64, now int64) {
 	leads := r.role == raft.StateLeader && r.term == e.term && !r.commitUnknown()
-	if !leads || !r.isMajorityWith(e.from) || r.lags(e.index) || r.c.Reads.Now == nil {
+	if !leads || !r.conf.areMajority(r.c.Hard.Replica, e.from) || r.c.Reads.Now == nil ||
+		r.log.isFarBehind(e.index, r.commit) {
 		return 0, 0
 	}
 	return r.commit, r.c.Reads.Now()
 }
 
-// lags reports whether a follower whose log ends at last is too far behind the commit index.
-func (r *Raft) lags(last uint64) bool {
-	if last >= r.commit {
+// isFarBehind reports whether a follower whose log ends at last is too far behind the commit index.
+func (l *memLog) isFarBehind(last, commit uint64) bool {
+	if last >= commit {
 		return false
 	}
-	near, _ := r.log.Entries(last+1, r.commit+1, maxFollowerLagBytes) // none if they are compacted
-	return last+uint64(len(near)) < r.commit
+	near, _ := l.Entries(last+1, commit+1, maxFollowerLagBytes) // none if they are compacted
+	return last+uint64(len(near)) < commit
 }
 
 // leaderAnswered lets the reads of a round, and of earlier ones, wait for the index in the answer.
@@ -111,7 +111,7 @@ func (r *Raft) leaderAnswered(round uint64, e *roundEntry) {
 			break
 		}
 		if e.index == 0 {
-			r.failFollowerReads()
+			r.reads.failFollowing()
 			return
 		}
 		if mutant.On(mutant.FollowerReadsEarly) {
@@ -122,13 +122,13 @@ func (r *Raft) leaderAnswered(round uint64, e *roundEntry) {
 		answered++
 	}
 	q.following = slices.Delete(q.following, 0, answered)
-	q.applied(r)
+	q.applied(r.applied)
 }
 
-// failFollowerReads refuses the reads that have no answer of the leader.
-func (r *Raft) failFollowerReads() {
-	for _, read := range r.reads.following {
-		r.failReads(ErrNotLeader, read.w)
+// failFollowing refuses the reads that have no answer of the leader.
+func (q *readQueue) failFollowing() {
+	for _, read := range q.following {
+		q.fail(ErrNotLeader, read.w)
 	}
-	r.reads.following = nil
+	q.following = nil
 }

@@ -74,9 +74,6 @@ func (b *heartbeatBatch) tick(every int) {
 }
 
 func (b *heartbeatBatch) add(node ring.NodeID, group uint32, m *raftpb.Message) {
-	if b.out == nil {
-		b.out = make(map[ring.NodeID][]byte)
-	}
 	b.out[node] = AppendMessage(b.out[node], group, m)
 }
 
@@ -91,7 +88,7 @@ func (b *heartbeatBatch) send(fx *Effects) {
 			delete(b.out, node)
 			continue
 		}
-		fx.put(node, append(fx.out(node), messages...))
+		fx.add(node, messages)
 		b.out[node] = messages[:0]
 	}
 }

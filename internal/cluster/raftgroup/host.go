@@ -52,6 +52,7 @@ type Host struct {
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
 	h := &Host{o: o, logger: newRaftLogger(o.Logger), now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
+	h.heartbeats.out = map[ring.NodeID][]byte{}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true
 	return h
@@ -123,7 +124,6 @@ func (h *Host) Add(c RaftConfig) error {
 	if err != nil {
 		return err
 	}
-	r.reads.next = h.o.Seed
 	h.rafts[c.Group] = r
 	h.order = append(h.order, r)
 	slices.SortFunc(h.order, func(a, b *Raft) int { return int(a.c.Group) - int(b.c.Group) })
@@ -136,7 +136,7 @@ func (h *Host) Remove(group uint32) {
 	if r == nil {
 		return
 	}
-	r.close(ErrNotLeader)
+	r.close()
 	delete(h.rafts, group)
 	h.order = slices.DeleteFunc(h.order, func(o *Raft) bool { return o == r })
 	h.dirty = slices.DeleteFunc(h.dirty, func(o *Raft) bool { return o == r })
@@ -200,11 +200,11 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		return
 	}
 	r.recordSender(m.Raft.GetFrom(), from)
-	r.ackLarge(m.Raft)
-	r.recordAck(m.Raft)
+	r.large.acknowledge(m.Raft)
+	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
 	r.markDirty()
 	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
-		r.cut = min(r.cut, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
+		r.mayEndAt = min(r.mayEndAt, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
 	}
 	r.step(m.Raft)
 }
@@ -213,6 +213,9 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 func (h *Host) Work(fx *Effects) error {
 	if h.failed != nil {
 		return h.failed
+	}
+	if fx.Out == nil {
+		fx.Out = map[ring.NodeID][]byte{}
 	}
 	for len(h.dirty) > 0 {
 		groups := h.dirty
@@ -247,7 +250,7 @@ func (h *Host) Unreachable(node ring.NodeID) {
 		if r.role != raft.StateLeader {
 			continue
 		}
-		r.dropLarge(node)
+		r.large.drop(node)
 		for _, p := range r.conf.nodes {
 			if p.node == node && p.id != r.c.Hard.Replica {
 				r.rn.ReportUnreachable(p.id)

@@ -32,6 +32,13 @@ type impediment struct {
 	pause backoff.Pause
 }
 
+// commitProgress is what one replica has observed in its last ticks. Times are on the host's clock.
+type commitProgress struct {
+	commit          uint64
+	changedAt       int64 // when commit has last changed, or there was nothing to commit
+	leaderlessSince int64 // first tick without a known leader; 0: there is one
+}
+
 // Impeded reports whether a leader here has recently failed to commit. This node should lead no
 // group meanwhile.
 func (h *Host) Impeded() bool { return h.now < h.impediment.until }
@@ -40,15 +47,15 @@ func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 func (r *Raft) checkCommitProgress() {
 	h := r.host
 	if r.lead != 0 {
-		r.leaderlessSince = 0
-	} else if r.leaderlessSince == 0 {
-		r.leaderlessSince = h.now
+		r.progress.leaderlessSince = 0
+	} else if r.progress.leaderlessSince == 0 {
+		r.progress.leaderlessSince = h.now
 	}
-	if r.role != raft.StateLeader || r.commit != r.committed || r.log.last() <= r.commit {
-		r.committed, r.progressed = r.commit, h.now
+	if r.role != raft.StateLeader || r.commit != r.progress.commit || r.log.last() <= r.commit {
+		r.progress.commit, r.progress.changedAt = r.commit, h.now
 		return
 	}
-	if h.now-r.progressed < impededMs+r.proposals.bytes()/slowestBytesPerMs || !r.leads() {
+	if h.now-r.progress.changedAt < impededMs+r.proposals.bytes()/slowestBytesPerMs || !r.leads() {
 		return
 	}
 	for _, other := range r.conf.nodes {
@@ -56,7 +63,7 @@ func (r *Raft) checkCommitProgress() {
 			h.beginPause()
 			h.logger.Warningf(
 				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
-				r.c.Group, h.now-r.progressed)
+				r.c.Group, h.now-r.progress.changedAt)
 			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.
 			r.step(&raftpb.Message{
 				Type: raftpb.MsgHeartbeatResp.Enum(),
@@ -87,5 +94,5 @@ func (r *Raft) abstains(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgPreVote || !r.host.Impeded() {
 		return false
 	}
-	return r.leaderlessSince == 0 || r.host.now-r.leaderlessSince < leaderlessMs
+	return r.progress.leaderlessSince == 0 || r.host.now-r.progress.leaderlessSince < leaderlessMs
 }

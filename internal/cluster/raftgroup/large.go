@@ -22,15 +22,19 @@ const (
 	slowestBytesPerMs = 1 << 10
 )
 
+// largeAppends are those of one leader.
+type largeAppends []largeAppend
+
 // largeAppend is a large entry in flight to another replica.
 type largeAppend struct {
+	node        ring.NodeID
 	to          uint64
 	index, term uint64
 	until       int64 // on the host's clock: it counts as lost then
 }
 
 // LargeMessage is an append with a large entry. The entry is not copied, because the copy would
-// take longer than all other work of the worker.
+// take longer than all other work of the loop.
 type LargeMessage struct {
 	Node  ring.NodeID
 	After int // its position among the bytes of Effects.Out for the node
@@ -39,16 +43,16 @@ type LargeMessage struct {
 	Head, Data []byte
 }
 
-// sendLarge adds an append with one large entry to the effects.
-func (r *Raft) sendLarge(node ring.NodeID, m *raftpb.Message, fx *Effects) {
+// addLarge adds an append with one large entry to the effects.
+func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
 	e := m.GetEntries()[0]
-	head := AppendMessage(nil, r.c.Group, &raftpb.Message{
+	head := AppendMessage(nil, group, &raftpb.Message{
 		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
 		Entries: []*raftpb.Entry{{Type: e.Type, Term: e.Term, Index: e.Index}},
 	})
 	head = binary.AppendUvarint(head[:len(head)-1], uint64(len(e.GetData()))) // in place of the length 0
 	le.PutUint32(head, uint32(len(head)-4+len(e.GetData())))
-	fx.Large = append(fx.Large, LargeMessage{node, len(fx.out(node)), head, e.GetData()})
+	fx.Large = append(fx.Large, LargeMessage{node, len(fx.Out[node]), head, e.GetData()})
 }
 
 // isLarge reports whether m is an append with one large entry.
@@ -56,39 +60,28 @@ func isLarge(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) >= largeEntry
 }
 
-// isInFlight reports whether the large append m repeats one that is still in flight. Otherwise it
-// records m.
-func (r *Raft) isInFlight(m *raftpb.Message) bool {
+// begin records the large append m, and returns false if it repeats one that is still in flight.
+func (all *largeAppends) begin(node ring.NodeID, m *raftpb.Message, now int64) bool {
 	e := m.GetEntries()[0]
-	at := slices.IndexFunc(r.large, func(l largeAppend) bool { return l.to == m.GetTo() && l.index == e.GetIndex() })
-	if at >= 0 && r.large[at].term == e.GetTerm() && r.host.now < r.large[at].until {
-		return true
+	same := func(l largeAppend) bool { return l.to == m.GetTo() && l.index == e.GetIndex() }
+	if at := slices.IndexFunc(*all, same); at >= 0 && (*all)[at].term == e.GetTerm() && now < (*all)[at].until {
+		return false
 	}
-	l := largeAppend{
-		m.GetTo(), e.GetIndex(), e.GetTerm(), r.host.now + largeTimeoutMs + int64(len(e.GetData()))/slowestBytesPerMs,
-	}
-	if at >= 0 {
-		r.large[at] = l
-	} else {
-		r.large = append(r.large, l)
-	}
-	return false
+	until := now + largeTimeoutMs + int64(len(e.GetData()))/slowestBytesPerMs
+	*all = append(slices.DeleteFunc(*all, same), largeAppend{node, m.GetTo(), e.GetIndex(), e.GetTerm(), until})
+	return true
 }
 
-// ackLarge removes the large appends that the answer m acknowledges or rejects.
-func (r *Raft) ackLarge(m *raftpb.Message) {
-	if len(r.large) == 0 || m.GetType() != raftpb.MsgAppResp {
-		return
+// acknowledge removes the large appends that the message m acknowledges or rejects.
+func (all *largeAppends) acknowledge(m *raftpb.Message) {
+	if len(*all) > 0 && m.GetType() == raftpb.MsgAppResp {
+		*all = slices.DeleteFunc(*all, func(l largeAppend) bool {
+			return l.to == m.GetFrom() && (m.GetReject() || l.index <= m.GetIndex())
+		})
 	}
-	r.large = slices.DeleteFunc(r.large, func(l largeAppend) bool {
-		return l.to == m.GetFrom() && (m.GetReject() || l.index <= m.GetIndex())
-	})
 }
 
-// dropLarge removes the large appends to a node whose connection is lost.
-func (r *Raft) dropLarge(node ring.NodeID) {
-	r.large = slices.DeleteFunc(r.large, func(l largeAppend) bool {
-		to, ok := r.nodeOf(l.to)
-		return !ok || to == node
-	})
+// drop removes the large appends to a node whose connection is lost.
+func (all *largeAppends) drop(node ring.NodeID) {
+	*all = slices.DeleteFunc(*all, func(l largeAppend) bool { return l.node == node })
 }

@@ -121,6 +121,22 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	}
 }
 
+// keepNewest lowers an index for compact, so that about half of keepBytes stay in memory. A large entry is
+// not kept for that, because one in each group would use the memory of all groups.
+func (l *memLog) keepNewest(upTo uint64, keepBytes int64) uint64 {
+	kept := int64(0)
+	for at := l.last(); at > upTo && kept < keepBytes; at-- {
+		kept += entryBytes(l.entries[at-l.offset-1])
+	}
+	for ; upTo > l.offset && kept < keepBytes/2; upTo-- {
+		kept += entryBytes(l.entries[upTo-l.offset-1])
+		if kept > keepBytes {
+			break
+		}
+	}
+	return upTo
+}
+
 // compact removes the entries up to index.
 func (l *memLog) compact(index uint64) {
 	if index <= l.offset {

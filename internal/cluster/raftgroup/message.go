@@ -51,11 +51,8 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 		flags |= msgEntries
 	}
 	dst = append(dst, byte(m.GetType()), flags)
-	for _, v := range [...]uint64{
-		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint(),
-	} {
-		dst = binary.AppendUvarint(dst, v)
-	}
+	dst = varint.Append(dst,
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint())
 	if flags&msgContext != 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(m.Context)))
 		dst = append(dst, m.Context...)
@@ -64,9 +61,7 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(m.GetEntries())))
 		for _, e := range m.GetEntries() {
 			dst = append(dst, byte(e.GetType()))
-			dst = binary.AppendUvarint(dst, e.GetTerm())
-			dst = binary.AppendUvarint(dst, e.GetIndex())
-			dst = binary.AppendUvarint(dst, uint64(len(e.Data)))
+			dst = varint.Append(dst, e.GetTerm(), e.GetIndex(), uint64(len(e.Data)))
 			dst = append(dst, e.Data...)
 		}
 	}

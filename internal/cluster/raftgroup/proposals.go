@@ -58,7 +58,7 @@ func (h *Host) Propose(p Proposal) bool {
 		return false
 	}
 	if h.traits(p.Group, p.Entry).Urgent {
-		r.noSpareUntil = h.now + noSpareMs
+		r.spare.noneUntil = h.now + noSpareMs
 	}
 	r.proposals.queue = append(r.proposals.queue, p)
 	r.proposals.queueBytes += len(p.Entry)
@@ -106,7 +106,7 @@ func (q *proposals) resetGate() {
 // maxProposal is the maximum size of the entries that are proposed in one step.
 const maxProposal = 1 << 20
 
-// proposeSeal proposes the empty entry that seals the configuration, see sealed.
+// proposeSeal proposes the empty entry that seals the configuration: see Status.Sealed.
 func (r *Raft) proposeSeal() {
 	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
 		return
@@ -206,12 +206,12 @@ func (r *Raft) endTerm(now uint64) {
 	r.c.Machine.Lease(0)
 	r.proposals.endTerm()
 	r.commitNotices, r.large = r.commitNotices[:0], r.large[:0]
-	r.firstAck = firstAck{}
+	r.spare.first = firstAck{}
 	if transferred { // the next leader will be known in a moment, and can confirm the reads
 		r.reads.restartRounds()
 		return
 	}
-	r.reads.fail(r, ErrNotLeader)
+	r.reads.failAll(ErrNotLeader)
 }
 
 // endTerm fails the proposals that cannot outlive a term. The others in the queue wait for the next leader,

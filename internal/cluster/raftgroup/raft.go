@@ -44,75 +44,69 @@ var (
 	ErrTimeout = errors.New("the group has no leader")
 )
 
-// Raft is one replica of a Raft group.
+// Raft is this node's replica of one Raft group. It connects the library's RawNode, which is the protocol
+// itself, with the log, the Machine and the waiters. Its parts hold the state of one job each.
 type Raft struct {
-	host    *Host
-	c       RaftConfig
-	rn      *raft.RawNode
-	log     *memLog
-	conf    *Configuration // after the last applied entry
-	written HardState      // hard state in the newest record
-	// commit is the newest commit index of Raft: written.Commit or higher.
-	commit uint64
+	host  *Host
+	c     RaftConfig
+	rn    *raft.RawNode
+	log   *memLog
+	dirty bool // it is in Host.dirty
 
-	// Role and leader, as Raft last reported them.
-	role raft.StateType
-	lead uint64 // 0: unknown
-	term uint64
+	// The state of the protocol, as Raft last reported it.
+	role   raft.StateType
+	lead   uint64 // 0: unknown
+	term   uint64
+	commit uint64 // written.Commit or higher
 
-	applied, appliedTerm uint64
-	unapplied            applyQueue
-
+	// Proposing (propose.go) and reading (reads.go).
 	proposals proposals
 	reads     readQueue
 
-	// cut is the possible end of Raft's log, because messages since the last Work overwrite later entries.
-	cut uint64
-	// askedTerm and askedUpTo describe the newest read that this leader has asked others to confirm.
-	askedTerm, askedUpTo uint64
-	// sealAt was the end of the log when conf was applied here, see sealed. Seal requests an empty entry
-	// after it.
+	// Persisting (persist.go). written is the hard state in the newest record. recorded is set when there is
+	// such a record. It must be the replica's first one, because it distinguishes a Raft group from a
+	// standalone group.
+	written  HardState
+	recorded bool
+
+	// Sending (send.go), and its optimisations.
+	outgoing      []*raftpb.Message // to others, for the next Work
+	commitNotices commitNotices
+	large         largeAppends
+	spare         spareChoice
+
+	// Receiving (receive.go). mayEndAt is where Raft's log may end now, because messages since the last Work
+	// overwrite later entries. unknownReplicas has the nodes of senders that are not in conf, so that they
+	// can get an answer.
+	mayEndAt        uint64
+	readContexts    readContexts
+	unknownReplicas map[uint64]ring.NodeID
+
+	// Applying (apply.go).
+	applied, appliedTerm uint64
+	conf                 *Configuration // after the last applied entry
+	unapplied            applyQueue
+
+	// Changes of members and of the leader (reconfigure.go). sealAt was the end of the log when conf was
+	// applied here, and seal requests an empty entry after it: see Status.Sealed.
 	sealAt uint64
 	seal   bool
-
 	// transferring is when a leadership transfer started; 0: none. transferTerm is the term of the last
 	// transfer. The message that lets the other replica start an election may still be on its way, and
 	// voters follow it without regard to the lease. So the leader has no lease for the rest of that term.
 	transferring int64
 	transferTerm uint64
-	// lastActive has the time at which each other replica was last active. Only the leader uses it.
-	lastActive []activeAt
-	// commitNotices has the newest commit index that was sent to each other replica.
-	commitNotices []commitNotice
-	// firstAck and noSpareUntil (on the host's clock) decide which follower is the spare.
-	firstAck     firstAck
-	noSpareUntil int64
-	// pins are log positions from which a slow follower must continue after a snapshot, by replica id.
-	pins       map[uint64]uint64
-	installing bool // a received snapshot is being loaded
-	// incoming is the configuration of a received snapshot. afterInstall has the messages that Raft
-	// gets when the snapshot is loaded.
-	incoming     *Configuration
-	afterInstall []*raftpb.Message
-	outgoing     []*raftpb.Message // to others, for the next Work
-	large        []largeAppend     // in flight
-	// The commit index at the last check, and the time of its last change: see impeded.go.
-	committed  uint64
-	progressed int64
-	// leaderlessSince is the time of the first tick without a known leader; 0: there is one.
-	leaderlessSince int64
-	// unknownReplicas has the nodes of senders that are not in this replica's configuration, so
-	// that they can get an answer.
-	unknownReplicas map[uint64]ring.NodeID
-	dirty           bool
-	// recorded is set when a hard state was returned as a record. It must be the first record of the
-	// replica, because it distinguishes a Raft group from a single node's group.
-	recorded bool
-}
+	// lastActive has the time at which a leader has last heard from each active replica (status.go).
+	lastActive map[uint64]int64
+	progress   commitProgress
 
-type activeAt struct {
-	id uint64
-	at int64
+	// Snapshots (snapshots.go). pins are the log positions from which slow followers must continue after a
+	// snapshot, by replica id. incoming is the configuration of a received snapshot, installing is set while
+	// it is being loaded, and afterInstall has the messages that Raft gets afterwards.
+	pins         map[uint64]uint64
+	incoming     *Configuration
+	installing   bool
+	afterInstall []*raftpb.Message
 }
 
 // RaftConfig is the initial state of a Raft, for a new replica or after a restart.
@@ -151,10 +145,13 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
 	r := &Raft{
 		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm,
-		cut:  math.MaxUint64,
-		pins: make(map[uint64]uint64), unknownReplicas: make(map[uint64]ring.NodeID),
+		proposals:       proposals{machine: c.Machine, gate: c.Gate, counters: &h.counters},
+		reads:           readQueue{machine: c.Machine, shared: c.Reads, counters: &h.counters, next: h.o.Seed},
+		mayEndAt:        math.MaxUint64,
+		unknownReplicas: map[uint64]ring.NodeID{},
+		lastActive:      map[uint64]int64{},
+		pins:            map[uint64]uint64{},
 	}
-	r.proposals = proposals{machine: c.Machine, gate: c.Gate, counters: &h.counters}
 	if c.Packer != nil {
 		c.Packer.Restored()
 	}
@@ -227,7 +224,7 @@ func (r *Raft) markDirty() {
 
 // work processes all events of the group.
 func (r *Raft) work(fx *Effects) error {
-	r.dirty, r.cut = false, math.MaxUint64
+	r.dirty, r.mayEndAt = false, math.MaxUint64
 	if !r.recorded {
 		fx.Records = r.firstRecords(fx.Records)
 		fx.Sync, r.recorded = true, true
@@ -257,7 +254,7 @@ func (r *Raft) work(fx *Effects) error {
 				err = r.applyCommitted(fx)
 			case m.GetType() == raftpb.MsgVote:
 				voteRequests = append(voteRequests, m)
-			case !r.canSkip(m, rd.Messages[i+1:]):
+			case !r.commitNotices.canSkip(m, rd.Messages[i+1:], r.log.last()):
 				r.send(m, fx)
 			}
 			if err != nil {
@@ -358,14 +355,11 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 // restart with the configuration that was committed before it. With the previous configuration, a different
 // set of replicas could be a majority, even this replica alone.
 func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
-	if h.Term != r.written.Term || h.Vote != r.written.Vote {
-		r.written = h
-		r.recordTermAndVote(fx)
-		return
-	}
-	if mustRecord {
+	voted := h.Term != r.written.Term || h.Vote != r.written.Vote
+	if voted || mustRecord {
 		r.written = h
 		fx.Records = append(fx.Records, StateRecord(r.c.Group, h))
+		fx.Sync = fx.Sync || voted // under every policy: a replica that forgets its vote could vote twice
 	}
 }
 
@@ -383,12 +377,6 @@ func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
 		recs = append(recs, ResetRecord(r.c.Group, r.applied, r.appliedTerm))
 	}
 	return recs
-}
-
-// recordTermAndVote returns a new term or vote as a record that always needs an fsync.
-func (r *Raft) recordTermAndVote(fx *Effects) {
-	fx.Records = append(fx.Records, StateRecord(r.c.Group, r.written))
-	fx.Sync = true
 }
 
 // announceAppended shows a new entry of the log to the Gate and the Packer.
@@ -443,12 +431,6 @@ func (r *Raft) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState)
 	return r.rn.ApplyConfChange(cc)
 }
 
-// sealed reports whether the leader's configuration would survive a crash of all replicas. This is true
-// when an entry that was appended after the configuration was applied here is committed. A majority then
-// has both on disk. Before that, all replicas could restart with the previous configuration, and would need
-// a majority of it, including replicas that have already left the group.
-func (r *Raft) sealed() bool { return r.applied > r.sealAt && r.appliedTerm == r.term }
-
 // tick advances the group's time by one tick.
 func (r *Raft) tick() {
 	r.rn.Tick()
@@ -458,14 +440,12 @@ func (r *Raft) tick() {
 		_ = r.rn.Campaign() // an error means that it cannot be elected now
 	}
 	r.checkCommitProgress()
-	election := r.host.electionMs()
-	if r.transferring != 0 && r.host.now-r.transferring > election {
+	if r.transferring != 0 && r.host.now-r.transferring > r.host.electionMs() {
 		r.transferring = 0 // Raft has also ended the transfer
 	}
 	r.expireProposals()
 	r.recordActive()
-	r.reads.expire(r)
-	r.reads.repeat(r)
+	r.expireReads()
 	r.compact()
 }
 
@@ -486,26 +466,14 @@ func (r *Raft) compact() {
 			upTo = min(upTo, r.slowest())
 		}
 	}
-	// Always keep the newest entries. Only a large entry is removed as soon as no follower needs
-	// it: one in each group would use the memory of all groups.
-	keep := int64(0)
-	for at := r.log.last(); at > upTo && keep < r.host.o.KeepBytes; at-- {
-		keep += entryBytes(r.log.entries[at-r.log.offset-1])
-	}
-	for ; upTo > r.log.offset && keep < r.host.o.KeepBytes/2; upTo-- {
-		keep += entryBytes(r.log.entries[upTo-r.log.offset-1])
-		if keep > r.host.o.KeepBytes {
-			break
-		}
-	}
-	r.log.compact(upTo)
+	r.log.compact(r.log.keepNewest(upTo, r.host.o.KeepBytes))
 }
 
 // close fails all waiting requests.
-func (r *Raft) close(err error) {
-	r.proposals.failQueue(err)
+func (r *Raft) close() {
+	r.proposals.failQueue(ErrNotLeader)
 	r.proposals.failStepped()
 	r.proposals.skip(math.MaxUint64)
-	r.reads.fail(r, err)
+	r.reads.failAll(ErrNotLeader)
 	r.c.Machine.Lease(0)
 }

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // readQueue holds the waiting reads of a group.
@@ -16,6 +17,10 @@ import (
 // (rounds.go), and for followers that could also forward their reads (follower_reads.go). Raft's own
 // ReadIndex rounds are for other followers, and for reads that begin a lease; each has its own context.
 type readQueue struct {
+	machine  Machine
+	shared   *SharedReadState
+	counters *stats.Raft
+
 	unassigned []Waiter    // in no round yet
 	since      int64       // arrival of the first of them
 	lease      bool        // one of them needs a lease
@@ -150,21 +155,18 @@ func (r *Raft) confirmed(index uint64, began int64, readers []Waiter) {
 }
 
 // applied completes the reads whose index has been reached.
-func (q *readQueue) applied(r *Raft) {
-	if len(q.waiting) == 0 {
-		return
-	}
+func (q *readQueue) applied(index uint64) {
 	kept := q.waiting[:0]
 	for _, w := range q.waiting {
-		if w.index > r.applied {
+		if w.index > index {
 			kept = append(kept, w)
 			continue
 		}
 		if w.began != 0 {
-			r.c.Reads.SetFresh(w.began)
+			q.shared.SetFresh(w.began)
 		}
 		if w.leaderTime != 0 { // not earlier: an entry before the index may extend the life of a key
-			r.c.Reads.LeaderTime.Store(w.leaderTime)
+			q.shared.LeaderTime.Store(w.leaderTime)
 		}
 		w.w.Done()
 	}
@@ -172,26 +174,28 @@ func (q *readQueue) applied(r *Raft) {
 	q.waiting = kept
 }
 
-// expire fails reads that have waited for an election timeout.
-func (q *readQueue) expire(r *Raft) {
+// expireReads fails the reads that have waited for an election timeout. Those that have waited for the answer
+// to a round for one tick take part in a new round, because messages may be lost.
+func (r *Raft) expireReads() {
+	q := &r.reads
 	old := r.host.now - r.host.electionMs()
 	reason := ErrNotLeader
 	if r.lead == 0 {
 		reason = ErrTimeout
 	}
 	if len(q.unassigned) > 0 && q.since < old {
-		r.failReads(reason, q.unassigned...)
+		q.fail(reason, q.unassigned...)
 		q.unassigned, q.lease = nil, false
 	}
 	if len(q.following) > 0 && q.following[0].since < old {
-		r.failFollowerReads()
+		q.failFollowing()
 	}
 	for len(q.asked) > 0 && q.asked[0].since < old {
-		r.failReads(reason, q.asked[0].readers...)
+		q.fail(reason, q.asked[0].readers...)
 		q.asked = slices.Delete(q.asked, 0, 1)
 	}
 	for len(q.rounds) > 0 && q.rounds[0].began < old {
-		r.failReads(reason, q.rounds[0].readers...)
+		q.fail(reason, q.rounds[0].readers...)
 		q.rounds = q.rounds[1:]
 	}
 	kept := q.waiting[:0]
@@ -200,19 +204,22 @@ func (q *readQueue) expire(r *Raft) {
 			w.expires = r.host.now + r.host.electionMs()
 		}
 		if w.expires < r.host.now {
-			r.failReads(reason, w.w)
+			q.fail(reason, w.w)
 			continue
 		}
 		kept = append(kept, w)
 	}
 	clear(q.waiting[len(kept):])
 	q.waiting = kept
+	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began >= r.host.o.TickMs {
+		r.joinNextRound()
+	}
 }
 
-func (r *Raft) failReads(reason error, readers ...Waiter) {
+func (q *readQueue) fail(reason error, readers ...Waiter) {
 	for _, w := range readers {
-		r.host.counters.ReadsFailed++
-		w.Failed(r.c.Machine.Refusal(reason))
+		q.counters.ReadsFailed++
+		w.Failed(q.machine.Refusal(reason))
 	}
 }
 
@@ -240,13 +247,14 @@ func (q *readQueue) requeue(readers []Waiter, since int64) {
 	q.unassigned = append(q.unassigned, readers...)
 }
 
-// fail fails all reads.
-func (q *readQueue) fail(r *Raft, err error) {
-	r.failFollowerReads()
+// failAll fails all reads.
+func (q *readQueue) failAll(err error) {
+	q.failFollowing()
 	q.restartRounds()
-	r.failReads(err, q.unassigned...)
+	q.fail(err, q.unassigned...)
 	for _, w := range q.waiting {
-		r.failReads(err, w.w)
+		q.fail(err, w.w)
 	}
-	*q = readQueue{next: q.next, asking: q.asking}
+	q.unassigned, q.lease = nil, false
+	q.waiting = nil
 }

@@ -31,7 +31,7 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower does not need these answers. With a higher term, they would make it forget its leader,
 		// and that the leader's lease may still be valid.
-		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.isOwnReadContext(m))
+		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.readContexts.includes(m))
 	case raftpb.MsgAppResp:
 		if r.role == raft.StateFollower {
 			return false
@@ -51,7 +51,7 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 		}
 		// This log was truncated after the leader last checked it. The leader will send the commit index
 		// again.
-		return m.GetCommit() <= r.cut
+		return m.GetCommit() <= r.mayEndAt
 	case raftpb.MsgReadIndex:
 		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
@@ -67,22 +67,25 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 	return true
 }
 
-// recordReadContext records the newest read that the leader has asked other replicas to confirm.
-func (r *Raft) recordReadContext(m *raftpb.Message) {
+// readContexts is the newest read that a leader has asked other replicas to confirm.
+type readContexts struct{ term, upTo uint64 }
+
+// record records the read that a heartbeat asks about, if any.
+func (c *readContexts) record(m *raftpb.Message) {
 	if len(m.GetContext()) != 8 {
 		return
 	}
-	if m.GetTerm() != r.askedTerm {
-		r.askedTerm, r.askedUpTo = m.GetTerm(), 0
+	if m.GetTerm() != c.term {
+		c.term, c.upTo = m.GetTerm(), 0
 	}
-	r.askedUpTo = max(r.askedUpTo, le.Uint64(m.GetContext()))
+	c.upTo = max(c.upTo, le.Uint64(m.GetContext()))
 }
 
-// isOwnReadContext reports whether an answer confirms only reads that this leader has asked about.
+// includes reports whether an answer confirms only reads that this leader has asked about.
 // Before a restart, the same replica may have asked about more reads, or in another order.
-func (r *Raft) isOwnReadContext(m *raftpb.Message) bool {
+func (c *readContexts) includes(m *raftpb.Message) bool {
 	return len(m.GetContext()) != 8 ||
-		m.GetTerm() == r.askedTerm && le.Uint64(m.GetContext()) <= r.askedUpTo
+		m.GetTerm() == c.term && le.Uint64(m.GetContext()) <= c.upTo
 }
 
 // overwrites reports whether the message would replace entries of this log with other ones.
@@ -128,10 +131,7 @@ func (h *Host) failLostLog(r *Raft, index uint64) {
 // recordSender stores the node of a replica that this configuration does not contain (yet), so that
 // the replica can get an answer.
 func (r *Raft) recordSender(id uint64, node ring.NodeID) {
-	if _, known := r.conf.Node(id); known {
-		return
-	}
-	if len(r.unknownReplicas) < maxUnknownReplicas {
+	if _, known := r.conf.Node(id); !known && len(r.unknownReplicas) < maxUnknownReplicas {
 		r.unknownReplicas[id] = node
 	}
 }

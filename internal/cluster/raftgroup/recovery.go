@@ -132,15 +132,13 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 		return false, r.gapError("an entry without an index")
 	case rec.Index <= r.base.Index && r.returned == r.base.Index:
 		// The snapshot includes the effect of this entry.
-		return false, r.covered(rec)
+		r.covered(rec)
+		return false, nil
 	case r.otherHistory(rec):
 		return false, nil
-	case rec.Index <= r.returned:
-		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
-			r.last, rec.Index)
 	case rec.Index > r.last+1:
 		return false, r.missingBefore(rec.Index)
-	case !r.raft && rec.Index <= r.last:
+	case rec.Index <= r.returned, !r.raft && rec.Index <= r.last:
 		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
 			r.last, rec.Index)
 	}
@@ -173,14 +171,18 @@ func (r *Recovery) missingBefore(index uint64) error {
 
 // covered handles an entry that the snapshot includes. Such an entry overwrote all entries after it when it
 // was written.
-func (r *Recovery) covered(rec *wal.Record) error {
-	r.tail, r.last = r.tail[:0], r.returned
-	r.termAtBase, r.diverged = 0, false
-	r.lateStart = nil
+func (r *Recovery) covered(rec *wal.Record) {
+	r.dropTail()
 	if rec.Index == r.base.Index {
 		r.termAtBase = rec.Term
 	}
-	return nil
+}
+
+// dropTail forgets the entries that were held back, and what they have shown about the snapshot.
+func (r *Recovery) dropTail() {
+	r.tail, r.last = r.tail[:0], r.returned
+	r.termAtBase, r.diverged = 0, false
+	r.lateStart = nil
 }
 
 // otherHistory reports whether an entry after the snapshot's index belongs to a different history than the
@@ -250,10 +252,7 @@ func (r *Recovery) reset(rec *wal.Record) error {
 		return r.gapError("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s",
 			r.source(), r.base.Index, index, advice)
 	}
-	r.tail = r.tail[:0]
-	r.last = r.returned
-	r.termAtBase, r.diverged = 0, false
-	r.lateStart = nil
+	r.dropTail()
 	return nil
 }
 

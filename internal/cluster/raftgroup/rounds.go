@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -73,12 +74,7 @@ func appendRound(dst []byte, seq uint64, answer bool, entries []byte) []byte {
 }
 
 func (e *roundEntry) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(e.group))
-	dst = binary.AppendUvarint(dst, e.to)
-	dst = binary.AppendUvarint(dst, e.from)
-	dst = binary.AppendUvarint(dst, e.term)
-	dst = binary.AppendUvarint(dst, e.index)
-	return binary.AppendUvarint(dst, uint64(e.time))
+	return varint.Append(dst, uint64(e.group), e.to, e.from, e.term, e.index, uint64(e.time))
 }
 
 // isRound reports whether an encoded message is a round.
@@ -182,7 +178,7 @@ func (h *Host) beginRound(fx *Effects) {
 	for i := range q.peers {
 		if p := &q.peers[i]; len(p.entries) > 0 {
 			q.answered = false
-			fx.put(p.node, appendRound(fx.out(p.node), q.newest, false, p.entries))
+			fx.Out[p.node] = appendRound(fx.Out[p.node], q.newest, false, p.entries)
 		}
 	}
 }
@@ -322,7 +318,7 @@ func (h *Host) sendAnswers(fx *Effects) {
 		if p.waits {
 			h.spare.release(p.node, h.now, fx)
 		}
-		fx.put(p.node, append(fx.out(p.node), p.answers...))
+		fx.add(p.node, p.answers)
 		p.answers, p.waits = p.answers[:0], false
 		if cap(p.answers) > keepAnswers {
 			p.answers, q.confirmations = nil, nil
@@ -378,8 +374,8 @@ func (q *readQueue) answer(id, seq uint64) {
 func (r *Raft) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
-		if !r.majority(r.conf.Voters, q.asked[n-1].seq) ||
-			r.conf.Joint() && !r.majority(r.conf.Outgoing, q.asked[n-1].seq) {
+		self, seq := r.c.Hard.Replica, q.asked[n-1].seq
+		if !q.majority(r.conf.Voters, self, seq) || r.conf.Joint() && !q.majority(r.conf.Outgoing, self, seq) {
 			continue
 		}
 		for i := range q.asked[:n] {
@@ -394,18 +390,18 @@ func (r *Raft) completeRounds() {
 
 // majority reports whether a majority of voters has confirmed round seq or a later one. The leader counts
 // as a yes.
-func (r *Raft) majority(voters []uint64, seq uint64) bool {
+func (q *readQueue) majority(voters []uint64, leader, seq uint64) bool {
 	yes := 0
 	for _, id := range voters {
-		if id == r.c.Hard.Replica ||
-			slices.ContainsFunc(r.reads.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= seq }) {
+		if id == leader ||
+			slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= seq }) {
 			yes++
 		}
 	}
 	return yes > len(voters)/2
 }
 
-// keepReaders limits the slice that keep holds for reuse.
+// keepReaders limits the slice that recycle keeps for reuse.
 const keepReaders = 1024
 
 // recycle stores the slice of completed reads for reuse.
@@ -413,12 +409,5 @@ func (q *readQueue) recycle(done []Waiter) {
 	clear(done)
 	if q.spare == nil && cap(done) <= keepReaders {
 		q.spare = done[:0]
-	}
-}
-
-// repeat starts a new round for reads that have waited for an answer for one tick.
-func (q *readQueue) repeat(r *Raft) {
-	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began >= r.host.o.TickMs {
-		r.joinNextRound()
 	}
 }

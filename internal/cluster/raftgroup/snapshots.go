@@ -68,5 +68,5 @@ func (h *Host) Installed(group uint32, index, term uint64) {
 	msgs := r.afterInstall
 	r.afterInstall = nil
 	h.deliver(r, msgs)
-	r.reads.applied(r)
+	r.reads.applied(r.applied)
 }

@@ -20,33 +20,38 @@ const (
 	maxSpareBytes = 64 << 10
 	// maxKeptSpareBytes limits the buffer that is kept for the next frame, after a follower has caught up.
 	maxKeptSpareBytes = 4 * maxSpareBytes
-	// noSpareMs is how long a group has no spare after a message of the coordinator, which reads the keys of
-	// its next batch from its own replica.
+	// noSpareMs is how long a group has no spare after an entry with the trait Urgent.
 	noSpareMs = 1000
 )
+
+// spareChoice decides which follower of one group is the spare.
+type spareChoice struct {
+	first     firstAck
+	noneUntil int64 // on the host's clock: see noSpareMs
+}
 
 // firstAck is the first acknowledgement of the highest index that a follower has acknowledged in this term.
 type firstAck struct{ replica, index uint64 }
 
 // recordAck lets the sender of a message stop being the spare if it is ahead of the other follower.
-func (r *Raft) recordAck(m *raftpb.Message) {
-	isAck := m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetTerm() == r.term
-	if isAck && m.GetIndex() > r.firstAck.index && slices.Contains(r.conf.Voters, m.GetFrom()) {
-		r.firstAck = firstAck{m.GetFrom(), m.GetIndex()}
+func (s *spareChoice) recordAck(m *raftpb.Message, term uint64, voters []uint64) {
+	isAck := m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetTerm() == term
+	if isAck && m.GetIndex() > s.first.index && slices.Contains(voters, m.GetFrom()) {
+		s.first = firstAck{m.GetFrom(), m.GetIndex()}
 	}
 }
 
 // isForSpare reports whether a message is an append that no commit is waiting for.
 func (r *Raft) isForSpare(m *raftpb.Message) bool {
 	voters := r.conf.Voters
-	if m.GetType() != raftpb.MsgApp || r.host.o.SpareDelayMs == 0 || r.host.now < r.noSpareUntil {
+	if m.GetType() != raftpb.MsgApp || r.host.o.SpareDelayMs == 0 || r.host.now < r.spare.noneUntil {
 		return false
 	}
 	if len(voters) != 3 || r.conf.Joint() || r.transferring != 0 {
 		return false
 	}
-	return m.GetTo() != r.firstAck.replica &&
-		slices.Contains(voters, r.firstAck.replica) && slices.Contains(voters, m.GetTo())
+	return m.GetTo() != r.spare.first.replica &&
+		slices.Contains(voters, r.spare.first.replica) && slices.Contains(voters, m.GetTo())
 }
 
 // spareAppends has the appends of all groups that wait for their frame, by node.
@@ -67,7 +72,7 @@ func (s spareAppends) add(node ring.NodeID, group uint32, m *raftpb.Message) {
 // release sends the waiting appends of a node. Call it before other messages, which must not overtake them.
 func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 	if f := s[node]; f != nil && len(f.messages) > 0 {
-		fx.put(node, append(fx.out(node), f.messages...))
+		fx.add(node, f.messages)
 		f.messages = f.messages[:0]
 		if cap(f.messages) > maxKeptSpareBytes {
 			f.messages = nil
@@ -87,7 +92,7 @@ func (h *Host) releaseSpareAppends(fx *Effects) {
 			if h.now > due+forgetAfterMs {
 				delete(h.spare, node)
 			}
-		case h.now >= due, len(f.messages) >= maxSpareBytes, len(fx.out(node)) > 0:
+		case h.now >= due, len(f.messages) >= maxSpareBytes, len(fx.Out[node]) > 0:
 			h.spare.release(node, h.now, fx)
 		case h.wakeAt == 0 || due < h.wakeAt:
 			h.wakeAt = due

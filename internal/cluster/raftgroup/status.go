@@ -1,7 +1,7 @@
 package raftgroup
 
 import (
-	"slices"
+	"maps"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -24,8 +24,12 @@ type Status struct {
 	Installing   bool
 	Applying     bool // committed entries are being applied: see Batch
 	Queued       bool // proposals have no index yet, except those that the Gate delays
-	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
 	Conf         *Configuration
+	// Sealed is set at a leader if Conf would survive a crash of all replicas. That is so when an entry is
+	// committed that was appended after Conf was applied here, because a majority then has both on disk. Before
+	// that, all replicas could restart with the previous configuration, and would need a majority of it,
+	// including replicas that have already left the group.
+	Sealed bool
 }
 
 // Progress describes another replica as the leader sees it.
@@ -63,7 +67,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Commit:       b.GetCommit(),
 		Applied:      r.applied,
 		Last:         r.log.last(),
-		Sealed:       r.role == raft.StateLeader && r.sealed(),
+		Sealed:       r.role == raft.StateLeader && r.applied > r.sealAt && r.appliedTerm == r.term,
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
 		Conf:         r.conf,
@@ -106,27 +110,21 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 // recordActive records which replicas are active. Raft clears this information once per election timeout.
 func (r *Raft) recordActive() {
 	if r.role != raft.StateLeader {
-		r.lastActive = r.lastActive[:0]
+		clear(r.lastActive)
 		return
 	}
-	r.lastActive = slices.DeleteFunc(r.lastActive, func(h activeAt) bool { return h.at < r.host.now-r.activeMs(h.id) })
+	maps.DeleteFunc(r.lastActive, func(id uint64, at int64) bool { return at < r.host.now-r.activeMs(id) })
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if !pr.RecentActive || id == r.c.Hard.Replica {
-			return
+		if pr.RecentActive && id != r.c.Hard.Replica {
+			r.lastActive[id] = r.host.now
 		}
-		for i := range r.lastActive {
-			if r.lastActive[i].id == id {
-				r.lastActive[i].at = r.host.now
-				return
-			}
-		}
-		r.lastActive = append(r.lastActive, activeAt{id, r.host.now})
 	})
 }
 
 // active reports whether the leader has heard from a replica within an election timeout.
 func (r *Raft) active(id uint64, pr *tracker.Progress) bool {
-	return pr.RecentActive || slices.ContainsFunc(r.lastActive, func(h activeAt) bool { return h.id == id })
+	_, earlier := r.lastActive[id]
+	return pr.RecentActive || earlier
 }
 
 // slowest returns the lowest index that any active replica has reached.
