@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Transactions across partitions. Package txn has their messages, and package replica applies them.
+// Transactions across partitions. Package txn has their messages, and package statemachine applies them.
 // This file has what these need to know of entries.
 
 // AppendTransaction appends an op with a message of package txn. It must be the only op of its entry.

@@ -1,4 +1,4 @@
-// Package node runs the Raft groups of package replica with a real log, snapshots, network and clock. A Node
+// Package node runs the Raft groups of package raftgroup with a real log, snapshots, network and clock. A Node
 // has a data directory, replicas of partitions and of the meta group, and the goroutines that work on them.
 //
 //	n, err := node.Open(options)

@@ -65,7 +65,7 @@ func elections() *Experiment {
 			"stop a good leader. **Pre-vote** prevents this with one additional question.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/raftgroup/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/receive.go", "replica.acceptable", "refuses a vote while a leader is heard"},
 		},
 		Read: []Link{
 			{"How a cluster elects its leaders", "docs/cluster.md"},
@@ -118,7 +118,7 @@ func halfPartition() *Experiment {
 			"Two rules help: ask before you begin an election, and do not vote against a leader that you hear.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/raftgroup/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/receive.go", "replica.acceptable", "refuses a vote while a leader is heard"},
 		},
 		Read: []Link{
 			{"How a cluster elects its leaders", "docs/cluster.md"},

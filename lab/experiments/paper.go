@@ -141,7 +141,7 @@ var papers = []Paper{
 				"hears its leader refuses to help another one. The second rule is also what makes leases safe.",
 		},
 		Break: []Break{
-			{"vote-after-restart", "Raft.acceptable", "./internal/cluster/raftgroup",
+			{"vote-after-restart", "replica.acceptable", "./internal/cluster/raftgroup",
 				"TestLease_ReplicaThatHasJustStartedGivesNoVote"},
 		},
 		Puzzles: []string{
@@ -160,7 +160,7 @@ var papers = []Paper{
 				"A new node is a **learner** before that: it receives the data and does not count.",
 		},
 		Break: []Break{
-			{"naive-swap", "Raft.applyConfChange", "./internal/cluster/raftgroup",
+			{"naive-swap", "replica.applyConfChange", "./internal/cluster/raftgroup",
 				"TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"},
 		},
 		Puzzles: []string{

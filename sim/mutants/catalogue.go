@@ -27,7 +27,7 @@ var withinPartitions = []entry{
 	{mutant.LocalRead, "a leader's own state is served as a linearizable read", "raftgroup `Host.Read`",
 		"cluster/raftgroup", "TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads"},
 	{mutant.FollowerReadsEarly, "a follower reads before it has applied the leader's commit index",
-		"raftgroup `Raft.leaderAnswered`",
+		"raftgroup `replica.leaderAnswered`",
 		"cluster/raftgroup", "TestFollowerRead_WaitsForTheCommitIndexOfTheLeader"},
 	{mutant.LateReadCovered, "a read barrier also covers reads that arrive after it was requested",
 		"session `Session.beginInput`",
@@ -36,9 +36,9 @@ var withinPartitions = []entry{
 		"node/partition", "TestLease_IsCheckedAfterTheValueIsRead"},
 	{mutant.LeaseInHandover, "a leader keeps its lease while it hands over", "raftgroup `Host.Transfer`",
 		"cluster/raftgroup", "TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver"},
-	{mutant.VoteAfterRestart, "a replica that has just started gives its vote", "raftgroup `Raft.acceptable`",
+	{mutant.VoteAfterRestart, "a replica that has just started gives its vote", "raftgroup `replica.acceptable`",
 		"cluster/raftgroup", "TestLease_ReplicaThatHasJustStartedGivesNoVote"},
-	{mutant.NaiveSwap, "voters are replaced without a joint configuration", "raftgroup `Raft.applyConfChange`",
+	{mutant.NaiveSwap, "voters are replaced without a joint configuration", "raftgroup `replica.applyConfChange`",
 		"cluster/raftgroup", "TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"},
 	{mutant.RetryWithoutSession, "a repeated write is executed again", "statemachine `Group.Apply`",
 		"cluster/raftgroup", "TestGroup_IncrementsRetriedThroughFaultsCountOnce"},
@@ -62,7 +62,7 @@ var withinPartitions = []entry{
 	{mutant.HalvedBatch, "the writes of a batch are shown before all of them are done", "command `Applier.several`",
 		"command", "TestBatch_IsInvisibleUntilAllOfItIsDone"},
 	{mutant.SharedVersion, "the writes of two clients to one key share a log entry, and so a version",
-		"raftgroup `Raft.countMembers`",
+		"statemachine `EntryPacker.countMembers`",
 		"cluster/statemachine", "TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline"},
 	{mutant.SkippingScan, "a page of a scan ends behind entries that it does not show", "store `shard.scanSegment`",
 		"storage/store", "TestScan_SeesWhatStaysWhileTheTableGrowsAndShrinks"},
@@ -100,7 +100,7 @@ var withinPartitions = []entry{
 	{mutant.StaleCopy, "a split does not copy the keys that have changed last", "store `Mirror.Complete`",
 		"storage/store", "TestMirror_HasEveryChangeThatWasMadeBeforeComplete"},
 	{mutant.UnrecordedFork, "the log does not record from which partition a new one has its data",
-		"raftgroup `Raft.firstRecords`",
+		"raftgroup `replica.firstRecords`",
 		"node", "TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut"},
 	{mutant.EarlyParentSnapshot, "a partition writes a snapshot while a new one still needs its log",
 		"node `snapshotFiles.imageOf`",
@@ -173,6 +173,6 @@ var withinPartitions = []entry{
 		"server", "TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog"},
 }
 
-// inGroups are the bugs that are also searched for in random histories of a single group (package replica).
+// inGroups are the bugs that are also searched for in random histories of a single group (package raftgroup).
 // These have more leader transfers and restarts during a lease than simulated clusters.
 var inGroups = []mutant.Bug{mutant.LeaseInHandover, mutant.VoteAfterRestart, mutant.LongLease}

@@ -24,7 +24,7 @@ import (
 
 // Batch is a sequence of committed entries of one group.
 type Batch struct {
-	r       *Raft // only for the host
+	r       *replica // only for the host
 	machine Machine
 	entries []*raftpb.Entry
 	waiters []Waiter // one for each entry; nil: none
@@ -46,10 +46,10 @@ type applyQueue struct {
 func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.Items()[0].GetEntries()[q.done:] }
 
 // applying reports whether committed entries are being applied, or wait for that.
-func (r *Raft) applying() bool { return r.unapplied.messages.Len() > 0 }
+func (r *replica) applying() bool { return r.unapplied.messages.Len() > 0 }
 
 // applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
-func (r *Raft) applyCommitted(fx *Effects) error {
+func (r *replica) applyCommitted(fx *Effects) error {
 	q := &r.unapplied
 	for r.applying() && !q.handedOut {
 		var err error
@@ -72,7 +72,7 @@ func (r *Raft) applyCommitted(fx *Effects) error {
 }
 
 // isExclusive reports whether an entry changes the configuration, or has the trait Exclusive.
-func (r *Raft) isExclusive(e *raftpb.Entry) bool {
+func (r *replica) isExclusive(e *raftpb.Entry) bool {
 	if recordType(e) != RecordEntry {
 		return recordType(e) == RecordConf
 	}
@@ -80,7 +80,7 @@ func (r *Raft) isExclusive(e *raftpb.Entry) bool {
 }
 
 // beforeExclusive returns the number of entries before the first exclusive one.
-func (r *Raft) beforeExclusive(entries []*raftpb.Entry) int {
+func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 	if at := slices.IndexFunc(entries, r.isExclusive); at >= 0 {
 		return at
 	}
@@ -90,7 +90,7 @@ func (r *Raft) beforeExclusive(entries []*raftpb.Entry) int {
 // NextBatch returns entries to apply, or nil. Call Apply and then Applied.
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
-		if r := h.batches.Pop(); h.rafts[r.c.Group] == r {
+		if r := h.batches.Pop(); h.replicas[r.c.Group] == r {
 			rest := r.unapplied.remaining()
 			return r.beginBatch(rest[:r.beforeExclusive(rest)])
 		}
@@ -109,7 +109,7 @@ func (h *Host) Applied(b *Batch) error {
 	return r.endBatch()
 }
 
-func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
+func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
 	b := &r.unapplied.batch
 	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
 	for _, e := range entries {
@@ -160,7 +160,7 @@ func (b *Batch) abandon(waiters []Waiter) {
 	}
 }
 
-func (r *Raft) endBatch() error {
+func (r *replica) endBatch() error {
 	b := &r.unapplied.batch
 	entries := b.entries
 	b.entries = nil
@@ -174,7 +174,7 @@ func (r *Raft) endBatch() error {
 }
 
 // recordApplied records that the next entries are applied.
-func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
+func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 	q, last := &r.unapplied, entries[len(entries)-1]
 	r.setApplied(last.GetIndex(), last.GetTerm())
 	q.done += len(entries)
@@ -190,14 +190,14 @@ func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 	return nil
 }
 
-func (r *Raft) setApplied(index, term uint64) {
+func (r *replica) setApplied(index, term uint64) {
 	r.applied, r.appliedTerm = index, term
 	if r.c.Gate != nil {
 		r.c.Gate.Applied(index)
 	}
 }
 
-func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
+func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.Data, &cc); err != nil {

@@ -15,7 +15,7 @@ import (
 type byHand struct {
 	t       *testing.T
 	h       *Host
-	r       *Raft
+	r       *replica
 	now     int64
 	fx      Effects
 	records []wal.Record
@@ -69,7 +69,7 @@ func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byH
 	if err := b.h.Add(c); err != nil {
 		t.Fatal(err)
 	}
-	b.r = b.h.rafts[testGroup]
+	b.r = b.h.replicas[testGroup]
 	b.work()
 	return b
 }

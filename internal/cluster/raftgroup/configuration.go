@@ -217,7 +217,7 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	t := &changer.Tracker
 	autoLeave, entersJoint := cc.EnterJoint()
 	switch {
-	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see Raft.applyConfChange
+	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see replica.applyConfChange
 		for _, one := range cc.Changes {
 			if t.Config, t.Progress, err = changer.Simple(one); err != nil {
 				break

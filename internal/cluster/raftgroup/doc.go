@@ -36,7 +36,7 @@
 //
 // A write may contain a session and a sequence number (an idempotency key). It is then applied only once,
 // even if the client sends it several times. Sessions stores the results of such writes, and is replicated
-// with the group. A write whose reply it has no room for is refused unexecuted (replies.go). So is a
+// with the group. A write whose reply it has no space for is refused unexecuted (replies.go). So is a
 // write that names a predecessor whose result is not stored (command.Session.After).
 //
 // # Splits

@@ -13,7 +13,7 @@ import (
 // earlyWait is a proposal that is answered when a batch of records is durable, before it is committed.
 type earlyWait struct {
 	batch uint64
-	r     *Raft
+	r     *replica
 	index uint64
 	Proposal
 }
@@ -21,7 +21,7 @@ type earlyWait struct {
 // batchResponses are messages that may be sent only when a batch of records is durable.
 type batchResponses struct {
 	batch uint64
-	r     *Raft
+	r     *replica
 	msgs  []*raftpb.Message
 }
 
@@ -50,13 +50,13 @@ func (h *Host) answerEarly(batch uint64) {
 }
 
 // isCandidate reports whether the replica is a candidate in a term.
-func (r *Raft) isCandidate(term uint64) bool {
+func (r *replica) isCandidate(term uint64) bool {
 	s := r.rn.BasicStatus()
 	return s.RaftState == raft.StateCandidate && s.GetTerm() == term
 }
 
 // respond delivers msgs when all records so far are durable, including those of the present Work.
-func (h *Host) respond(r *Raft, msgs []*raftpb.Message, fx *Effects) {
+func (h *Host) respond(r *replica, msgs []*raftpb.Message, fx *Effects) {
 	if len(msgs) == 0 {
 		return
 	}
@@ -73,7 +73,7 @@ func (h *Host) respond(r *Raft, msgs []*raftpb.Message, fx *Effects) {
 }
 
 // deliver passes a replica's messages to itself, and keeps those for others for the next Work.
-func (h *Host) deliver(r *Raft, msgs []*raftpb.Message) {
+func (h *Host) deliver(r *replica, msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		switch {
 		case m.GetTo() != r.c.Hard.Replica:

@@ -81,7 +81,7 @@ func (fx *Effects) add(node ring.NodeID, messages []byte) {
 }
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
-func (r *Raft) send(m *raftpb.Message, fx *Effects) {
+func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if r.abstains(m) {
 		return
 	}

@@ -56,13 +56,13 @@ type Supervisor interface {
 	Refusal(group uint32) error
 	// Changed reports that a group has a new role, leader or configuration.
 	Changed(group uint32)
-	// Maintain is called in each turn, for periodic work such as reconfiguration and leader transfers.
+	// Maintain is called in each iteration, for periodic work such as reconfiguration and leader transfers.
 	Maintain()
 }
 
 // DiskMonitor learns of trouble with the log's disk: see full_disk.go.
 type DiskMonitor interface {
-	// NoSpace is called for a proposal while the disk is full. lacks is set if the log has no room for this
+	// NoSpace is called for a proposal while the disk is full. lacks is set if the log has no space for this
 	// proposal. It returns an error to refuse the proposal.
 	NoSpace(group uint32, lacks bool) error
 	// Full reports that the disk has become full, or is no longer full. freeBytes still fit into the log.

@@ -26,7 +26,7 @@ func (h *Host) Inside(group uint32) *Inside {
 	if !ok {
 		return nil
 	}
-	r := h.rafts[group]
+	r := h.replicas[group]
 	s.Term = r.rn.BasicStatus().GetTerm()
 	return &Inside{s, r.role, r.log.offset, r.log.entries}
 }
@@ -36,21 +36,21 @@ func (h *Host) Batches() (newest, durable uint64) { return h.batch, h.durable }
 
 // Campaign starts an election.
 func (h *Host) Campaign(group uint32) error {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	r.markDirty()
 	return r.rn.Campaign()
 }
 
 // Compact removes all applied entries from memory.
 func (h *Host) Compact(group uint32) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	r.log.compact(r.applied)
 }
 
 // Describe returns the proposals of a replica and the progress of its followers, for the report of a failure.
 func (h *Host) Describe(group uint32) string {
 	var b strings.Builder
-	r := h.rafts[group]
+	r := h.replicas[group]
 	q := &r.proposals
 	fmt.Fprintf(&b, "    queue %d stepped %d pending %v transferring %d\n", len(q.queue), q.stepped.Len(), q.pending.Items(), r.transferring)
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {

@@ -50,7 +50,7 @@ const maxFollowerLagBytes = 1 << 20
 
 // ReadAtFollower is Read for a follower that would rather forward the read than wait for long.
 func (h *Host) ReadAtFollower(group uint32, w Waiter) bool {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return false
 	}
@@ -65,7 +65,7 @@ func (c *Configuration) areMajority(a, b uint64) bool {
 }
 
 // askLeader adds the question of a follower to the round that begins.
-func (r *Raft) askLeader() {
+func (r *replica) askLeader() {
 	reads, q := r.reads.following, &r.host.rounds
 	if len(reads) == 0 {
 		return
@@ -84,7 +84,7 @@ func (r *Raft) askLeader() {
 }
 
 // answerFollower returns the commit index and the time for the question of a follower; 0: it is refused.
-func (r *Raft) answerFollower(e *roundEntry) (commit uint64, now int64) {
+func (r *replica) answerFollower(e *roundEntry) (commit uint64, now int64) {
 	leads := r.role == raft.StateLeader && r.term == e.term && !r.commitUnknown()
 	if !leads || !r.conf.areMajority(r.c.Hard.Replica, e.from) || r.c.Reads.Now == nil ||
 		r.log.isFarBehind(e.index, r.commit) {
@@ -103,7 +103,7 @@ func (l *memLog) isFarBehind(last, commit uint64) bool {
 }
 
 // leaderAnswered lets the reads of a round, and of earlier ones, wait for the index in the answer.
-func (r *Raft) leaderAnswered(round uint64, e *roundEntry) {
+func (r *replica) leaderAnswered(round uint64, e *roundEntry) {
 	q := &r.reads
 	answered := 0
 	for _, read := range q.following {

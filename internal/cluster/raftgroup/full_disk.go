@@ -21,25 +21,25 @@ import (
 //     Truncation needs it too. It appends the hard states again, and may need an entry of the meta
 //     group. So a node that gave this half to writes could never truncate its log, and would stay
 //     full for ever.
-//   - A write is accepted only when the log has room for its record. It is too late to check this
-//     when the record is appended, because the group already counts on it. One turn may accept many
-//     writes, so each one claims its room.
+//   - A write is accepted only when the log has space for its record. It is too late to check this
+//     when the record is appended, because the group already counts on it. One iteration may accept many
+//     writes, so each one claims its space.
 //   - Nodes tell each other when they are full. If most voters of a group are full, its leader refuses
 //     writes, because they could not be committed.
 //   - If even the reserve is used up, records wait in memory, in order, and the loop continues: heartbeats
-//     and ReadIndex rounds need no room. Messages that need a record as an answer are dropped, as if the
+//     and ReadIndex rounds need no space. Messages that need a record as an answer are dropped, as if the
 //     network had lost them.
 //   - The log never uses the space that the next snapshots need (wal.Options.SpareBytes). A log without
-//     room triggers a snapshot, after which it can be truncated.
+//     space triggers a snapshot, after which it can be truncated.
 
-// backlogged is a batch of records for which the log has no room yet.
+// backlogged is a batch of records for which the log has no space yet.
 type backlogged struct {
 	recs  []wal.Record
 	batch uint64
 	sync  bool
 }
 
-// LogReserve returns the size of the log's reserve. It has room for the state of all groups several times,
+// LogReserve returns the size of the log's reserve. It has space for the state of all groups several times,
 // and for the records in progress when the disk becomes full.
 func LogReserve(segmentBytes int64, partitions int) int64 {
 	const most, perGroup, usual = 4 << 20, 256, 64 << 20
@@ -49,11 +49,11 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 	return min(segmentBytes/4, max(min(segmentBytes/8, most), int64(partitions+1)*perGroup))
 }
 
-// checkSpace checks how much room the log has, and reports when the disk becomes full or is no longer
-// full. It runs once per turn.
+// checkSpace checks how much space the log has, and reports when the disk becomes full or is no longer
+// full. It runs once per iteration.
 func (w *logWriter) checkSpace() {
 	free, left, limited := w.log.FreeBytes()
-	w.room, w.claimed = free+left, 0
+	w.freeBytes, w.claimed = free+left, 0
 	full := len(w.backlog) > 0 || limited && (free < w.reserve/4 || w.full && free < w.reserve)
 	if full != w.full {
 		w.full = full
@@ -61,9 +61,9 @@ func (w *logWriter) checkSpace() {
 	}
 }
 
-// claim claims room in the log for entries, so that their records can be appended later in this turn and keep
+// claim claims space in the log for entries, so that their records can be appended later in this iteration and keep
 // bytes are still free then. It waits while the log prepares another segment. sizes are those of the payloads.
-// Without room it returns wal.ErrNoSpace.
+// Without space it returns wal.ErrNoSpace.
 func (w *logWriter) claim(keep int64, sizes ...int) error {
 	need, largest := w.claimed+keep+overheadPerMessage, int64(0)
 	for _, n := range sizes {
@@ -75,10 +75,10 @@ func (w *logWriter) claim(keep int64, sizes ...int) error {
 		}
 	}
 	var pause backoff.Pause
-	for need > w.room || largest > w.batchBytes() {
+	for need > w.freeBytes || largest > w.batchBytes() {
 		err := w.log.Prepare(need, largest)
 		if err == nil {
-			w.room = max(w.room, need)
+			w.freeBytes = max(w.freeBytes, need)
 			break
 		}
 		if !errors.Is(err, wal.ErrBusy) {
@@ -126,18 +126,18 @@ func (k *Disks) majorityHasSpace(conf *Configuration, voters []uint64) bool {
 	return have > len(voters)/2
 }
 
-// admit refuses a proposal for which this node's log has no room.
+// admit refuses a proposal for which this node's log has no space.
 func (w *logWriter) admit(p *Proposal) error {
 	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
 	}
 	err := w.claim(w.reserve, len(p.Entry))
-	noRoom := errors.Is(err, wal.ErrNoSpace)
-	if err != nil && !noRoom {
+	lacks := errors.Is(err, wal.ErrNoSpace)
+	if err != nil && !lacks {
 		return err
 	}
-	if noRoom || w.full {
-		return w.disk.NoSpace(p.Group, noRoom)
+	if lacks || w.full {
+		return w.disk.NoSpace(p.Group, lacks)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (w *logWriter) ProposeMeta(entry []byte) {
 }
 
 // mustDrop reports whether a message must be dropped, because the answer needs a record and other
-// records already wait for room. Raft repeats important messages.
+// records already wait for space. Raft repeats important messages.
 func (w *logWriter) mustDrop(m *Message) bool {
 	if len(w.backlog) == 0 {
 		return false
@@ -189,7 +189,7 @@ func (w *logWriter) limitEntries(m *Message) {
 	}
 }
 
-// appendBacklog appends the records of the backlog for which there is room now.
+// appendBacklog appends the records of the backlog for which there is space now.
 func (w *logWriter) appendBacklog() error {
 	for len(w.backlog) > 0 {
 		b := &w.backlog[0]
@@ -209,7 +209,7 @@ func (w *logWriter) appendBacklog() error {
 	return nil
 }
 
-// HasBacklog reports whether records wait for room in the log. Call it only on the loop.
+// HasBacklog reports whether records wait for space in the log. Call it only on the loop.
 func (w *logWriter) HasBacklog() bool { return len(w.backlog) > 0 }
 
 // segmentPauses are those while the log prepares a segment. They are short: large values need that

@@ -17,7 +17,7 @@ type groupCommit struct {
 const perSyncDecay = 8
 
 // shouldDelay reports whether proposals should wait. syncing means that a sync is running. ticked
-// means that the turn was started by a tick: it releases the proposals even if the sync takes longer.
+// means that the iteration was started by a tick: it releases the proposals even if the sync takes longer.
 func (c *groupCommit) shouldDelay(syncing, ticked bool) bool {
 	return syncing && !ticked && c.perSync >= c.threshold
 }

@@ -45,7 +45,7 @@ func (h *Host) batchTicks() int {
 
 // skipsHeartbeat reports whether a plain heartbeat is dropped. Raft makes one every HeartbeatTicks, and
 // only the last one before a batch is needed.
-func (r *Raft) skipsHeartbeat(m *raftpb.Message) bool {
+func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	h := r.host
 	b := &h.heartbeats
 	if !b.fewer || m.GetType() != raftpb.MsgHeartbeat {
@@ -60,7 +60,7 @@ func (r *Raft) skipsHeartbeat(m *raftpb.Message) bool {
 }
 
 // activeMs returns how long a replica counts as active after Raft has last reported it as active.
-func (r *Raft) activeMs(id uint64) int64 {
+func (r *replica) activeMs(id uint64) int64 {
 	h := r.host
 	if h.heartbeats.fewer && !r.conf.votes(id) {
 		return h.electionMs() + int64(learnerBatches*h.batchTicks())*h.o.TickMs

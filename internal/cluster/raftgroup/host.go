@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Host runs all Raft groups of a worker as one state machine: events go in, effects come out. It is not
+// Host runs all Raft groups of a node as one state machine: events go in, effects come out. It is not
 // safe for concurrent use, and has no clock: Now sets the time.
 //
 //	h.Now(ms); h.Tick() / h.Receive(…) / h.Propose(…) / h.Read(…) / h.Persisted(…) …
@@ -27,9 +27,9 @@ type Host struct {
 	logger       raftLogger
 	now          int64 // ms, from a clock that never goes back
 	noVotesUntil int64 // after a start, the node gives no vote until this time
-	rafts        map[uint32]*Raft
-	order        []*Raft // sorted by group
-	dirty        []*Raft
+	replicas     map[uint32]*replica
+	order        []*replica // sorted by group
+	dirty        []*replica
 
 	rounds        rounds
 	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
@@ -41,8 +41,8 @@ type Host struct {
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch
 	unsynced []batchResponses
-	early    []earlyWait       // oldest first
-	batches  fifo.Queue[*Raft] // groups with entries for NextBatch
+	early    []earlyWait          // oldest first
+	batches  fifo.Queue[*replica] // groups with entries for NextBatch
 
 	counters stats.Raft
 	failed   error // error that every later Work returns
@@ -51,7 +51,7 @@ type Host struct {
 // NewHost returns a host without groups. nowMs is the present time.
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
-	h := &Host{o: o, logger: newRaftLogger(o.Logger), now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
+	h := &Host{o: o, logger: newRaftLogger(o.Logger), now: nowMs, replicas: make(map[uint32]*replica), spare: spareAppends{}}
 	h.heartbeats.out = map[ring.NodeID][]byte{}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true
@@ -93,7 +93,7 @@ const (
 	maxApplyingBytes    = 16 << 20
 )
 
-func (h *Host) raftConfig(r *Raft) *raft.Config {
+func (h *Host) raftConfig(r *replica) *raft.Config {
 	return &raft.Config{
 		ID:                        r.c.Hard.Replica,
 		ElectionTick:              h.o.ElectionTicks,
@@ -117,29 +117,29 @@ func (h *Host) raftConfig(r *Raft) *raft.Config {
 
 // Add adds a replica, either a new one or one that was restored after a restart.
 func (h *Host) Add(c RaftConfig) error {
-	if h.rafts[c.Group] != nil {
+	if h.replicas[c.Group] != nil {
 		return fmt.Errorf("group %d has a replica here already", c.Group)
 	}
-	r, err := newRaft(h, c)
+	r, err := newReplica(h, c)
 	if err != nil {
 		return err
 	}
-	h.rafts[c.Group] = r
+	h.replicas[c.Group] = r
 	h.order = append(h.order, r)
-	slices.SortFunc(h.order, func(a, b *Raft) int { return int(a.c.Group) - int(b.c.Group) })
+	slices.SortFunc(h.order, func(a, b *replica) int { return int(a.c.Group) - int(b.c.Group) })
 	return nil
 }
 
 // Remove removes a group's replica and fails its waiting requests.
 func (h *Host) Remove(group uint32) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return
 	}
 	r.close()
-	delete(h.rafts, group)
-	h.order = slices.DeleteFunc(h.order, func(o *Raft) bool { return o == r })
-	h.dirty = slices.DeleteFunc(h.dirty, func(o *Raft) bool { return o == r })
+	delete(h.replicas, group)
+	h.order = slices.DeleteFunc(h.order, func(o *replica) bool { return o == r })
+	h.dirty = slices.DeleteFunc(h.dirty, func(o *replica) bool { return o == r })
 	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
 	h.early = slices.DeleteFunc(h.early, func(e earlyWait) bool {
 		if e.r == r {
@@ -179,7 +179,7 @@ func (h *Host) PendingBytes() (bytes int64) {
 
 // Has reports whether this node has a replica of the group, and returns its id.
 func (h *Host) Has(group uint32) (replica uint64, ok bool) {
-	if r := h.rafts[group]; r != nil {
+	if r := h.replicas[group]; r != nil {
 		return r.c.Hard.Replica, true
 	}
 	return 0, false
@@ -195,7 +195,7 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		h.receiveRound(from, m.Round)
 		return
 	}
-	r := h.rafts[m.Group]
+	r := h.replicas[m.Group]
 	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
 		return
 	}
@@ -221,7 +221,7 @@ func (h *Host) Work(fx *Effects) error {
 		groups := h.dirty
 		h.dirty = nil
 		for _, r := range groups {
-			if h.rafts[r.c.Group] != r {
+			if h.replicas[r.c.Group] != r {
 				continue
 			}
 			for _, m := range r.outgoing {

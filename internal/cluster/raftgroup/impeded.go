@@ -44,7 +44,7 @@ type commitProgress struct {
 func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 
 // checkCommitProgress makes a leader step down if it cannot commit. It is called with each tick.
-func (r *Raft) checkCommitProgress() {
+func (r *replica) checkCommitProgress() {
 	h := r.host
 	if r.lead != 0 {
 		r.progress.leaderlessSince = 0
@@ -90,7 +90,7 @@ func (h *Host) beginPause() {
 }
 
 // abstains reports whether a message would make this replica the leader during the pause.
-func (r *Raft) abstains(m *raftpb.Message) bool {
+func (r *replica) abstains(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgPreVote || !r.host.Impeded() {
 		return false
 	}

@@ -20,7 +20,7 @@ type Inbox struct {
 
 	// flushed is set if the loop was woken for the waiting proposals.
 	flushed atomic.Bool
-	// logBytes and pendingBytes are the host's values after the last turn, plus the proposals since.
+	// logBytes and pendingBytes are the host's values after the last iteration, plus the proposals since.
 	logBytes, pendingBytes atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
@@ -33,7 +33,7 @@ type Inbox struct {
 	roundPending bool
 }
 
-// requests are what has arrived for one turn.
+// requests are what has arrived for one iteration.
 type requests struct {
 	frames    []Frame
 	proposals []Proposal
@@ -74,7 +74,7 @@ type Read struct {
 	Waiter     Waiter
 }
 
-// Wake makes the loop begin a turn soon.
+// Wake makes the loop begin an iteration soon.
 func (in *Inbox) Wake() { timeutil.Signal(in.wake) }
 
 // Done returns a channel that is closed when the loop has ended, and all waiters have their answers.
@@ -218,9 +218,9 @@ func (in *Inbox) take(taken *requests, keepProposals bool) {
 	in.emptied.Broadcast()
 }
 
-// endTurn publishes the state of the host. If reads have arrived during the turn and no read round waits for
-// answers, it asks for another turn.
-func (in *Inbox) endTurn(h *Host) {
+// endIteration publishes the state of the host. If reads have arrived during the iteration and no read round waits for
+// answers, it asks for another iteration.
+func (in *Inbox) endIteration(h *Host) {
 	logBytes, pendingBytes := h.LogBytes(), h.PendingBytes()
 	in.mu.Lock()
 	in.logBytes.Store(logBytes + int64(in.waiting.proposalBytes))
@@ -237,7 +237,7 @@ func (in *Inbox) close() {
 	in.emptied.Broadcast()
 }
 
-// reset empties the requests, and keeps their memory for the next turn.
+// reset empties the requests, and keeps their memory for the next iteration.
 func (r *requests) reset() {
 	*r = requests{
 		frames:    emptied(r.frames),

@@ -18,7 +18,7 @@ type logWriter struct {
 	o     *Options
 	log   Log
 	disk  DiskMonitor
-	pause func(time.Duration) error // waits in the middle of a turn; an error ends the turn
+	pause func(time.Duration) error // waits in the middle of an iteration; an error ends the iteration
 
 	bytes    int64           // size of the records that were appended since the last batch
 	unsynced []unsyncedBatch // oldest first
@@ -30,11 +30,11 @@ type logWriter struct {
 	reported uint64
 
 	// The state for a full disk: see full_disk.go.
-	backlog []backlogged // oldest first
-	room    int64        // bytes that certainly fit into the log
-	claimed int64        // the part of room for the entries that were accepted in this turn
-	reserve int64        // see LogReserve
-	full    bool
+	backlog   []backlogged // oldest first
+	freeBytes int64        // bytes that certainly fit into the log
+	claimed   int64        // the part of freeBytes for the entries that were accepted in this iteration
+	reserve   int64        // see LogReserve
+	full      bool
 
 	recs  []*wal.Record // reused memory
 	sizes []int         // reused memory
@@ -69,7 +69,7 @@ const StallTimeout = stallTimeoutMs * time.Millisecond
 // NowMs returns the time of Options.Clock in ms. It is safe for concurrent use.
 func (w *logWriter) NowMs() int64 { return w.o.Clock().Milliseconds() }
 
-// write appends a batch of records. Records without room go to the backlog. again means that the host has
+// write appends a batch of records. Records without space go to the backlog. again means that the host has
 // more to do at once.
 func (w *logWriter) write(recs []wal.Record, number uint64, sync bool) (again bool, err error) {
 	if len(w.backlog) == 0 {

@@ -26,7 +26,7 @@ type Loop struct {
 	env  Environment
 	stop <-chan struct{}
 
-	taken       requests // of the present turn
+	taken       requests // of the present iteration
 	fx          Effects
 	groupCommit groupCommit
 	ticks       int64 // the time up to which the host has had its ticks, in ticks
@@ -41,7 +41,7 @@ type Loop struct {
 
 	// The state for long applies: see apply.go.
 	watchdog   *watchdog.Watchdog
-	hasApplied bool        // in the present turn
+	hasApplied bool        // in the present iteration
 	detached   int         // batches that former goroutines of the loop still apply
 	applied    chan *Batch // receives these batches when they are done
 
@@ -95,7 +95,7 @@ func (l *Loop) attach(env Environment) {
 	l.ticks = l.NowMs() / l.o.TickMs // the time in which the node has loaded its data is no pause
 }
 
-// run executes turns until the loop ends, or until another goroutine has taken it over.
+// run executes iterations until the loop ends, or until another goroutine has taken it over.
 func (l *Loop) run() {
 	switch err := l.serve(); {
 	case errors.Is(err, errTakenOver):
@@ -109,7 +109,7 @@ func (l *Loop) run() {
 	l.end()
 }
 
-// serve executes a turn for each wake-up and each tick. After stop is closed, the error is wal.ErrClosed.
+// serve executes an iteration for each wake-up and each tick. After stop is closed, the error is wal.ErrClosed.
 func (l *Loop) serve() error {
 	for tick := l.nextTick(); ; {
 		select {
@@ -125,12 +125,12 @@ func (l *Loop) serve() error {
 			return wal.ErrClosed
 		}
 		began := time.Now()
-		if err := l.turn(); err != nil {
+		if err := l.iterate(); err != nil {
 			return err
 		}
-		l.endTurn(l.host)
-		l.scheduleNextTurn()
-		l.countTurn(began)
+		l.endIteration(l.host)
+		l.scheduleWakeUp()
+		l.countIteration(began)
 	}
 }
 
@@ -140,8 +140,8 @@ func (l *Loop) nextTick() <-chan time.Time {
 	return time.After(max(period-l.o.Clock()%period, time.Millisecond))
 }
 
-// scheduleNextTurn wakes the loop for work that needs no new event.
-func (l *Loop) scheduleNextTurn() {
+// scheduleWakeUp wakes the loop for work that needs no new event.
+func (l *Loop) scheduleWakeUp() {
 	if l.host.HasBatch() {
 		l.Wake()
 	}
@@ -151,7 +151,7 @@ func (l *Loop) scheduleNextTurn() {
 	}
 }
 
-// sleep waits in the middle of a turn. It returns wal.ErrClosed if the loop must stop.
+// sleep waits in the middle of an iteration. It returns wal.ErrClosed if the loop must stop.
 func (l *Loop) sleep(d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -182,14 +182,14 @@ func (l *Loop) end() {
 	close(l.done)
 }
 
-// turn processes everything that has arrived since the last turn. The order is always the same, so the same
+// iterate processes everything that has arrived since the last iteration. The order is always the same, so the same
 // events have the same effects.
-func (l *Loop) turn() error {
+func (l *Loop) iterate() error {
 	began := l.NowMs()
 	l.host.Now(began)
 	l.hasApplied = false
 
-	// The state of the log comes first: it decides which proposals the turn accepts.
+	// The state of the log comes first: it decides which proposals the iteration accepts.
 	if err := l.appendBacklog(); err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (l *Loop) receive(f Frame) {
 			return
 		}
 		l.limitEntries(m)
-		if m.Round == nil && l.host.rafts[m.Group] == nil {
+		if m.Round == nil && l.host.replicas[m.Group] == nil {
 			l.env.Supervisor.UnknownGroup(m)
 		}
 		l.host.Receive(f.From, m)
@@ -261,7 +261,7 @@ func (l *Loop) receive(f Frame) {
 	}
 }
 
-// propose passes a proposal to its group, if the log has room for it and the group can take it.
+// propose passes a proposal to its group, if the log has space for it and the group can take it.
 func (l *Loop) propose(p Proposal) {
 	err := l.admit(&p)
 	if err == nil && l.host.Propose(p) || p.Waiter == nil {
@@ -381,11 +381,11 @@ func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
 	return true
 }
 
-// maxApplyTime is how long the entries of one batch may occupy the loop. It is also the time after which a turn
+// maxApplyTime is how long the entries of one batch may occupy the loop. It is also the time after which an iteration
 // that has applied entries begins no further batch.
 const maxApplyTime = 10 * time.Millisecond
 
-// errTakenOver ends the turn of a goroutine that is no longer the loop's. It must not use the loop any more.
+// errTakenOver ends the iteration of a goroutine that is no longer the loop's. It must not use the loop any more.
 var errTakenOver = errors.New("another goroutine runs the loop")
 
 // apply applies batches until a time in ms, and reports whether there were any.
@@ -429,8 +429,8 @@ func (l *Loop) takeOver() {
 // publishEvery is the maximum age of the published statistics.
 const publishEvery = 200 * time.Millisecond
 
-// countTurn counts a turn that started at began, including its waits for room in the log.
-func (l *Loop) countTurn(began time.Time) {
+// countIteration counts an iteration that started at began, including its waits for space in the log.
+func (l *Loop) countIteration(began time.Time) {
 	now := time.Now()
 	l.host.counters.WorkerTurns++
 	l.host.counters.WorkerBusySeconds += now.Sub(began).Seconds()

@@ -135,7 +135,7 @@ func anEntry() []byte { return []byte("a write") }
 
 func (w *surroundings) turn(t testing.TB, d *Loop) {
 	t.Helper()
-	if err := d.turn(); err != nil {
+	if err := d.iterate(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -231,7 +231,7 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	}
 	w.busy, w.paused = 1, func() error { return wal.ErrClosed }
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
-	if err := d.turn(); !errors.Is(err, wal.ErrClosed) {
+	if err := d.iterate(); !errors.Is(err, wal.ErrClosed) {
 		t.Errorf("the process ends while it waits: %v", err)
 	}
 }

@@ -271,7 +271,7 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 
 // isUrgent reports whether an encoded message is a heartbeat, belongs to an election, or confirms
 // reads. Such messages are small, and do not wait behind entries. Answers to appends are not
-// urgent, because each turn under load would then send two frames to a node.
+// urgent, because each iteration under load would then send two frames to a node.
 func isUrgent(b []byte) bool {
 	if isRound(b) {
 		return true

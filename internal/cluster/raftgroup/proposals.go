@@ -50,7 +50,7 @@ type pending struct {
 // Propose returns false if there is no replica of the group here, or if another replica leads. If no leader
 // is known, the entry waits for one, unless its waiter allows only one term (OrderedWaiter).
 func (h *Host) Propose(p Proposal) bool {
-	r := h.rafts[p.Group]
+	r := h.replicas[p.Group]
 	if r == nil || r.ledElsewhere() {
 		return false
 	}
@@ -107,7 +107,7 @@ func (q *proposals) resetGate() {
 const maxProposal = 1 << 20
 
 // proposeSeal proposes the empty entry that seals the configuration: see Status.Sealed.
-func (r *Raft) proposeSeal() {
+func (r *replica) proposeSeal() {
 	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
 		return
 	}
@@ -115,7 +115,7 @@ func (r *Raft) proposeSeal() {
 }
 
 // proposeQueued passes as many queued proposals to Raft as it accepts.
-func (r *Raft) proposeQueued() {
+func (r *replica) proposeQueued() {
 	q := &r.proposals
 	leads := r.role == raft.StateLeader
 	if leads {
@@ -146,7 +146,7 @@ func (q *proposals) nextStep() (n, size int) {
 
 // stepProposals passes proposals to Raft in one message, so that they reach each follower in one message, too.
 // Raft takes all or none. It refuses them while it has too many uncommitted entries.
-func (r *Raft) stepProposals(all []Proposal) (accepted bool) {
+func (r *replica) stepProposals(all []Proposal) (accepted bool) {
 	if r.c.Packer != nil {
 		all = r.c.Packer.Pack(all)
 	}
@@ -189,18 +189,18 @@ func (q *proposals) take(index, term uint64) Waiter {
 // Redirect refuses proposals that wait for a leader, if another replica now leads. Call it when
 // Machine.Refusal can name that leader.
 func (h *Host) Redirect(group uint32) {
-	if r := h.rafts[group]; r != nil && r.ledElsewhere() {
+	if r := h.replicas[group]; r != nil && r.ledElsewhere() {
 		r.proposals.failQueue(ErrNotLeader)
 	}
 }
 
 // ledElsewhere reports whether another replica is known to lead.
-func (r *Raft) ledElsewhere() bool {
+func (r *replica) ledElsewhere() bool {
 	return r.role != raft.StateLeader && r.lead != 0 && !r.c.Forward
 }
 
 // endTerm is called at the end of a term. If this replica was the leader, it ends the leader's work.
-func (r *Raft) endTerm(now uint64) {
+func (r *replica) endTerm(now uint64) {
 	transferred := r.transferTerm == r.term && r.term != 0
 	r.term = now
 	r.c.Machine.Lease(0)
@@ -232,7 +232,7 @@ func (q *proposals) endTerm() {
 }
 
 // expireProposals fails the proposals that have waited too long for a leader. It is called with each tick.
-func (r *Raft) expireProposals() {
+func (r *replica) expireProposals() {
 	q, now := &r.proposals, r.host.now
 	leads := r.role == raft.StateLeader
 	if q.failLostAt != 0 && now > q.failLostAt {

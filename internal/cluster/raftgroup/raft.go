@@ -44,9 +44,9 @@ var (
 	ErrTimeout = errors.New("the group has no leader")
 )
 
-// Raft is this node's replica of one Raft group. It connects the library's RawNode, which is the protocol
+// replica is this node's replica of one Raft group. It connects the library's RawNode, which is the protocol
 // itself, with the log, the Machine and the waiters. Its parts hold the state of one job each.
-type Raft struct {
+type replica struct {
 	host  *Host
 	c     RaftConfig
 	rn    *raft.RawNode
@@ -109,7 +109,7 @@ type Raft struct {
 	afterInstall []*raftpb.Message
 }
 
-// RaftConfig is the initial state of a Raft, for a new replica or after a restart.
+// RaftConfig is the initial state of a replica, for a new replica or after a restart.
 type RaftConfig struct {
 	Group   uint32
 	Hard    HardState
@@ -141,9 +141,9 @@ type RaftConfig struct {
 	Campaign bool
 }
 
-func newRaft(h *Host, c RaftConfig) (*Raft, error) {
+func newReplica(h *Host, c RaftConfig) (*replica, error) {
 	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
-	r := &Raft{
+	r := &replica{
 		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm,
 		proposals:       proposals{machine: c.Machine, gate: c.Gate, counters: &h.counters},
 		reads:           readQueue{machine: c.Machine, shared: c.Reads, counters: &h.counters, next: h.o.Seed},
@@ -215,7 +215,7 @@ func recordType(e *raftpb.Entry) uint8 {
 }
 
 // markDirty lets the host's next Work process the group.
-func (r *Raft) markDirty() {
+func (r *replica) markDirty() {
 	if !r.dirty {
 		r.dirty = true
 		r.host.dirty = append(r.host.dirty, r)
@@ -223,7 +223,7 @@ func (r *Raft) markDirty() {
 }
 
 // work processes all events of the group.
-func (r *Raft) work(fx *Effects) error {
+func (r *replica) work(fx *Effects) error {
 	r.dirty, r.mayEndAt = false, math.MaxUint64
 	if !r.recorded {
 		fx.Records = r.firstRecords(fx.Records)
@@ -278,7 +278,7 @@ func (r *Raft) work(fx *Effects) error {
 }
 
 // setSoftState records a new role or leader.
-func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
+func (r *replica) setSoftState(s *raft.SoftState, fx *Effects) {
 	was := r.role
 	countRole(&r.host.counters, was, s.RaftState)
 	if s.Lead != 0 && s.Lead != r.lead {
@@ -300,7 +300,7 @@ func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
 }
 
 // append converts what Raft must store into log records.
-func (r *Raft) append(m *raftpb.Message, fx *Effects) {
+func (r *replica) append(m *raftpb.Message, fx *Effects) {
 	group := r.c.Group
 	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
 		// The snapshot's file is already in place. From now on, the entries that it replaces are invalid.
@@ -354,7 +354,7 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 // But the commit index is recorded together with the next entries. A replica with such an entry must
 // restart with the configuration that was committed before it. With the previous configuration, a different
 // set of replicas could be a majority, even this replica alone.
-func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
+func (r *replica) hardState(h HardState, mustRecord bool, fx *Effects) {
 	voted := h.Term != r.written.Term || h.Vote != r.written.Vote
 	if voted || mustRecord {
 		r.written = h
@@ -364,8 +364,8 @@ func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
 }
 
 // firstRecords appends the records that must come before all others of this replica or this start.
-func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
-	if parent := r.host.rafts[r.c.Parent]; r.c.Parent != 0 && !mutant.On(mutant.UnrecordedFork) {
+func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
+	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 && !mutant.On(mutant.UnrecordedFork) {
 		// Recovery must apply the split before it reads the records of this replica.
 		hard := parent.written
 		hard.Commit = max(hard.Commit, r.c.Applied)
@@ -380,7 +380,7 @@ func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
 }
 
 // announceAppended shows a new entry of the log to the Gate and the Packer.
-func (r *Raft) announceAppended(e *raftpb.Entry) {
+func (r *replica) announceAppended(e *raftpb.Entry) {
 	var proposed []byte
 	if recordType(e) == RecordEntry {
 		proposed = e.Data
@@ -394,7 +394,7 @@ func (r *Raft) announceAppended(e *raftpb.Entry) {
 }
 
 // assignIndex assigns the index of a new entry to the oldest proposal that Raft has accepted.
-func (r *Raft) assignIndex(e *raftpb.Entry) {
+func (r *replica) assignIndex(e *raftpb.Entry) {
 	q := &r.proposals
 	if q.stepped.Len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
 		return
@@ -420,7 +420,7 @@ func (r *Raft) assignIndex(e *raftpb.Entry) {
 }
 
 // applyConfChange applies a configuration change to Raft.
-func (r *Raft) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
+func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
 		// wrong on purpose: single changes without a joint configuration
 		for _, one := range cc.Changes {
@@ -432,7 +432,7 @@ func (r *Raft) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState)
 }
 
 // tick advances the group's time by one tick.
-func (r *Raft) tick() {
+func (r *replica) tick() {
 	r.rn.Tick()
 	r.markDirty()
 	r.c.Campaign = r.c.Campaign && r.lead == 0
@@ -450,7 +450,7 @@ func (r *Raft) tick() {
 }
 
 // compact removes applied entries from memory that no follower is likely to need.
-func (r *Raft) compact() {
+func (r *replica) compact() {
 	if r.log.bytes <= r.host.o.KeepBytes || r.installing {
 		return
 	}
@@ -470,7 +470,7 @@ func (r *Raft) compact() {
 }
 
 // close fails all waiting requests.
-func (r *Raft) close() {
+func (r *replica) close() {
 	r.proposals.failQueue(ErrNotLeader)
 	r.proposals.failStepped()
 	r.proposals.skip(math.MaxUint64)

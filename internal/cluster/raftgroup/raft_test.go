@@ -363,7 +363,7 @@ func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
 		t.Fatal("an entry for this term is refused")
 	}
 	b.work()
-	b.h.rafts[testGroup].endTerm(first.term + 1)
+	b.h.replicas[testGroup].endTerm(first.term + 1)
 	if !errors.Is(queued.err, ErrNotLeader) || b.status().Queued {
 		t.Errorf("after the end of its term, the entry has the error %v", queued.err)
 	}

@@ -59,7 +59,7 @@ const maxRounds = 4
 // confirmed after this call that the leader still leads, and everything committed by then is applied here.
 // With lease, the leader also gets a new lease, which costs more.
 func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return false
 	}
@@ -79,7 +79,7 @@ func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
 
 // ReadAt calls w.Done when index is applied here.
 func (h *Host) ReadAt(group uint32, index uint64, w Waiter) bool {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return false
 	}
@@ -92,7 +92,7 @@ func (h *Host) ReadAt(group uint32, index uint64, w Waiter) bool {
 }
 
 // startReads starts a round for the waiting reads.
-func (r *Raft) startReads() {
+func (r *replica) startReads() {
 	q := &r.reads
 	if len(q.unassigned) == 0 || r.lead == 0 || r.commitUnknown() {
 		return
@@ -113,10 +113,10 @@ func (r *Raft) startReads() {
 
 // commitUnknown reports whether this replica leads but does not know the commit index yet. It knows it when an
 // entry of its own term is committed. Raft checks this too, but not if the leader is the only voter.
-func (r *Raft) commitUnknown() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
+func (r *replica) commitUnknown() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
 
 // raftConfirmed completes a ReadIndex round of Raft, and all earlier ones whose confirmation was lost.
-func (r *Raft) raftConfirmed(s *raft.ReadState) {
+func (r *replica) raftConfirmed(s *raft.ReadState) {
 	q := &r.reads
 	if len(s.RequestCtx) != 8 {
 		return
@@ -140,7 +140,7 @@ func (r *Raft) raftConfirmed(s *raft.ReadState) {
 }
 
 // confirmed completes the reads of a round as soon as its index is applied.
-func (r *Raft) confirmed(index uint64, began int64, readers []Waiter) {
+func (r *replica) confirmed(index uint64, began int64, readers []Waiter) {
 	if r.applied >= index {
 		r.c.Reads.SetFresh(began)
 		for _, w := range readers {
@@ -176,7 +176,7 @@ func (q *readQueue) applied(index uint64) {
 
 // expireReads fails the reads that have waited for an election timeout. Those that have waited for the answer
 // to a round for one tick take part in a new round, because messages may be lost.
-func (r *Raft) expireReads() {
+func (r *replica) expireReads() {
 	q := &r.reads
 	old := r.host.now - r.host.electionMs()
 	reason := ErrNotLeader

@@ -16,12 +16,12 @@ const maxTerm = 1 << 62
 
 // isPeer reports whether id can be the id of another replica. A message with this replica's own id would
 // make Raft answer itself. Raft also reserves some ids for its internal threads.
-func (r *Raft) isPeer(id uint64) bool {
+func (r *replica) isPeer(id uint64) bool {
 	return id != 0 && id != r.c.Hard.Replica && !raft.IsLocalMsgTarget(id)
 }
 
 // acceptable reports whether a message of another replica may be passed to Raft.
-func (r *Raft) acceptable(m *raftpb.Message) bool {
+func (r *replica) acceptable(m *raftpb.Message) bool {
 	h := r.host
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
@@ -89,7 +89,7 @@ func (c *readContexts) includes(m *raftpb.Message) bool {
 }
 
 // overwrites reports whether the message would replace entries of this log with other ones.
-func (r *Raft) overwrites(m *raftpb.Message) bool {
+func (r *replica) overwrites(m *raftpb.Message) bool {
 	for _, e := range m.GetEntries() {
 		if term, err := r.log.Term(e.GetIndex()); err == nil && term != e.GetTerm() {
 			return true
@@ -101,7 +101,7 @@ func (r *Raft) overwrites(m *raftpb.Message) bool {
 // step passes a message of another replica to Raft. Raft returns an error for a message from a replica
 // outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host
 // stops, because this replica's state can no longer be trusted.
-func (r *Raft) step(m *raftpb.Message) {
+func (r *replica) step(m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && r.host.failed == nil {
 			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
@@ -120,7 +120,7 @@ var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledge
 
 // failLostLog stops the host. The leader has proof that this log once reached index, and now it is
 // shorter. Raft relies on acknowledged entries.
-func (h *Host) failLostLog(r *Raft, index uint64) {
+func (h *Host) failLostLog(r *replica, index uint64) {
 	if h.failed == nil {
 		h.failed = fmt.Errorf(
 			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
@@ -130,7 +130,7 @@ func (h *Host) failLostLog(r *Raft, index uint64) {
 
 // recordSender stores the node of a replica that this configuration does not contain (yet), so that
 // the replica can get an answer.
-func (r *Raft) recordSender(id uint64, node ring.NodeID) {
+func (r *replica) recordSender(id uint64, node ring.NodeID) {
 	if _, known := r.conf.Node(id); !known && len(r.unknownReplicas) < maxUnknownReplicas {
 		r.unknownReplicas[id] = node
 	}

@@ -22,7 +22,7 @@ type Change struct {
 // Reconfigure proposes a change. If it changes several voters, Raft uses a joint configuration and leaves
 // it automatically.
 func (h *Host) Reconfigure(group uint32, c Change) error {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil || !r.leads() {
 		return ErrNotLeader
 	}
@@ -59,7 +59,7 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 
 // Transfer transfers the leadership to another voter. The lease ends first.
 func (h *Host) Transfer(group uint32, to uint64) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil || !r.leads() || r.transferring != 0 || to == r.c.Hard.Replica {
 		return
 	}
@@ -75,6 +75,6 @@ func (h *Host) Transfer(group uint32, to uint64) {
 
 // leads reports whether the replica leads and has not heard of a newer leader since its last Work. Raft
 // would forward some requests to the new leader.
-func (r *Raft) leads() bool {
+func (r *replica) leads() bool {
 	return r.role == raft.StateLeader && r.rn.BasicStatus().RaftState == raft.StateLeader
 }

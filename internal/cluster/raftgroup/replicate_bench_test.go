@@ -102,10 +102,10 @@ func newReplicated(b *testing.B, groups int) *replicated {
 // settle has every group elect the leader it is to have.
 func (c *replicated) settle(b *testing.B) {
 	for g, leader := range c.leaders {
-		if err := c.nodes[leader].host.rafts[uint32(g+1)].rn.Campaign(); err != nil {
+		if err := c.nodes[leader].host.replicas[uint32(g+1)].rn.Campaign(); err != nil {
 			b.Fatal(err)
 		}
-		c.nodes[leader].host.rafts[uint32(g+1)].markDirty()
+		c.nodes[leader].host.replicas[uint32(g+1)].markDirty()
 	}
 	for range 100 {
 		c.step(b)

@@ -112,7 +112,7 @@ type rounds struct {
 	newest        uint64
 	began         int64 // start time of the newest round
 	answered      bool  // at least one node has answered the newest round, or no node was asked
-	asking        []*Raft
+	asking        []*replica
 	peers         []peer
 	askedAll      uint64 // newest round in which all voters were asked
 	allAt         int64  // start time of that round
@@ -132,7 +132,7 @@ type peer struct {
 }
 
 // joinNextRound adds the group to the next round.
-func (r *Raft) joinNextRound() {
+func (r *replica) joinNextRound() {
 	if !r.reads.asking {
 		r.reads.asking = true
 		r.host.rounds.asking = append(r.host.rounds.asking, r)
@@ -170,7 +170,7 @@ func (h *Host) beginRound(fx *Effects) {
 		if len(r.reads.unassigned)+len(r.reads.asked) == 0 {
 			continue
 		}
-		if h.rafts[r.c.Group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
+		if h.replicas[r.c.Group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
 			r.addQuestions()
 		}
 	}
@@ -188,7 +188,7 @@ func (h *Host) beginRound(fx *Effects) {
 func (h *Host) RoundPending() bool { return !h.rounds.answered && h.now < h.rounds.began+h.o.TickMs }
 
 // addQuestions adds a question for each voter of the group to the new round.
-func (r *Raft) addQuestions() {
+func (r *replica) addQuestions() {
 	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
 		"a round begins only after all of Raft's messages were processed")
 	r.host.counters.ReadRounds++
@@ -209,7 +209,7 @@ func (r *Raft) addQuestions() {
 
 // lastRank selects the voters to ask: those that answered in this position or earlier are just enough for
 // a majority. 0 selects all voters.
-func (q *rounds) lastRank(r *Raft) int {
+func (q *rounds) lastRank(r *replica) int {
 	if r.conf.Joint() || q.newest == q.askedAll {
 		return 0
 	}
@@ -267,7 +267,7 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	yes := q.confirmations[:0]
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		switch r := h.rafts[e.group]; {
+		switch r := h.replicas[e.group]; {
 		case r == nil || r.c.Hard.Replica != e.to:
 			continue
 		case e.index != 0:
@@ -296,7 +296,7 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	}
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		switch r := h.rafts[e.group]; {
+		switch r := h.replicas[e.group]; {
 		case r == nil || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from):
 		case r.role == raft.StateLeader:
 			r.reads.answer(e.from, m.Seq)
@@ -341,7 +341,7 @@ type roundAnswer struct {
 
 // assignToRound adds the new reads to the round that begins. If too many rounds are unanswered, the
 // reads of the last one move to the new round: a later round confirms them too.
-func (q *readQueue) assignToRound(r *Raft) {
+func (q *readQueue) assignToRound(r *replica) {
 	h := r.host
 	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.now, since: h.now, readers: q.unassigned}
 	if len(q.unassigned) > 0 {
@@ -371,7 +371,7 @@ func (q *readQueue) answer(id, seq uint64) {
 
 // completeRounds completes the newest round that a majority has confirmed, and all rounds before
 // it: a leader that still led after a later round began also led after the earlier ones.
-func (r *Raft) completeRounds() {
+func (r *replica) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
 		self, seq := r.c.Hard.Replica, q.asked[n-1].seq

@@ -283,7 +283,7 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	if err := b.h.Add(c); err != nil {
 		t.Fatal(err)
 	}
-	r := b.h.rafts[testGroup+1]
+	r := b.h.replicas[testGroup+1]
 	r.role, r.term, r.lead, r.appliedTerm = b.r.role, 1, 1, 1
 	var first, second, third told
 	b.h.Read(testGroup, &first, false)

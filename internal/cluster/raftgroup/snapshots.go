@@ -9,7 +9,7 @@ import (
 
 // SnapshotSent reports whether a snapshot was sent successfully.
 func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return
 	}
@@ -32,7 +32,7 @@ func (h *Host) SnapshotArrived(
 	index, snapTerm uint64,
 	conf *Configuration,
 ) bool {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
 		return false
 	}
@@ -53,7 +53,7 @@ func (h *Host) SnapshotArrived(
 
 // Installed reports that the snapshot of an Install is loaded.
 func (h *Host) Installed(group uint32, index, term uint64) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil || !r.installing {
 		return
 	}

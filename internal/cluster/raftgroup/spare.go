@@ -42,7 +42,7 @@ func (s *spareChoice) recordAck(m *raftpb.Message, term uint64, voters []uint64)
 }
 
 // isForSpare reports whether a message is an append that no commit is waiting for.
-func (r *Raft) isForSpare(m *raftpb.Message) bool {
+func (r *replica) isForSpare(m *raftpb.Message) bool {
 	voters := r.conf.Voters
 	if m.GetType() != raftpb.MsgApp || r.host.o.SpareDelayMs == 0 || r.host.now < r.spare.noneUntil {
 		return false

@@ -33,7 +33,7 @@ func (h *Host) Stats() stats.Raft {
 	return s
 }
 
-func (r *Raft) addStats(s *stats.Raft) {
+func (r *replica) addStats(s *stats.Raft) {
 	b := r.rn.BasicStatus()
 	switch {
 	case r.role == raft.StateLeader:
@@ -64,7 +64,7 @@ func (r *Raft) addStats(s *stats.Raft) {
 }
 
 // addProgress adds the other replicas of a group that is led here.
-func (r *Raft) addProgress(s *stats.Raft, commit uint64) {
+func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == r.c.Hard.Replica {
 			return

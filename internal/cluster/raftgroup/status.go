@@ -53,7 +53,7 @@ func (h *Host) Groups(f func(group uint32)) {
 
 // Status returns the status of a group, and false if this node has no replica of it.
 func (h *Host) Status(group uint32) (Status, bool) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil {
 		return Status{}, false
 	}
@@ -89,7 +89,7 @@ const caughtUpWithin = 1024
 
 // Progress calls f for every other replica of the group, if this replica is the leader.
 func (h *Host) Progress(group uint32, f func(Progress)) {
-	r := h.rafts[group]
+	r := h.replicas[group]
 	if r == nil || r.role != raft.StateLeader {
 		return
 	}
@@ -108,7 +108,7 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 }
 
 // recordActive records which replicas are active. Raft clears this information once per election timeout.
-func (r *Raft) recordActive() {
+func (r *replica) recordActive() {
 	if r.role != raft.StateLeader {
 		clear(r.lastActive)
 		return
@@ -122,13 +122,13 @@ func (r *Raft) recordActive() {
 }
 
 // active reports whether the leader has heard from a replica within an election timeout.
-func (r *Raft) active(id uint64, pr *tracker.Progress) bool {
+func (r *replica) active(id uint64, pr *tracker.Progress) bool {
 	_, earlier := r.lastActive[id]
 	return pr.RecentActive || earlier
 }
 
 // slowest returns the lowest index that any active replica has reached.
-func (r *Raft) slowest() uint64 {
+func (r *replica) slowest() uint64 {
 	lowest := r.applied
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.c.Hard.Replica && pr.Match > 0 && r.active(id, &pr) {
@@ -138,7 +138,7 @@ func (r *Raft) slowest() uint64 {
 	return lowest
 }
 
-func (r *Raft) nodeOf(id uint64) (ring.NodeID, bool) {
+func (r *replica) nodeOf(id uint64) (ring.NodeID, bool) {
 	if node, ok := r.conf.Node(id); ok {
 		return node, true
 	}
