@@ -62,7 +62,7 @@ func fsync() *Experiment {
 			"machines help when **one** of them fails, not when all fail together. You choose with `--fsync`.",
 		Code: []Source{
 			{"internal/storage/wal/sync.go", "Log.syncSegment", "asks the disk to keep what was written"},
-			{"internal/cluster/raftgroup/durable.go", "Host.respond", "tells others only what is durable"},
+			{"internal/cluster/raftgroup/persist.go", "Host.respond", "tells others only what is durable"},
 		},
 		Read: []Link{
 			{"What each policy promises", "docs/cluster.md#what-is-promised"},

@@ -78,7 +78,7 @@ func membership() *Experiment {
 			"In between there is a **joint configuration**: the old list and the new one both have to agree. " +
 			"A new node begins as a **learner**. It gets its copy first, and its vote last.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/raft.go", "replica.applyConfChange", "takes over a new configuration"},
+			{"internal/cluster/raftgroup/reconfigure.go", "replica.applyConfChange", "takes over a new configuration"},
 			{"internal/cluster/reconfig/mover.go", "Mover.Drive", "decides the next step of a change"},
 		},
 		Read: []Link{

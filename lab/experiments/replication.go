@@ -72,7 +72,7 @@ func replication() *Experiment {
 			"then it is **committed**. Any two of three nodes share one with any other two, " +
 			"so the next leader always has what was committed. That is the heart of **Raft**.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/proposals.go", "Host.Propose", "adds a change to the leader's log"},
+			{"internal/cluster/raftgroup/propose.go", "Host.Propose", "adds a change to the leader's log"},
 			{"internal/cluster/statemachine/apply.go", "Group.Apply", "carries out what is committed"},
 		},
 		Read: []Link{

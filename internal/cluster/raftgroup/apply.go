@@ -1,13 +1,15 @@
 package raftgroup
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/fifo"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
@@ -87,6 +89,51 @@ func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 	return len(entries)
 }
 
+// maxApplyTime is how long the entries of one batch may occupy the loop. It is also the time after which an iteration
+// that has applied entries begins no further batch.
+const maxApplyTime = 10 * time.Millisecond
+
+// errTakenOver ends the iteration of a goroutine that is no longer the loop's. It must not use the loop any more.
+var errTakenOver = errors.New("another goroutine runs the loop")
+
+// apply applies batches until a time in ms, and reports whether there were any.
+func (l *Loop) apply(until int64) (applied bool, err error) {
+	for l.host.HasBatch() && !(l.hasApplied && l.NowMs() > until) {
+		b := l.host.NextBatch()
+		if b == nil {
+			break
+		}
+		if !l.applyWatched(b) {
+			l.applied <- b
+			return false, errTakenOver
+		}
+		if err := l.host.Applied(b); err != nil {
+			return false, err
+		}
+		applied, l.hasApplied = true, true
+	}
+	return applied, nil
+}
+
+// applyWatched applies a batch, and reports whether the calling goroutine is still the loop's afterwards.
+func (l *Loop) applyWatched(b *Batch) (owner bool) {
+	if mutant.On(mutant.ApplyStopsRaft) { // bug: no heartbeat is sent until the entries are applied
+		b.Apply()
+		return true
+	}
+	step := l.watchdog.Begin()
+	b.Apply()
+	return l.watchdog.End(step)
+}
+
+// takeOver makes the calling goroutine the loop's. The watchdog calls it while a batch takes too long.
+func (l *Loop) takeOver() {
+	l.detached++
+	l.host.counters.WorkerLongApplies++
+	l.Wake()
+	l.run()
+}
+
 // NextBatch returns entries to apply, or nil. Call Apply and then Applied.
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
@@ -100,14 +147,6 @@ func (h *Host) NextBatch() *Batch {
 
 // HasBatch reports whether NextBatch may have something to return.
 func (h *Host) HasBatch() bool { return h.batches.Len() > 0 }
-
-// Applied completes a batch after Apply. Call Work next. After an error, stop.
-func (h *Host) Applied(b *Batch) error {
-	r := b.r
-	r.unapplied.handedOut = false
-	r.markDirty()
-	return r.endBatch()
-}
 
 func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
 	b := &r.unapplied.batch
@@ -160,6 +199,14 @@ func (b *Batch) abandon(waiters []Waiter) {
 	}
 }
 
+// Applied completes a batch after Apply. Call Work next. After an error, stop.
+func (h *Host) Applied(b *Batch) error {
+	r := b.r
+	r.unapplied.handedOut = false
+	r.markDirty()
+	return r.endBatch()
+}
+
 func (r *replica) endBatch() error {
 	b := &r.unapplied.batch
 	entries := b.entries
@@ -195,24 +242,4 @@ func (r *replica) setApplied(index, term uint64) {
 	if r.c.Gate != nil {
 		r.c.Gate.Applied(index)
 	}
-}
-
-func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
-	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
-	var cc raftpb.ConfChangeV2
-	if err := proto.Unmarshal(e.Data, &cc); err != nil {
-		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
-			r.c.Group, e.GetIndex(), err)
-	}
-	next, err := r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
-	if err != nil {
-		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
-	}
-	r.conf = next
-	r.sealAt = r.log.last()
-	r.seal = true
-	r.log.conf = next.confState()
-	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
-	fx.changed(r.c.Group)
-	return r.recordApplied(r.unapplied.remaining()[:1])
 }

@@ -3,8 +3,6 @@ package raftgroup
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -78,46 +76,4 @@ const maxKeptOut = 4 << 20
 // add appends encoded messages to those for a node.
 func (fx *Effects) add(node ring.NodeID, messages []byte) {
 	fx.Out[node] = append(fx.Out[node], messages...)
-}
-
-// send encodes a message to another replica, or requests that a snapshot be sent.
-func (r *replica) send(m *raftpb.Message, fx *Effects) {
-	if r.abstains(m) {
-		return
-	}
-	if m.GetType() == raftpb.MsgHeartbeat {
-		r.readContexts.record(m)
-	}
-	node, ok := r.nodeOf(m.GetTo())
-	if !ok {
-		return
-	}
-	if m.GetType() == raftpb.MsgSnap {
-		r.pins[m.GetTo()] = r.log.offset
-		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
-			Group: r.c.Group,
-			To:    m.GetTo(),
-			Node:  node,
-			Term:  m.GetTerm(),
-			From:  m.GetFrom(),
-			First: max(r.log.offset, r.conf.Index),
-		})
-		return
-	}
-	if isPlainHeartbeat(m) {
-		if !r.skipsHeartbeat(m) {
-			r.host.heartbeats.add(node, r.c.Group, m)
-		}
-		return
-	}
-	if r.isForSpare(m) && !isLarge(m) {
-		r.host.spare.add(node, r.c.Group, m)
-		return
-	}
-	r.host.spare.release(node, r.host.now, fx)
-	if !isLarge(m) {
-		fx.Out[node] = AppendMessage(fx.Out[node], r.c.Group, m)
-	} else if r.large.begin(node, m, r.host.now) {
-		fx.addLarge(node, r.c.Group, m)
-	}
 }

@@ -215,3 +215,16 @@ func (w *logWriter) HasBacklog() bool { return len(w.backlog) > 0 }
 // segmentPauses are those while the log prepares a segment. They are short: large values need that
 // often, and no heartbeat leaves meanwhile. Read only.
 var segmentPauses = backoff.Bounds{First: time.Millisecond, Last: 16 * time.Millisecond}
+
+// StallTimeout is how long a disk may not answer before DiskMonitor.Stalled is called.
+const StallTimeout = stallTimeoutMs * time.Millisecond
+
+// checkStall detects that the disk hangs, and that it answers again.
+func (w *logWriter) checkStall() {
+	stalled := len(w.unsynced) > 0 &&
+		w.NowMs()-w.unsynced[0].since > stallTimeoutMs+w.unsynced[0].bytes/slowDiskBytesPerMs
+	if stalled != w.stalled {
+		w.stalled = stalled
+		w.disk.Stalled(stalled)
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/base/fifo"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -183,65 +182,6 @@ func (h *Host) Has(group uint32) (replica uint64, ok bool) {
 		return r.c.Hard.Replica, true
 	}
 	return 0, false
-}
-
-// Receive processes a message from another node. It drops messages that do not fit the present state; that
-// is safe, because Raft repeats important messages.
-//
-// Raft panics if a message contradicts its state, for example after another node has lost data. acceptable
-// refuses most of these messages, and step handles the rest.
-func (h *Host) Receive(from ring.NodeID, m *Message) {
-	if m.Round != nil {
-		h.receiveRound(from, m.Round)
-		return
-	}
-	r := h.replicas[m.Group]
-	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
-		return
-	}
-	r.recordSender(m.Raft.GetFrom(), from)
-	r.large.acknowledge(m.Raft)
-	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
-	r.markDirty()
-	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
-		r.mayEndAt = min(r.mayEndAt, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
-	}
-	r.step(m.Raft)
-}
-
-// Work processes the events since the last call and returns their effects.
-func (h *Host) Work(fx *Effects) error {
-	if h.failed != nil {
-		return h.failed
-	}
-	if fx.Out == nil {
-		fx.Out = map[ring.NodeID][]byte{}
-	}
-	for len(h.dirty) > 0 {
-		groups := h.dirty
-		h.dirty = nil
-		for _, r := range groups {
-			if h.replicas[r.c.Group] != r {
-				continue
-			}
-			for _, m := range r.outgoing {
-				r.send(m, fx)
-			}
-			r.outgoing = nil
-			if err := r.work(fx); err != nil {
-				return err
-			}
-		}
-	}
-	h.releaseSpareAppends(fx)
-	h.heartbeats.send(fx)
-	h.sendAnswers(fx)
-	h.beginRound(fx)
-	if len(fx.Records) > 0 {
-		h.batch++
-		fx.Batch = h.batch
-	}
-	return nil
 }
 
 // Unreachable reports that a node cannot be reached at the moment.

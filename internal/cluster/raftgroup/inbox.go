@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // Inbox is the side of a Loop that other goroutines use. All its methods are safe for concurrent use.
@@ -44,25 +43,6 @@ type requests struct {
 	wokenForReads             bool
 }
 
-// Frame is a sequence of messages from another node.
-type Frame struct {
-	From ring.NodeID
-	Data []byte
-}
-
-// Proposal is an entry for the log of a group.
-type Proposal struct {
-	Entry  []byte
-	Waiter Waiter // nil: nobody waits for the outcome
-	Group  uint32
-	// Owned says that the caller never uses Entry again, so the inbox need not copy it.
-	Owned bool
-	// Early, if set, may answer the Waiter before the entry is committed: as soon as the leader alone has stored
-	// it. The entry can still be lost then, and its result must be known in advance. If the host calls Early, it
-	// does not use the Waiter any more.
-	Early func(w Waiter, index uint64)
-}
-
 // Read is a request to wait until the state of a group may be read. By default, that is a linearizable read:
 // see Host.Read, also for Lease. If At is not 0, it only waits until that index is applied. For AtFollower,
 // see Host.ReadAtFollower.
@@ -85,41 +65,6 @@ func (in *Inbox) LogBytes() int64 { return in.logBytes.Load() }
 
 // PendingBytes returns the size of the proposals that have no outcome yet.
 func (in *Inbox) PendingBytes() int64 { return in.pendingBytes.Load() }
-
-// proposalChunkBytes is the size of the memory blocks into which proposals are copied.
-const proposalChunkBytes = 64 << 10
-
-// Propose queues an entry for a group. It does not wake the loop: call Flush after the last proposal that is
-// at hand, so that the writes of a client's pipeline reach their group together.
-//
-// Propose never blocks and has no limit. The caller applies backpressure, by PendingBytes and LogBytes.
-func (in *Inbox) Propose(p Proposal) bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.closed {
-		return false
-	}
-	size := len(p.Entry)
-	if !p.Owned {
-		if cap(in.chunk)-len(in.chunk) < size {
-			in.chunk = make([]byte, 0, max(proposalChunkBytes, size))
-		}
-		in.chunk = append(in.chunk, p.Entry...)
-		p.Entry = slices.Clip(in.chunk[len(in.chunk)-size:])
-	}
-	in.waiting.proposals = append(in.waiting.proposals, p)
-	in.waiting.proposalBytes += size
-	in.logBytes.Add(int64(size))
-	in.pendingBytes.Add(int64(size))
-	return true
-}
-
-// Flush wakes the loop, unless it knows already that proposals are waiting.
-func (in *Inbox) Flush() {
-	if !in.flushed.Swap(true) {
-		in.Wake()
-	}
-}
 
 // HasProposal reports whether a proposal for the group waits in the inbox.
 func (in *Inbox) HasProposal(group uint32) bool {
@@ -146,28 +91,6 @@ func (in *Inbox) unlockAndWakeForReads(due bool) {
 	in.waiting.wokenForReads = in.waiting.wokenForReads || due
 	in.mu.Unlock()
 	if wake {
-		in.Wake()
-	}
-}
-
-// Receive queues a frame from another node. The loop keeps frame. Receive blocks while the waiting frames
-// exceed Options.InboxBytes, so that the transport stops reading from the other nodes (backpressure).
-//
-// A frame of heartbeats waits for the next tick. So an idle node wakes less often, and its answers share a
-// frame with its own heartbeats. That delays no election, because elections count ticks.
-func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
-	in.mu.Lock()
-	for in.waiting.frameBytes > in.maxFrameBytes && !in.closed {
-		in.emptied.Wait()
-	}
-	if in.closed {
-		in.mu.Unlock()
-		return
-	}
-	in.waiting.frames = append(in.waiting.frames, Frame{from, frame})
-	in.waiting.frameBytes += len(frame)
-	in.mu.Unlock()
-	if !onlyHeartbeats(frame) {
 		in.Wake()
 	}
 }

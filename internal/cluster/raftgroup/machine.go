@@ -1,5 +1,11 @@
 package raftgroup
 
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
 // Machine is the replicated state machine of a group: the state that its committed entries change. Apply and
 // Advance are called once for each index, in the order of the log, and must be deterministic.
 //
@@ -88,4 +94,26 @@ func (h *Host) traits(group uint32, entry []byte) Traits {
 		return Traits{}
 	}
 	return h.o.Classify(entry)
+}
+
+// announceAppended shows a new entry of the log to the Gate and the Packer.
+func (r *replica) announceAppended(e *raftpb.Entry) {
+	var proposed []byte
+	if recordType(e) == RecordEntry {
+		proposed = e.Data
+	}
+	if r.c.Gate != nil {
+		r.c.Gate.Appended(e.GetIndex(), proposed)
+	}
+	if r.c.Packer != nil && proposed != nil {
+		r.c.Packer.Appended(proposed)
+	}
+}
+
+// addFirst puts an entry without a waiter before all proposals of a new leader. entry may be nil.
+func (q *proposals) addFirst(entry []byte) {
+	if entry != nil {
+		q.queue = slices.Insert(q.queue, 0, Proposal{Entry: entry})
+		q.queueBytes += len(entry)
+	}
 }

@@ -98,19 +98,6 @@ func (r *replica) overwrites(m *raftpb.Message) bool {
 	return false
 }
 
-// step passes a message of another replica to Raft. Raft returns an error for a message from a replica
-// outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host
-// stops, because this replica's state can no longer be trusted.
-func (r *replica) step(m *raftpb.Message) {
-	defer func() {
-		if p := recover(); p != nil && r.host.failed == nil {
-			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
-				r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
-		}
-	}()
-	_ = r.rn.Step(m)
-}
-
 // ErrImpossible is matched by the error of a replica that received a message which contradicts its own
 // state.
 var ErrImpossible = errors.New("another replica's message contradicts this replica's state")

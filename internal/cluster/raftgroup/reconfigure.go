@@ -1,6 +1,8 @@
 package raftgroup
 
 import (
+	"fmt"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -77,4 +79,44 @@ func (h *Host) Transfer(group uint32, to uint64) {
 // would forward some requests to the new leader.
 func (r *replica) leads() bool {
 	return r.role == raft.StateLeader && r.rn.BasicStatus().RaftState == raft.StateLeader
+}
+
+func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
+	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
+	var cc raftpb.ConfChangeV2
+	if err := proto.Unmarshal(e.Data, &cc); err != nil {
+		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
+			r.c.Group, e.GetIndex(), err)
+	}
+	next, err := r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
+	if err != nil {
+		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
+	}
+	r.conf = next
+	r.sealAt = r.log.last()
+	r.seal = true
+	r.log.conf = next.confState()
+	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
+	fx.changed(r.c.Group)
+	return r.recordApplied(r.unapplied.remaining()[:1])
+}
+
+// applyConfChange applies a configuration change to Raft.
+func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
+	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
+		// wrong on purpose: single changes without a joint configuration
+		for _, one := range cc.Changes {
+			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
+		}
+		return next
+	}
+	return r.rn.ApplyConfChange(cc)
+}
+
+// proposeSeal proposes the empty entry that seals the configuration: see Status.Sealed.
+func (r *replica) proposeSeal() {
+	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
+		return
+	}
+	r.seal = r.rn.Propose(nil) != nil
 }

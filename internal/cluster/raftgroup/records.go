@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -144,4 +146,24 @@ func DecodeOrigin(rec *wal.Record) (Origin, error) {
 		Index:   le.Uint64(rec.Payload[4:]),
 		Replica: le.Uint64(rec.Payload[12:]),
 	}, nil
+}
+
+// pb returns the entry in Raft's format.
+func (e *Entry) pb() *raftpb.Entry {
+	kind := raftpb.EntryNormal
+	if e.Type == RecordConf {
+		kind = raftpb.EntryConfChangeV2
+	}
+	return &raftpb.Entry{Type: kind.Enum(), Term: &e.Term, Index: &e.Index, Data: e.Payload}
+}
+
+// recordType returns the log's record type for an entry.
+func recordType(e *raftpb.Entry) uint8 {
+	switch {
+	case e.GetType() == raftpb.EntryConfChangeV2:
+		return RecordConf
+	case len(e.Data) == 0:
+		return RecordEmpty
+	}
+	return RecordEntry
 }

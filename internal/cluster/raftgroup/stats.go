@@ -78,3 +78,6 @@ func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 		}
 	})
 }
+
+// bytes returns the size of all entries that have no outcome yet.
+func (q *proposals) bytes() int64 { return int64(q.queueBytes + q.waitingBytes) }

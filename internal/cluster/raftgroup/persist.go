@@ -1,0 +1,423 @@
+package raftgroup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Work processes the events since the last call and returns their effects.
+func (h *Host) Work(fx *Effects) error {
+	if h.failed != nil {
+		return h.failed
+	}
+	if fx.Out == nil {
+		fx.Out = map[ring.NodeID][]byte{}
+	}
+	for len(h.dirty) > 0 {
+		groups := h.dirty
+		h.dirty = nil
+		for _, r := range groups {
+			if h.replicas[r.c.Group] != r {
+				continue
+			}
+			for _, m := range r.outgoing {
+				r.send(m, fx)
+			}
+			r.outgoing = nil
+			if err := r.work(fx); err != nil {
+				return err
+			}
+		}
+	}
+	h.releaseSpareAppends(fx)
+	h.heartbeats.send(fx)
+	h.sendAnswers(fx)
+	h.beginRound(fx)
+	if len(fx.Records) > 0 {
+		h.batch++
+		fx.Batch = h.batch
+	}
+	return nil
+}
+
+// work processes all events of the group.
+func (r *replica) work(fx *Effects) error {
+	r.dirty, r.mayEndAt = false, math.MaxUint64
+	if !r.recorded {
+		fx.Records = r.firstRecords(fx.Records)
+		fx.Sync, r.recorded = true, true
+	}
+	if err := r.applyCommitted(fx); err != nil { // entries that have waited for a Batch
+		return err
+	}
+	for {
+		r.proposeSeal()
+		r.proposeQueued()
+		r.startReads()
+		if !r.rn.HasReady() {
+			if !r.installing {
+				r.incoming = nil // the received snapshot was not needed
+			}
+			return nil
+		}
+		rd := r.rn.Ready()
+		var voteRequests []*raftpb.Message
+		for i, m := range rd.Messages {
+			var err error
+			switch to := m.GetTo(); {
+			case to == raft.LocalAppendThread:
+				r.append(m, fx)
+			case to == raft.LocalApplyThread:
+				r.unapplied.messages.Push(m)
+				err = r.applyCommitted(fx)
+			case m.GetType() == raftpb.MsgVote:
+				voteRequests = append(voteRequests, m)
+			case !r.commitNotices.canSkip(m, rd.Messages[i+1:], r.log.last()):
+				r.send(m, fx)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		// Raft would ask for votes at once, and could become leader before its own vote is on disk. After a
+		// crash it would not know that it had led in this term. It could be elected again in the same term,
+		// and two different entries could get the same index and term. So delay the requests.
+		r.host.respond(r, voteRequests, fx)
+		if rd.SoftState != nil {
+			r.setSoftState(rd.SoftState, fx)
+		}
+		if rd.HardState != nil && rd.HardState.GetTerm() != r.term {
+			r.endTerm(rd.HardState.GetTerm())
+		}
+		for i := range rd.ReadStates {
+			r.raftConfirmed(&rd.ReadStates[i])
+		}
+	}
+}
+
+// append converts what Raft must store into log records.
+func (r *replica) append(m *raftpb.Message, fx *Effects) {
+	group := r.c.Group
+	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
+		// The snapshot's file is already in place. From now on, the entries that it replaces are invalid.
+		meta := snap.GetMetadata()
+		fx.Records = append(fx.Records, ResetRecord(group, meta.GetIndex(), meta.GetTerm()))
+		fx.Sync = true
+		r.log.reset(meta.GetIndex(), meta.GetTerm())
+		r.installing = true
+		fx.Installs = append(fx.Installs, Install{Group: group, Index: meta.GetIndex(), Term: meta.GetTerm()})
+	}
+	for _, e := range m.GetEntries() {
+		fx.Records = append(fx.Records, wal.Record{
+			Group:   group,
+			Type:    recordType(e),
+			Term:    e.GetTerm(),
+			Index:   e.GetIndex(),
+			Payload: e.Data,
+		})
+		// A weak fsync policy may lose data in a power cut, but not members: without them, no
+		// leader can be elected.
+		fx.Sync = fx.Sync || group == MetaGroup || e.GetType() == raftpb.EntryConfChangeV2
+		r.announceAppended(e)
+		r.assignIndex(e)
+	}
+	r.log.append(m.GetEntries())
+	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
+	// until the node hears from a leader.
+	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == MetaGroup
+	switch {
+	case m.Term != nil:
+		r.commit = m.GetCommit()
+		r.c.Reads.Commit.Store(r.commit)
+		r.hardState(HardState{
+			Replica: r.c.Hard.Replica,
+			Term:    m.GetTerm(),
+			Vote:    m.GetVote(),
+			Commit:  m.GetCommit(),
+		}, mustRecord, fx)
+	case mustRecord && r.commit > r.written.Commit:
+		h := r.written
+		h.Commit = r.commit
+		r.hardState(h, true, fx)
+	}
+	r.host.respond(r, m.GetResponses(), fx)
+}
+
+// hardState stores a hard state. It returns it as a record if the term or vote has changed, or if
+// mustRecord is set. A new commit index alone needs no record, because after a restart the leader
+// sends it again.
+//
+// But the commit index is recorded together with the next entries. A replica with such an entry must
+// restart with the configuration that was committed before it. With the previous configuration, a different
+// set of replicas could be a majority, even this replica alone.
+func (r *replica) hardState(h HardState, mustRecord bool, fx *Effects) {
+	voted := h.Term != r.written.Term || h.Vote != r.written.Vote
+	if voted || mustRecord {
+		r.written = h
+		fx.Records = append(fx.Records, StateRecord(r.c.Group, h))
+		fx.Sync = fx.Sync || voted // under every policy: a replica that forgets its vote could vote twice
+	}
+}
+
+// batchResponses are messages that may be sent only when a batch of records is durable.
+type batchResponses struct {
+	batch uint64
+	r     *replica
+	msgs  []*raftpb.Message
+}
+
+// respond delivers msgs when all records so far are durable, including those of the present Work.
+func (h *Host) respond(r *replica, msgs []*raftpb.Message, fx *Effects) {
+	if len(msgs) == 0 {
+		return
+	}
+	batch := h.batch
+	if len(fx.Records) > 0 {
+		batch++ // the batch that this Work will return
+	}
+	if batch <= h.durable || mutant.On(mutant.EarlyAck) {
+		// wrong on purpose: acknowledge before the records are durable
+		h.deliver(r, msgs)
+		return
+	}
+	h.unsynced = append(h.unsynced, batchResponses{batch, r, msgs})
+}
+
+// executeEffects carries out what the last Work has asked for: first the records, then the messages.
+// persisted means that the records count as durable already, so the host has more to do at once.
+func (l *Loop) executeEffects() (persisted bool, err error) {
+	fx := &l.fx
+	if len(fx.Records) > 0 {
+		if persisted, err = l.write(fx.Records, fx.Batch, fx.Sync); err != nil {
+			return false, err
+		}
+	}
+	l.send()
+	for _, s := range fx.Snapshots {
+		l.env.Snapshots.SendSnapshot(s)
+	}
+	for _, in := range fx.Installs {
+		l.env.Snapshots.Install(in)
+	}
+	for _, group := range fx.Changed {
+		l.env.Supervisor.Changed(group)
+	}
+	fx.Reset()
+	return persisted, nil
+}
+
+// logWriter appends the records of a Host to the log, in order, and tells the host when they are durable.
+type logWriter struct {
+	host  *Host
+	o     *Options
+	log   Log
+	disk  DiskMonitor
+	pause func(time.Duration) error // waits in the middle of an iteration; an error ends the iteration
+
+	bytes    int64           // size of the records that were appended since the last batch
+	unsynced []unsyncedBatch // oldest first
+	stalled  bool
+
+	// appended is the position of the last records, or a later one. reported is the position in the last call
+	// of Loop.Durable, which alone uses it.
+	appended atomic.Uint64
+	reported uint64
+
+	// The state for a full disk: see full_disk.go.
+	backlog   []backlogged // oldest first
+	freeBytes int64        // bytes that certainly fit into the log
+	claimed   int64        // the part of freeBytes for the entries that were accepted in this iteration
+	reserve   int64        // see LogReserve
+	full      bool
+
+	recs  []*wal.Record // reused memory
+	sizes []int         // reused memory
+}
+
+// unsyncedBatch is a batch of records that the log contains up to pos, and that is not known to be durable.
+type unsyncedBatch struct {
+	pos, number uint64
+	since       int64 // ms
+	bytes       int64 // size of the records
+}
+
+// write appends a batch of records. Records without space go to the backlog. again means that the host has
+// more to do at once.
+func (w *logWriter) write(recs []wal.Record, number uint64, sync bool) (again bool, err error) {
+	if len(w.backlog) == 0 {
+		done, pos, err := w.append(recs)
+		if err == nil {
+			return w.recorded(pos, number, sync)
+		}
+		if !errors.Is(err, wal.ErrNoSpace) {
+			return false, err
+		}
+		recs = recs[done:]
+	}
+	w.backlog = append(w.backlog, backlogged{slices.Clone(recs), number, sync})
+	return false, nil
+}
+
+// recorded adds a batch that the log contains up to pos.
+func (w *logWriter) recorded(pos, number uint64, sync bool) (again bool, err error) {
+	if w.o.Policy == wal.Always {
+		w.log.Kick()
+		w.unsynced = append(w.unsynced, unsyncedBatch{pos, number, w.NowMs(), w.bytes})
+		w.bytes = 0
+		return false, nil
+	}
+	if err := w.persist(pos, sync); err != nil {
+		return false, err
+	}
+	w.host.Persisted(number)
+	return true, nil
+}
+
+// persist makes records as durable as the policy requires (the policy is not always). If sync is true, the
+// records are synced with every policy: see Effects.
+func (w *logWriter) persist(pos uint64, sync bool) error {
+	if sync {
+		return w.log.Sync(context.Background()) // returns at the latest when the log is closed
+	}
+	return w.log.Flush(pos)
+}
+
+// append appends records in order, and waits while the log is busy. done is the number of appended records.
+// It is smaller than len(recs) if the log has no space.
+func (w *logWriter) append(recs []wal.Record) (done int, pos uint64, err error) {
+	limit := int(w.batchBytes())
+	for done < len(recs) {
+		w.recs = w.recs[:0]
+		size := 0
+		for i := range recs[done:] {
+			size += len(recs[done+i].Payload) + recordOverhead
+			if i > 0 && size > limit {
+				break
+			}
+			w.recs = append(w.recs, &recs[done+i])
+		}
+		if pos, err = w.appendSome(); err != nil {
+			return done, 0, err
+		}
+		w.bytes += int64(size)
+		done += len(w.recs)
+	}
+	return done, pos, nil
+}
+
+const (
+	// appendBytes is the approximate maximum size of the records in one append to the log.
+	appendBytes = 1 << 20
+	// recordOverhead is the approximate overhead of a record in the log.
+	recordOverhead = 32
+	// overheadPerMessage is the approximate size of the hard state and the commit record that
+	// follow the entries of a message.
+	overheadPerMessage = 96
+	// stallTimeoutMs is how long records may wait for the disk before the node transfers its
+	// leaderships. Otherwise a leader with a hanging disk would continue to send heartbeats, and
+	// its groups would be blocked.
+	stallTimeoutMs = 2000
+	// slowDiskBytesPerMs is how much more time the disk has for large records.
+	slowDiskBytesPerMs = 8 << 10
+)
+
+// batchBytes returns the approximate maximum size of the records in one append. A batch must fit
+// into one segment, and should be much smaller, because it may leave the end of the segment before
+// it unused.
+func (w *logWriter) batchBytes() int64 {
+	if w.o.SegmentBytes > 0 {
+		return min(appendBytes, w.o.SegmentBytes/16)
+	}
+	return appendBytes
+}
+
+func (w *logWriter) appendSome() (uint64, error) {
+	var pause backoff.Pause
+	for {
+		w.appended.Store(math.MaxUint64) // the records may be durable before their position is known here
+		pos, err := w.log.AppendReserved(w.recs...)
+		w.appended.Store(w.log.AppendedPos())
+		if !errors.Is(err, wal.ErrBusy) {
+			return pos, err
+		}
+		if err := w.log.Flush(w.log.AppendedPos()); err != nil {
+			return 0, err
+		}
+		if err := w.pause(pause.Next(busyPauses)); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// busyPauses are those between two attempts to append to a busy log. Read only.
+var busyPauses = backoff.Bounds{First: time.Millisecond, Last: 250 * time.Millisecond}
+
+// Durable tells the loop that the log is durable up to pos. It wakes the loop only if records of the groups
+// were waiting for that, because the log may have other writers.
+func (l *Loop) Durable(pos uint64) {
+	if l.appended.Load() > l.reported {
+		l.Wake()
+	}
+	l.reported = pos
+}
+
+// reportDurable reports newly durable records to the host. It returns whether there were any.
+func (w *logWriter) reportDurable() bool {
+	upTo := w.log.DurablePos()
+	n := 0
+	for n < len(w.unsynced) && w.unsynced[n].pos <= upTo {
+		n++
+	}
+	if n > 0 {
+		w.host.Persisted(w.unsynced[n-1].number)
+		w.unsynced = append(w.unsynced[:0], w.unsynced[n:]...)
+	}
+	return n > 0
+}
+
+// Persisted reports that all records up to this batch are durable.
+func (h *Host) Persisted(batch uint64) {
+	h.durable = max(h.durable, batch)
+	n := 0
+	for n < len(h.unsynced) && h.unsynced[n].batch <= batch {
+		h.deliver(h.unsynced[n].r, h.unsynced[n].msgs)
+		n++
+	}
+	h.unsynced = slices.Delete(h.unsynced, 0, n)
+	h.answerEarly(batch)
+}
+
+// deliver passes a replica's messages to itself, and keeps those for others for the next Work.
+func (h *Host) deliver(r *replica, msgs []*raftpb.Message) {
+	for _, m := range msgs {
+		switch {
+		case m.GetTo() != r.c.Hard.Replica:
+			if m.GetType() != raftpb.MsgVote || r.isCandidate(m.GetTerm()) {
+				r.outgoing = append(r.outgoing, m)
+			}
+		case r.installing:
+			r.afterInstall = append(r.afterInstall, m)
+		default:
+			_ = r.rn.Step(m)
+		}
+	}
+	r.markDirty()
+}
+
+// isCandidate reports whether the replica is a candidate in a term.
+func (r *replica) isCandidate(term uint64) bool {
+	s := r.rn.BasicStatus()
+	return s.RaftState == raft.StateCandidate && s.GetTerm() == term
+}

@@ -1,0 +1,239 @@
+package raftgroup
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// replica is this node's replica of one Raft group. It connects the library's RawNode, which is the protocol
+// itself, with the log, the Machine and the waiters. Its parts hold the state of one job each.
+type replica struct {
+	host  *Host
+	c     RaftConfig
+	rn    *raft.RawNode
+	log   *memLog
+	dirty bool // it is in Host.dirty
+
+	// The state of the protocol, as Raft last reported it.
+	role   raft.StateType
+	lead   uint64 // 0: unknown
+	term   uint64
+	commit uint64 // written.Commit or higher
+
+	// Proposing (propose.go) and reading (reads.go).
+	proposals proposals
+	reads     readQueue
+
+	// Persisting (persist.go). written is the hard state in the newest record. recorded is set when there is
+	// such a record. It must be the replica's first one, because it distinguishes a Raft group from a
+	// standalone group.
+	written  HardState
+	recorded bool
+
+	// Sending (send.go), and its optimisations.
+	outgoing      []*raftpb.Message // to others, for the next Work
+	commitNotices commitNotices
+	large         largeAppends
+	spare         spareChoice
+
+	// Receiving (receive.go). mayEndAt is where Raft's log may end now, because messages since the last Work
+	// overwrite later entries. unknownReplicas has the nodes of senders that are not in conf, so that they
+	// can get an answer.
+	mayEndAt        uint64
+	readContexts    readContexts
+	unknownReplicas map[uint64]ring.NodeID
+
+	// Applying (apply.go).
+	applied, appliedTerm uint64
+	conf                 *Configuration // after the last applied entry
+	unapplied            applyQueue
+
+	// Changes of members and of the leader (reconfigure.go). sealAt was the end of the log when conf was
+	// applied here, and seal requests an empty entry after it: see Status.Sealed.
+	sealAt uint64
+	seal   bool
+	// transferring is when a leadership transfer started; 0: none. transferTerm is the term of the last
+	// transfer. The message that lets the other replica start an election may still be on its way, and
+	// voters follow it without regard to the lease. So the leader has no lease for the rest of that term.
+	transferring int64
+	transferTerm uint64
+	// lastActive has the time at which a leader has last heard from each active replica (status.go).
+	lastActive map[uint64]int64
+	progress   commitProgress
+
+	// Snapshots (snapshots.go). pins are the log positions from which slow followers must continue after a
+	// snapshot, by replica id. incoming is the configuration of a received snapshot, installing is set while
+	// it is being loaded, and afterInstall has the messages that Raft gets afterwards.
+	pins         map[uint64]uint64
+	incoming     *Configuration
+	installing   bool
+	afterInstall []*raftpb.Message
+}
+
+// RaftConfig is the initial state of a replica, for a new replica or after a restart.
+type RaftConfig struct {
+	Group   uint32
+	Hard    HardState
+	Conf    *Configuration // configuration at index Applied
+	Machine Machine
+	// Applied is the index up to which the Machine has applied all entries.
+	Applied, AppliedTerm uint64
+	Entries              []Entry // entries after Applied
+	// Gate and Packer may be nil.
+	Gate   Gate
+	Packer Packer
+	// Reads is shared with the readers of the Machine; it may be nil.
+	Reads *SharedReadState
+	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
+	// Machine.
+	Forward bool
+	// MinEntryBytes is the size below which a forwarded entry is dropped, because no replica could apply it.
+	MinEntryBytes int
+	// Batches lets the caller apply the group's writes: see Host.NextBatch. Otherwise Work does.
+	Batches bool
+	// Diverged is set if the log after Applied belongs to a different history. Entries does not contain it.
+	// Before any other record, the replica records that the snapshot replaces the log.
+	Diverged bool
+	// Parent is the group whose split at index Applied has just made this replica, if the replica has no
+	// snapshot; otherwise 0. The host must have that group.
+	Parent uint32
+	// Campaign lets the replica start an election at once, and again with each tick until there is
+	// a leader: the other voters may not have begun yet.
+	Campaign bool
+}
+
+func newReplica(h *Host, c RaftConfig) (*replica, error) {
+	c.Reads = cmp.Or(c.Reads, new(SharedReadState))
+	r := &replica{
+		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm,
+		proposals:       proposals{machine: c.Machine, gate: c.Gate, counters: &h.counters},
+		reads:           readQueue{machine: c.Machine, shared: c.Reads, counters: &h.counters, next: h.o.Seed},
+		mayEndAt:        math.MaxUint64,
+		unknownReplicas: map[uint64]ring.NodeID{},
+		lastActive:      map[uint64]int64{},
+		pins:            map[uint64]uint64{},
+	}
+	if c.Packer != nil {
+		c.Packer.Restored()
+	}
+	hard := c.Hard
+	newest := c.AppliedTerm
+	if n := len(c.Entries); n > 0 {
+		newest = max(newest, c.Entries[n-1].Term)
+	}
+	// The snapshot or the last entry has a newer term than the hard state. This replica has not voted in
+	// that term, because a vote is always recorded first.
+	if newest > hard.Term {
+		hard.Term, hard.Vote = newest, 0
+	}
+	hard.Commit = max(hard.Commit, c.Applied)
+	r.written, r.commit = hard, hard.Commit // its first record must not be older than the result of StateRecords
+	r.log = &memLog{conf: r.conf.confState(), offset: c.Applied, offsetTerm: c.AppliedTerm}
+	r.log.applied = func() (uint64, uint64, *raftpb.ConfState) { return r.applied, r.appliedTerm, r.conf.confState() }
+	r.log.hard = raftpb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}
+	entries := make([]*raftpb.Entry, len(c.Entries))
+	for i := range c.Entries {
+		entries[i] = c.Entries[i].pb()
+		r.announceAppended(entries[i])
+	}
+	r.log.append(entries)
+	if hard.Commit > r.log.last() {
+		return nil, fmt.Errorf("group %d: committed up to index %d, but the log ends at %d",
+			c.Group, hard.Commit, r.log.last())
+	}
+	rn, err := raft.NewRawNode(h.raftConfig(r))
+	if err != nil {
+		return nil, fmt.Errorf("group %d: %w", c.Group, err)
+	}
+	r.rn, r.term = rn, hard.Term
+	if c.Campaign {
+		if err := rn.Campaign(); err != nil {
+			return nil, fmt.Errorf("group %d: %w", c.Group, err)
+		}
+	}
+	r.markDirty()
+	return r, nil
+}
+
+// markDirty lets the host's next Work process the group.
+func (r *replica) markDirty() {
+	if !r.dirty {
+		r.dirty = true
+		r.host.dirty = append(r.host.dirty, r)
+	}
+}
+
+// setSoftState records a new role or leader.
+func (r *replica) setSoftState(s *raft.SoftState, fx *Effects) {
+	was := r.role
+	countRole(&r.host.counters, was, s.RaftState)
+	if s.Lead != 0 && s.Lead != r.lead {
+		r.host.counters.LeaderChanges++
+	}
+	r.role, r.lead = s.RaftState, s.Lead
+	fx.changed(r.c.Group)
+	if was == raft.StateLeader && r.role != raft.StateLeader {
+		r.endTerm(r.term)
+		r.proposals.failLostAt = cmp.Or(r.proposals.failLostAt, r.host.now+2*r.host.electionMs())
+	}
+	if r.role == raft.StateLeader {
+		r.term = r.rn.BasicStatus().GetTerm()
+	}
+	if r.role == raft.StateLeader && was != raft.StateLeader && r.c.Packer != nil {
+		r.proposals.addFirst(r.c.Packer.FirstEntry())
+	}
+	r.transferring = 0
+}
+
+// tick advances the group's time by one tick.
+func (r *replica) tick() {
+	r.rn.Tick()
+	r.markDirty()
+	r.c.Campaign = r.c.Campaign && r.lead == 0
+	if r.c.Campaign && r.rn.BasicStatus().RaftState != raft.StateCandidate {
+		_ = r.rn.Campaign() // an error means that it cannot be elected now
+	}
+	r.checkCommitProgress()
+	if r.transferring != 0 && r.host.now-r.transferring > r.host.electionMs() {
+		r.transferring = 0 // Raft has also ended the transfer
+	}
+	r.expireProposals()
+	r.recordActive()
+	r.expireReads()
+	r.compact()
+}
+
+// compact removes applied entries from memory that no follower is likely to need.
+func (r *replica) compact() {
+	if r.log.bytes <= r.host.o.KeepBytes || r.installing {
+		return
+	}
+	if r.unapplied.done > 0 {
+		return // Raft learns of applied entries only when a whole message is applied, and may read them until then
+	}
+	upTo := r.applied
+	if !r.host.overKeepLimit || r.log.bytes <= r.host.hardKeepBytes() {
+		for _, pin := range r.pins {
+			upTo = min(upTo, pin)
+		}
+		if r.role == raft.StateLeader {
+			upTo = min(upTo, r.slowest())
+		}
+	}
+	r.log.compact(r.log.keepNewest(upTo, r.host.o.KeepBytes))
+}
+
+// close fails all waiting requests.
+func (r *replica) close() {
+	r.proposals.failQueue(ErrNotLeader)
+	r.proposals.failStepped()
+	r.proposals.skip(math.MaxUint64)
+	r.reads.failAll(ErrNotLeader)
+	r.c.Machine.Lease(0)
+}

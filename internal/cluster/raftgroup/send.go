@@ -1,0 +1,194 @@
+package raftgroup
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// send encodes a message to another replica, or requests that a snapshot be sent.
+func (r *replica) send(m *raftpb.Message, fx *Effects) {
+	if r.abstains(m) {
+		return
+	}
+	if m.GetType() == raftpb.MsgHeartbeat {
+		r.readContexts.record(m)
+	}
+	node, ok := r.nodeOf(m.GetTo())
+	if !ok {
+		return
+	}
+	if m.GetType() == raftpb.MsgSnap {
+		r.pins[m.GetTo()] = r.log.offset
+		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
+			Group: r.c.Group,
+			To:    m.GetTo(),
+			Node:  node,
+			Term:  m.GetTerm(),
+			From:  m.GetFrom(),
+			First: max(r.log.offset, r.conf.Index),
+		})
+		return
+	}
+	if isPlainHeartbeat(m) {
+		if !r.skipsHeartbeat(m) {
+			r.host.heartbeats.add(node, r.c.Group, m)
+		}
+		return
+	}
+	if r.isForSpare(m) && !isLarge(m) {
+		r.host.spare.add(node, r.c.Group, m)
+		return
+	}
+	r.host.spare.release(node, r.host.now, fx)
+	if !isLarge(m) {
+		fx.Out[node] = AppendMessage(fx.Out[node], r.c.Group, m)
+	} else if r.large.begin(node, m, r.host.now) {
+		fx.addLarge(node, r.c.Group, m)
+	}
+}
+
+// SendBytes is the approximate maximum size of a frame of messages.
+const SendBytes = 4 << 20
+
+// send sends the messages of each node, divided into frames.
+func (l *Loop) send() {
+	l.to = l.to[:0]
+	for node, messages := range l.fx.Out {
+		if len(messages) > 0 {
+			l.to = append(l.to, node)
+		}
+	}
+	for i := range l.fx.Large {
+		if node := l.fx.Large[i].Node; !slices.Contains(l.to, node) {
+			l.to = append(l.to, node)
+		}
+	}
+	slices.SortFunc(l.to, func(a, b ring.NodeID) int { return bytes.Compare(a[:], b[:]) })
+	for _, node := range l.to {
+		if !l.sendTo(node) {
+			l.lost = append(l.lost, node)
+		}
+	}
+}
+
+// sendTo sends the messages of one node in their order. It returns false at the first that cannot be sent.
+func (l *Loop) sendTo(node ring.NodeID) bool {
+	messages, at := l.fx.Out[node], 0
+	for i := range l.fx.Large {
+		if large := &l.fx.Large[i]; large.Node == node {
+			if !l.sendFrames(node, messages[at:large.After]) || !l.env.Transport.SendLarge(node, slices.Concat(l.env.FramePrefix, large.Head), large.Data) {
+				return false
+			}
+			at = large.After
+		}
+	}
+	return l.sendFrames(node, messages[at:])
+}
+
+func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
+	for len(messages) > 0 {
+		n, urgent := CutMessages(messages, SendBytes)
+		witnessSend(node, messages[:n])
+		l.frame = append(l.frame[:0], l.env.FramePrefix, messages[:n])
+		var sent bool
+		if urgent {
+			sent = l.env.Transport.SendUrgent(node, l.frame...)
+		} else {
+			sent = l.env.Transport.SendParts(node, l.frame...)
+		}
+		clear(l.frame)
+		if !sent {
+			return false
+		}
+		messages = messages[n:]
+	}
+	return true
+}
+
+// Frame is a sequence of messages from another node.
+type Frame struct {
+	From ring.NodeID
+	Data []byte
+}
+
+// Receive queues a frame from another node. The loop keeps frame. Receive blocks while the waiting frames
+// exceed Options.InboxBytes, so that the transport stops reading from the other nodes (backpressure).
+//
+// A frame of heartbeats waits for the next tick. So an idle node wakes less often, and its answers share a
+// frame with its own heartbeats. That delays no election, because elections count ticks.
+func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
+	in.mu.Lock()
+	for in.waiting.frameBytes > in.maxFrameBytes && !in.closed {
+		in.emptied.Wait()
+	}
+	if in.closed {
+		in.mu.Unlock()
+		return
+	}
+	in.waiting.frames = append(in.waiting.frames, Frame{from, frame})
+	in.waiting.frameBytes += len(frame)
+	in.mu.Unlock()
+	if !onlyHeartbeats(frame) {
+		in.Wake()
+	}
+}
+
+// receive passes the messages of a frame to the host.
+func (l *Loop) receive(f Frame) {
+	witnessReceive(f)
+	err := DecodeMessages(f.Data, func(m *Message) {
+		if l.mustDrop(m) {
+			return
+		}
+		l.limitEntries(m)
+		if m.Round == nil && l.host.replicas[m.Group] == nil {
+			l.env.Supervisor.UnknownGroup(m)
+		}
+		l.host.Receive(f.From, m)
+	})
+	if err != nil {
+		l.o.Logger.Error("a frame from a peer cannot be read", "peer", f.From, "err", err)
+	}
+}
+
+// Receive processes a message from another node. It drops messages that do not fit the present state; that
+// is safe, because Raft repeats important messages.
+//
+// Raft panics if a message contradicts its state, for example after another node has lost data. acceptable
+// refuses most of these messages, and step handles the rest.
+func (h *Host) Receive(from ring.NodeID, m *Message) {
+	if m.Round != nil {
+		h.receiveRound(from, m.Round)
+		return
+	}
+	r := h.replicas[m.Group]
+	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
+		return
+	}
+	r.recordSender(m.Raft.GetFrom(), from)
+	r.large.acknowledge(m.Raft)
+	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
+	r.markDirty()
+	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
+		r.mayEndAt = min(r.mayEndAt, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
+	}
+	r.step(m.Raft)
+}
+
+// step passes a message of another replica to Raft. Raft returns an error for a message from a replica
+// outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host
+// stops, because this replica's state can no longer be trusted.
+func (r *replica) step(m *raftpb.Message) {
+	defer func() {
+		if p := recover(); p != nil && r.host.failed == nil {
+			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
+				r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
+		}
+	}()
+	_ = r.rn.Step(m)
+}
