@@ -12,17 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
-// not apply the writes of a group with RaftConfig.Batches itself. The caller applies them:
+// The last step of a replicated write (after send.go): the committed entry changes the Machine, on every
+// replica, and the leader answers the client.
 //
-//	for b := host.NextBatch(); b != nil; b = host.NextBatch() {
-//		b.Apply()              // uses nothing of the host: another goroutine may drive it meanwhile
-//		err = host.Applied(b)
-//	}
+//	replica.applyCommitted    finds entries that are committed and not applied
+//	Loop.apply                takes them from the host as a Batch, with their waiters
+//	Batch.applyEntry          calls Machine.Apply, and then Waiter.Done
+//	Host.Applied              reports it to Raft, and completes the reads that waited for these entries
 //
-// A group has at most one Batch. While the caller has it, the group appends, commits and votes as
-// always, and further committed entries wait. Work applies only entries that change the group
-// itself: a new configuration, or a split. It does so when all earlier entries are applied.
+// A write is acknowledged by the call of Waiter.Done in Batch.applyEntry. By then a majority of the voters has
+// stored the entry, so every later leader has it. This replica has stored it too, because Raft hands out only
+// such entries. And it is applied here, so the reply can contain its result, and the client's next read sees
+// it. The only exception is a proposal that asks for less: see early.go.
+//
+// Followers apply the entry when a later message tells them the new commit index. No write waits for that.
 
 // Batch is a sequence of committed entries of one group.
 type Batch struct {
@@ -88,6 +91,22 @@ func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 	}
 	return len(entries)
 }
+
+// Most entries are applied in a microsecond, but a few take seconds, such as one that sorts a large list.
+// Meanwhile the node must go on sending heartbeats. Otherwise the followers of all its groups would start
+// elections.
+//
+// The usual remedy is a second goroutine that applies the entries. It would cost every write a wake-up, for the
+// sake of a rare case. So the loop applies a batch itself, and a watchdog looks on. If the batch takes longer
+// than maxApplyTime, the watchdog starts a new goroutine that takes the loop over. The old goroutine finishes
+// its one batch, passes it back through Loop.applied, and ends.
+//
+// This needs no lock, because Batch.Apply uses nothing of the host: the batch has its own entries and waiters.
+// A group has at most one batch, so its entries stay in order. The group goes on appending, voting and
+// committing, and its further entries wait. Only entries that change the host itself cannot be in a batch: a
+// new configuration, or an entry with the trait Exclusive. Work applies them, when all earlier ones are done.
+//
+// A group without RaftConfig.Batches has all its entries applied by Work, and so never concurrently.
 
 // maxApplyTime is how long the entries of one batch may occupy the loop. It is also the time after which an iteration
 // that has applied entries begins no further batch.

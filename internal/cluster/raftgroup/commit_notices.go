@@ -2,6 +2,9 @@ package raftgroup
 
 import "go.etcd.io/raft/v3/raftpb"
 
+// Optimisation: appends that tell a follower nothing new are not sent. Without this file, Raft would send each
+// follower a second message for each commit.
+
 // commitNotices has the commitNotice of each follower.
 type commitNotices []commitNotice
 

@@ -1,85 +1,90 @@
-// Package raftgroup is the core of replication. It decides which entries a group has committed, in
-// which order, and when they may be applied.
+// Package raftgroup replicates state machines with Raft. It drives go.etcd.io/raft, which is the protocol
+// alone, and adds the rest: the write-ahead log, recovery, messages, waiting clients, linearizable reads,
+// leases, and the event loop. Entries are bytes to it. It knows nothing of commands, tables or client
+// protocols.
 //
-// It has no goroutine, does no I/O, and reads no clock. The caller, usually package node, passes
-// events to it: a proposal, a message from another replica, "these records are durable", the
-// present time. It returns the actions that the caller must execute: append records, send messages,
-// send or load a snapshot. So the simulator runs exactly the same code.
+// # Use
 //
-//	host.Now(ms)
-//	host.Propose(group, entry, waiter, false)   // a client's write
-//	err := host.Work(&fx)                       // fx: records to append, messages to send, …
+// The simplest use is one group with fixed members. Give [Open] a directory, a function that applies entries,
+// and a [Transport]. The example does so for a Go map.
 //
-// The files in testdata/traces show step by step what the groups do, for example in an election.
+//	m, err := raftgroup.Open(raftgroup.MemberConfig{Dir: dir, Self: a, Members: abc, Apply: apply, Transport: t})
+//	m.Receive(from, frame)           // for each frame from another member
+//	result, err := m.Propose(entry)  // at the leader; returns when the entry is committed and applied
+//	err = m.Read(func() { … })       // a linearizable read, at any member
 //
-// # Two kinds of groups
+// A [Member] is a thin layer. A VegaDB node uses the same parts directly, for hundreds of groups that share one
+// log and one goroutine, with snapshots and changing members:
 //
-// A Group is the state of a node's replica of a partition, without the table: indexes, configuration,
-// sessions. On a single node without a cluster, Group also assigns the indexes. Such a group has one voter,
-// so it needs no election and no messages. An entry is committed when the log has stored it as durably as the
-// write requires:
+//	loop := raftgroup.NewLoop(options)
+//	log, err := wal.Open(…)                  // pass each record to the Recovery of its group
+//	err = loop.Host().Add(RaftConfig{…})     // for each group: its Machine, and what Recovery has found
+//	go loop.Run(stop, Environment{Log: log, Transport: t})
+//	loop.Propose(Proposal{…}); loop.Flush()  // from any goroutine; the Waiter gets the outcome
 //
-//	rec := group.Prepare(now, entry)   // sets the time stamp and the index
-//	pos, err := log.Append(&rec)       // after an error, nothing has changed
-//	group.Accept(entry)                // the index is used
-//	… when the record is durable enough …
-//	group.Apply(table, index, term, entry, sink)
+// # What the user must do
 //
-// In a cluster, groups use go.etcd.io/raft. One Host runs all groups of a node, see there. Both kinds write
-// the same log records with group, term and index. So a single node's group becomes a Raft group without
-// copying data: the first hard state in the log marks the change.
+//   - Apply entries deterministically: no clock, no randomness, no dependence on the order of a map. Whatever
+//     varies belongs into the entry.
+//   - Never block in a [Waiter], and never wait for the loop in anything that the loop calls.
+//   - Treat [ErrUnknown] as what it says. Before repeating a write that must not happen twice, give it an
+//     idempotency key.
+//   - Never start a replica with a log that has lost records, or with an older copy of it. It must join as a
+//     new replica. Where this shows, the replica stops ([ErrStateLost], [ErrAmnesia]).
 //
-// The follower that no commit waits for gets its entries in fewer, larger frames (spare.go). Writes that are
-// queued together share one entry (shared.go).
+// # What the package promises
 //
-// # Exactly-once writes
-//
-// A write may contain a session and a sequence number (an idempotency key). It is then applied only once,
-// even if the client sends it several times. Sessions stores the results of such writes, and is replicated
-// with the group. A write whose reply it has no space for is refused unexecuted (replies.go). So is a
-// write that names a predecessor whose result is not stored (command.Session.After).
-//
-// # Splits
-//
-// An entry with command.AppendSplit makes a new group from the upper slots of this one: see
-// Group.Fork and fork.go in package node.
-//
-// # Timelines
-//
-// A new leader's first proposal names its timeline, and a group remembers where each one began (timeline.go).
-//
-// # Transactions across partitions
-//
-// A group applies the messages of package txn (participant.go; testdata/participant has traces). A prepared batch
-// locks keys and sessions (locks.go), and the leader delays the writes that meet a lock (gate.go).
-//
-// # Recovery
-//
-// Recovery restores a group from a snapshot and the records of the log. It decides which entries were
-// overwritten, which are committed, and whether records are missing.
-//
-// # Invariants
-//
-//   - last ≥ applied. Entries are applied one by one, without gaps. A group goes on voting and committing
-//     while its entries are applied (apply.go).
-//   - The log time (the newest stamp, unix ms) never goes back within a group, except by an entry
-//     with command.StepBack (docs/decisions/0023).
-//   - While a batch is pending, its keys do not change, and the time of the table stands still.
-//   - A record refused by the log leaves no trace.
-//   - The first record of a Raft group is a hard state, or a RecordFork that stands for one.
-//     It is durable before a snapshot of the group is put in place.
-//     So if there is a snapshot of a Raft group but no hard state, records are lost.
-//   - A replica sends its vote and its term to others only after they are durable. It asks for votes only
-//     after its own vote is durable.
-//   - Messages of other replicas cannot make Raft panic. Impossible messages are refused. If such a message
-//     shows that a replica has lost data, the host stops.
-//   - Every proposal gets one answer: the results when it is applied, a refusal if it certainly will not be
-//     applied, or "unknown".
+//   - All replicas of a group apply the same entries in the same order, one by one, without gaps.
+//   - Every proposal gets one answer: Done when it is committed and applied here, a refusal if it certainly
+//     will not take effect, or ErrUnknown. With the policy wal.Always, a write that is Done survives any
+//     crashes, as long as a majority of the disks do.
+//   - A replica acknowledges entries, sends its vote and asks for votes only after its records are durable.
+//     Records reach the log in the order in which they were made.
 //   - A linearizable read is executed only if two conditions are met. After the read arrived, a majority has
-//     confirmed that it follows this leader in this term (rounds.go, docs/decisions/0020). And everything
-//     that was committed by then is applied. At a follower, that majority may be the follower and its
-//     leader (follower_reads.go, docs/decisions/0091).
+//     confirmed that it follows this leader in this term. And everything that was committed by then is applied
+//     here (docs/decisions/0020 and 0091).
 //   - A lease ends before a leadership transfer begins. Its time counts from before the messages that confirm
 //     it were sent. After a start, a replica gives no vote for one election timeout.
-//   - Replicas that have applied the same entries have the same state, with the same encoding.
+//   - The first record of a replica is a hard state, or a RecordFork that stands for one. It is durable before
+//     a snapshot of the group is put in place. So a snapshot without a hard state shows that records are lost.
+//   - Messages of other replicas cannot make Raft panic. Impossible messages are refused. If such a message
+//     shows that a replica has lost data, the loop ends.
+//   - Neither a full disk nor an entry that takes long to apply stops heartbeats and reads of other groups.
+//     With wal.Always, a disk that hangs does not either.
+//
+// It leaves out the content and transfer of snapshots ([Snapshots]), the truncation of the log, the choice of
+// members and leaders ([Supervisor]), and the deduplication of repeated writes.
+//
+// # Reading the code
+//
+// Four files follow one write, and can be read alone, in this order:
+//
+//	propose.go    from a client to an index in the leader's log; what an unknown outcome is
+//	persist.go    records and fsync; which messages must wait for it; a full disk
+//	send.go       to the followers and back
+//	apply.go      the state machine and the acknowledgement; entries that take long
+//
+// The files in testdata/traces show step by step what the groups do, for example in an election. The rest is:
+//
+//	interfaces       machine, environment, options, member
+//	the loop         loop, inbox, full_disk
+//	the groups       host, replica, effects, receive, ordered, impeded, status, stats, memlog
+//	reads            reads, lease
+//	members          configuration, reconfigure, snapshots
+//	formats          records, hardstate, message
+//	after a crash    recovery, damage
+//	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, rounds, follower_reads
+//
+// # Goroutines and locks
+//
+// [Host] is the core. It has no goroutine, does no I/O and reads no clock: events go in, and [Effects] come
+// out. So tests drive it message by message.
+//
+// [Loop] owns one goroutine, the only one that uses its Host. During a long apply, a new goroutine takes its
+// place, and the old one only finishes its [Batch]. Run returns when all of them are done. The loop waits for
+// nothing but the log: while its queue is full, while it prepares a segment, and for the writes and fsyncs that
+// a weak policy needs at once.
+//
+// The only lock is that of the [Inbox]. Nothing outside is called while it is held, so a caller may hold its
+// own locks, except around DoAndWait and Receive, which wait for the loop.
 package raftgroup

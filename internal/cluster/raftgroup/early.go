@@ -2,6 +2,10 @@ package raftgroup
 
 import "slices"
 
+// Optimisation: a proposal with Proposal.Early is answered when the leader alone has stored it. That saves the
+// round trip to a follower, and gives up a guarantee: the write is lost if the leader fails before a follower
+// has it.
+
 // earlyWait is a proposal that is answered when a batch of records is durable, before it is committed.
 type earlyWait struct {
 	batch uint64

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
+// Optimisation: a follower answers a linearizable read after one question to its leader.
+//
 // A follower may execute a linearizable read if it and its leader are a majority, as in a group of three.
 // It asks the leader for the commit index, and waits until it has applied that index. The leader needs no
 // round of its own: the question shows that the follower was in the leader's term after the read arrived.

@@ -1,5 +1,8 @@
 package raftgroup
 
+// Optimisation: under load, proposals stay in the inbox until the running fsync has ended. Without this file,
+// each iteration would take all of them.
+
 // groupCommit decides whether new proposals wait until the running sync of the node's own log has ended.
 //
 // Records that are appended now cannot become durable before the next sync anyway. If the node proposes all

@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Optimisation: the heartbeats of all groups share one frame for each node. Without this file, each would be
+// sent when Raft makes it.
+
 // heartbeatBatch collects the heartbeats of all groups, and the answers to those of other nodes.
 // Each group counts its heartbeats from its own election. Without batching, an idle node would send
 // a frame to each peer with every tick, and one more for each answer. With it, all messages leave

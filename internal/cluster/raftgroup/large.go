@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Optimisation: a large entry is not copied, and not sent again while it is on its way.
+//
 // While Raft probes how much of the log another replica has, it repeats an append with every answer
 // to a heartbeat, ten times per second. An entry of 64 MiB takes five seconds at 100 Mbit/s: the
 // copies would fill the connection for minutes. So a large append is sent once, until the other

@@ -13,7 +13,7 @@ import (
 )
 
 // Loop is the event loop that runs all Raft groups of a node on one goroutine (the "Ready loop" of etcd's
-// Raft). It passes events to its Host, and carries out the resulting Effects.
+// Raft). It passes events to its Host, and carries out the resulting Effects: see Loop.iterate in propose.go.
 //
 // Other goroutines use the methods of its Inbox, and NowMs, Stats and Durable. Host, Record, HasBacklog and
 // ProposeMeta are only for the loop's goroutine: see Inbox.Do.

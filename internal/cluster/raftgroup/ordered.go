@@ -2,6 +2,10 @@ package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
+// A client may propose an entry that depends on an earlier one which is not committed yet, for example the next
+// batch of a pipeline of scripts. The second entry must then not be committed without the first. Raft
+// guarantees that for two entries that one leader appends in one term.
+
 // OrderedWaiter is a Waiter whose entry depends on the index of an earlier entry, or the other way round.
 type OrderedWaiter interface {
 	Waiter

@@ -17,6 +17,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// The second step of a replicated write (after propose.go): the entry becomes a record of the write-ahead log,
+// on the leader and on each follower.
+//
+//	Host.Work                  asks Raft what to store and to send, for each group that has had an event
+//	replica.append             converts entries, terms and votes into records
+//	Host.respond               holds back the messages that speak of these records
+//	logWriter.write            appends the records of all groups, and starts an fsync
+//	  … the loop goes on with other work …
+//	Loop.Durable               the log reports the end of the fsync
+//	Host.Persisted             releases the messages that were held back
+//
+// The order of fsync and send is the heart of Raft's safety. A message that says "I have stored this" must not
+// leave before it is true. Suppose that a follower acknowledged an entry first, and then lost power. The leader
+// would count it, commit the entry with a majority of two, and answer the client. If the leader died next, the
+// two remaining replicas would elect one of themselves, and neither has the entry: an acknowledged write is
+// lost. Votes are alike. A replica that forgets its vote can give a second one in the same term, and then there
+// are two leaders.
+//
+// The leader's own appends promise nothing, so they need not wait. It sends an entry to its followers while its
+// own disk is still syncing, and all disks work at the same time (Ongaro's thesis, section 10.2.1). A write
+// then takes one fsync instead of two in a row. That is safe because the leader treats itself like a follower:
+// Raft counts the leader's copy only when it gets an acknowledgement from it, and that message is held back
+// like all others.
+//
+// So there are two kinds of messages, and Raft tells them apart (its AsyncStorageWrites). Those that may leave
+// at once go to replica.send. The others are attached to the request to store something, and go to
+// Host.respond.
+//
+// All this describes the policy wal.Always. With a weaker policy, a record counts as stored when the operating
+// system has it, and a power cut on a majority may lose the newest writes. Terms, votes, configurations and the
+// entries of the meta group are still synced first, so that the group keeps one leader and its members.
+
 // Work processes the events since the last call and returns their effects.
 func (h *Host) Work(fx *Effects) error {
 	if h.failed != nil {
@@ -217,6 +249,17 @@ func (l *Loop) executeEffects() (persisted bool, err error) {
 	fx.Reset()
 	return persisted, nil
 }
+
+// A full disk is hard because Raft cannot take a record back. When Work returns it, the group already counts on
+// it, and the entry may be on its way to the followers. So the loop checks for space before it accepts a
+// proposal or the entries of a message, while it can still refuse them (logWriter.admit and limitEntries). The
+// log keeps a reserve for records that cannot be refused, such as votes.
+//
+// If a record finds no space all the same, it waits in a backlog, and all later records wait behind it. That is
+// safe: Host.Persisted is not called for them, so to Raft it looks like a slow disk. The loop does not wait
+// with them. It goes on with heartbeats and reads, which need no record. full_disk.go has the details.
+//
+// Any other error of the log ends the loop. After a failed fsync, nobody knows what the disk contains.
 
 // logWriter appends the records of a Host to the log, in order, and tells the host when they are durable.
 type logWriter struct {

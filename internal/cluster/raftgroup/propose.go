@@ -14,6 +14,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// This is the first of the four files that follow one replicated write: propose.go, persist.go, send.go,
+// apply.go. It takes the write from a client's goroutine to its index in the leader's log.
+//
+//	client      Inbox.Propose            queues the entry, and returns at once
+//	loop        Loop.iterate             takes all that has arrived
+//	            Host.Propose             refuses the entry if another replica leads
+//	            replica.proposeQueued    passes the queued entries of a group to Raft, together
+//	            replica.assignIndex      remembers which waiter belongs to which index
+//
+// Nothing on this path waits for the disk or the network. While one fsync is running, the proposals of many
+// clients collect in the inbox. They then share one append to the log, one fsync, and one frame to each
+// follower. So the cost of a write falls as the load rises, and a lone write waits for no timer.
+
 // Waiter gets the outcome of a proposal or a read. Exactly one of its methods is called, once. They run on the
 // loop or in a Batch, so they must not block.
 type Waiter interface {
@@ -308,6 +321,28 @@ func (r *replica) assignIndex(e *raftpb.Entry) {
 	}
 	q.pending.Push(pending{e.GetIndex(), e.GetTerm(), p.Waiter, len(p.Entry)})
 }
+
+// Every proposal gets exactly one of three answers.
+//
+//   - Done: the entry is committed, and applied here.
+//   - A refusal (ErrNotLeader, ErrTimeout, a RefusedError): the write has had no effect, and never will. The
+//     client may simply send it again.
+//   - ErrUnknown: the write may have taken effect, may take effect later, or may be lost.
+//
+// A proposal that Raft has not accepted is easy to refuse, because no other node has seen it. Afterwards, the
+// entry may be in the logs of other replicas, and only the future of the group decides on it. Suppose that
+// leader A has appended it at index 7 in term 2, and then loses its leadership. If the next leader has the
+// entry, it commits it, although A could not. If not, it puts another entry at index 7. So a lost leadership
+// alone proves nothing, and A waits to see what is committed at index 7. An entry of term 2 is its own: Done.
+// An entry of another term means that its own can never be committed: a refusal.
+//
+// It is not enough that a new leader has overwritten the entry in A's log. A third replica may still have it,
+// win a later election, and commit it (Raft paper, figure 8).
+//
+// The outcome is unknown if A does not get to see index 7: it hears nothing for two election timeouts, a
+// snapshot replaces that part of its log, it needs the index for another proposal, or it stops. A client that
+// repeats such a write may execute it twice, and this package cannot prevent that. The cure is an idempotency
+// key in the entry, which the Machine checks, as package statemachine does with its sessions.
 
 // take returns the waiter of the committed entry at index, if it was proposed here. If an entry of another term
 // has that index, the proposal here can never be committed, and is refused.

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// replica is this node's replica of one Raft group. It connects the library's RawNode, which is the protocol
+// replica is this node's copy of one Raft group. It connects the library's RawNode, which is the protocol
 // itself, with the log, the Machine and the waiters. Its parts hold the state of one job each.
 type replica struct {
 	host  *Host

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Optimisation: one message to each node confirms the reads of all groups. Without this file, each group would
+// use Raft's own ReadIndex.
+//
 // Read rounds confirm that a leader still leads, for ReadIndex. A leader may answer a linearizable read
 // only if it was still the leader after the read arrived. Raft checks this with a heartbeat to each voter,
 // separately for each group. But a node leads many groups, and their voters are on the same few nodes. So a

@@ -10,6 +10,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// The third step of a replicated write (after persist.go): messages travel between the replicas.
+//
+//	leader      replica.send      encodes Raft's append (MsgApp) into the bytes for the follower's node
+//	            Loop.send         cuts these bytes into frames for the Transport
+//	follower    Inbox.Receive     queues the frame
+//	            Host.Receive      passes each message to Raft, which asks to store the entry: persist.go
+//	            replica.send      after the fsync: the acknowledgement (MsgAppResp)
+//	leader      Host.Receive      with a majority of acknowledgements, Raft commits the entry: apply.go
+//
+// The unit of sending is the node, not the group. A node has many groups and few peers, so one frame carries
+// the messages of all groups that have something for that peer. message.go has its format.
+//
+// Nothing here waits, and nothing is sent again. If the transport drops a frame, the loop only tells Raft that
+// the node is unreachable. Raft then finds out what the follower has, and continues from there.
+//
+// The plain path is the last branch of replica.send. The branches before it are optimisations, each in a file
+// of its own: heartbeats.go, spare.go and large.go. They only delay a message or drop a repeated one, as a
+// network may do at any time, so none of them matters for safety.
+
 // send encodes a message to another replica, or requests that a snapshot be sent.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if r.abstains(m) {

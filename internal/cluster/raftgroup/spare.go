@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Optimisation: fewer frames to the follower that no commit waits for. Without this file, every follower would
+// get each append at once.
+//
 // A group of three commits with the leader and one follower. The other follower is the spare: it gets
 // the same messages, but at most one frame in Options.SpareDelayMs. So it wakes up, syncs its log and answers
 // once for several commits. The idea is that of "thrifty" Paxos (Moraru et al., EPaxos, section 6.2).
