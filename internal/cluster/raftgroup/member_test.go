@@ -1,0 +1,209 @@
+package raftgroup
+
+import (
+	"errors"
+	"math/rand"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+var _ Transport = (*transport.Transport)(nil)
+
+// counter is a member whose state is the number of applied entries. It is its own transport.
+type counter struct {
+	*Member
+	id     ring.NodeID
+	fs     *vfs.Mem
+	peers  *sync.Map
+	cutOff atomic.Bool
+	count  int
+}
+
+func (c *counter) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return c.SendParts(to, parts...) }
+func (c *counter) SendLarge(to ring.NodeID, head, data []byte) bool {
+	return c.SendParts(to, head, data)
+}
+func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
+	peer, ok := c.peers.Load(to)
+	if ok && !c.cutOff.Load() && !peer.(*counter).cutOff.Load() {
+		peer.(*counter).Receive(c.id, slices.Concat(parts...))
+	}
+	return ok
+}
+
+func openCounter(t *testing.T, i int, fs *vfs.Mem, peers *sync.Map) *counter {
+	c := &counter{id: nodeID(i + 1), fs: fs, peers: peers}
+	var err error
+	c.Member, err = Open(MemberConfig{
+		Dir: "log", FS: fs, Self: c.id, Members: []ring.NodeID{{1}, {2}, {3}}, Transport: c,
+		Options: Options{SegmentBytes: 1 << 20},
+		Apply:   func([]byte) any { c.count++; return c.count },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	peers.Store(c.id, c)
+	return c
+}
+
+// threeCounters returns a group that has a leader. The members that are in the slice at the end are closed.
+func threeCounters(t *testing.T) (all []*counter, leader *counter) {
+	peers := new(sync.Map)
+	for i := range 3 {
+		all = append(all, openCounter(t, i, vfs.NewMem(), peers))
+	}
+	t.Cleanup(func() {
+		for _, c := range all {
+			_ = c.Close()
+		}
+	})
+	return all, leaderAmong(all)
+}
+
+func leaderAmong(all []*counter) *counter {
+	time.Sleep(10 * time.Second) // of the bubble's clock
+	return all[slices.IndexFunc(all, func(c *counter) bool { return c.Leader() == c.id })]
+}
+
+func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, leader := threeCounters(t)
+		for want := 1; want <= 5; want++ {
+			if got, err := leader.Propose([]byte("+")); got != want || err != nil {
+				t.Fatalf("write %d: %v, %v", want, got, err)
+			}
+		}
+		var disks []*vfs.Mem
+		for _, c := range all {
+			disks = append(disks, c.fs.CrashClone(rand.New(rand.NewSource(1))))
+		}
+		peers := new(sync.Map)
+		for i, c := range all {
+			_ = c.Close()
+			if _, err := c.Propose([]byte("+")); !errors.Is(err, wal.ErrClosed) {
+				t.Errorf("a write after Close: %v", err)
+			}
+			all[i] = openCounter(t, i, disks[i], peers)
+		}
+		leaderAmong(all)
+		for _, c := range all {
+			var got int
+			if err := c.Read(func() { got = c.count }); got != 5 || err != nil {
+				t.Errorf("node %d reads %d, %v", c.id[0], got, err)
+			}
+		}
+	})
+}
+
+func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, old := threeCounters(t)
+		old.cutOff.Store(true)
+		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrUnknown) {
+			t.Errorf("a write at the leader that is cut off: %v", err)
+		}
+		if err := old.Read(func() { t.Error("the read is executed") }); !errors.Is(err, ErrTimeout) {
+			t.Errorf("a read there: %v", err)
+		}
+		if got, err := leaderAmong(all).Propose([]byte("+")); got != 1 || err != nil {
+			t.Errorf("a write at the next leader: %v, %v", got, err)
+		}
+		old.cutOff.Store(false)
+		leaderAmong(all)
+		var got int
+		if err := old.Read(func() { got = old.count }); got != 1 || err != nil {
+			t.Errorf("the old leader reads %d, %v", got, err)
+		}
+		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("a write at a follower: %v", err)
+		}
+	})
+}
+
+func TestMember_RefusesAStrangerAndAnEmptyEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := Open(MemberConfig{Dir: "log", FS: vfs.NewMem(), Self: nodeID(4), Members: []ring.NodeID{{1}}}); err == nil {
+			t.Error("a node that is no member is opened")
+		}
+		_, leader := threeCounters(t)
+		if _, err := leader.Propose(nil); err == nil {
+			t.Error("an empty entry is taken")
+		}
+	})
+}
+
+// slowMachine blocks in Apply until its channel is closed.
+type slowMachine struct {
+	applyFunc
+	release chan struct{}
+}
+
+func (m slowMachine) Apply(uint64, uint64, []byte, Waiter) error {
+	<-m.release
+	return nil
+}
+
+func TestLoop_LongApplyStopsNoOtherGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, stop, slow := NewLoop(Options{}), make(chan struct{}), slowMachine{release: make(chan struct{})}
+		log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 1 << 20, OnDurable: l.Durable}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		var calls []*call
+		for i, m := range []Machine{slow, applyFunc(func([]byte) any { return nil })} {
+			c := RaftConfig{Group: uint32(i + 1), Hard: HardState{Replica: 1}, Conf: voters(1), Machine: m, Batches: true, Campaign: true}
+			if err := l.Host().Add(c); err != nil {
+				t.Fatal(err)
+			}
+			calls = append(calls, &call{outcome: make(chan error, 1)})
+			l.Propose(Proposal{Group: c.Group, Entry: []byte("+"), Waiter: calls[i]})
+		}
+		go l.Run(stop, Environment{Log: log})
+		if err := <-calls[1].outcome; err != nil || len(calls[0].outcome) > 0 {
+			t.Errorf("the other group's write: %v, with %d answers to the slow one", err, len(calls[0].outcome))
+		}
+		close(stop)
+		synctest.Wait()
+		select {
+		case <-l.Done():
+			t.Error("the loop has ended while a machine is in use")
+		default:
+		}
+		close(slow.release)
+		<-l.Done()
+		if err := <-calls[0].outcome; err != nil {
+			t.Errorf("the slow write: %v", err)
+		}
+	})
+}
+
+func TestInbox_ReceiveWaitsWhileTooManyFramesDo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLoop(Options{InboxBytes: 10})
+		var received atomic.Int64
+		go func() {
+			for range 2 {
+				l.Receive(nodeID(2), make([]byte, 11))
+				received.Add(1)
+			}
+		}()
+		for want := range int64(2) {
+			synctest.Wait()
+			if got := received.Load(); got != want+1 {
+				t.Errorf("%d frames are received, want %d", got, want+1)
+			}
+			l.take(new(requests), false)
+		}
+	})
+}
