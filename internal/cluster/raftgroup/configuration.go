@@ -82,11 +82,12 @@ func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
 // Node returns the node that holds a replica.
 func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
-	at, ok := slices.BinarySearchFunc(c.nodes, id, func(p replicaNode, id uint64) int { return cmp.Compare(p.id, id) })
-	if !ok {
-		return ring.NodeID{}, false
+	for _, p := range c.nodes {
+		if p.id == id {
+			return p.node, true
+		}
 	}
-	return c.nodes[at].node, true
+	return ring.NodeID{}, false
 }
 
 // IsAlone reports whether it is the configuration that Alone returns for the node.

@@ -43,12 +43,8 @@ func (d *Damage) Add(rec *wal.Record) {
 	case rec.Type == RecordGone:
 		d.reached = 0 // the records before belong to a removed replica
 	}
-	if d.err != nil {
-		return
-	}
-	_, d.err = d.r.Add(&checked)
-	if d.err != nil {
-		return
+	if d.err == nil {
+		_, d.err = d.r.Add(&checked)
 	}
 	for d.r.Next() != nil {
 	}

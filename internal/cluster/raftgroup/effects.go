@@ -53,8 +53,7 @@ func (fx *Effects) changed(group uint32) {
 
 // Reset empties the effects for the next Work.
 func (fx *Effects) Reset() {
-	clear(fx.Records)
-	fx.Records = fx.Records[:0]
+	fx.Records = emptied(fx.Records)
 	fx.Batch = 0
 	fx.Sync = false
 	for node, b := range fx.Out {
@@ -64,8 +63,7 @@ func (fx *Effects) Reset() {
 		}
 		fx.Out[node] = b[:0]
 	}
-	clear(fx.Large)
-	fx.Large = fx.Large[:0]
+	fx.Large = emptied(fx.Large)
 	fx.Snapshots = fx.Snapshots[:0]
 	fx.Installs = fx.Installs[:0]
 	fx.Changed = fx.Changed[:0]

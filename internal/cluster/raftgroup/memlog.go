@@ -13,7 +13,6 @@ import (
 // the node has reported it as durable.
 type memLog struct {
 	hard raftpb.HardState
-	conf *raftpb.ConfState
 	// offset and offsetTerm are the index and term of the entry before the first one that is kept.
 	offset, offsetTerm uint64
 	entries            []*raftpb.Entry
@@ -33,7 +32,8 @@ const entryOverhead = 150
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.Data)) + entryOverhead }
 
 func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	return &l.hard, l.conf, nil
+	_, _, conf := l.applied()
+	return &l.hard, conf, nil
 }
 
 func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }

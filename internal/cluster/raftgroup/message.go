@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -138,16 +139,15 @@ func decodeMessage(b []byte) (*Message, error) {
 	d := decoderOf(b)
 	v := &message{}
 	v.m.Raft = &v.raft
-	group := d.Number()
+	v.m.Group = uint32(d.AtMost(math.MaxUint32))
 	v.kind = raftpb.MessageType(d.Byte())
 	flags := d.Byte()
 	for i := range v.nums {
 		v.nums[i] = d.Number()
 	}
-	if group > 1<<32-1 || flags&^(msgReject|msgContext|msgEntries) != 0 || !isPeerMessage(v.kind) {
-		return nil, fmt.Errorf("%w: group %d, type %d, flags %#x", ErrMessage, group, v.kind, flags)
+	if flags&^(msgReject|msgContext|msgEntries) != 0 || !isPeerMessage(v.kind) {
+		return nil, fmt.Errorf("%w: group %d, type %d, flags %#x", ErrMessage, v.m.Group, v.kind, flags)
 	}
-	v.m.Group = uint32(group)
 	r := &v.raft
 	r.Type = &v.kind
 	r.To = &v.nums[0]

@@ -168,35 +168,27 @@ func (r *replica) append(m *raftpb.Message, fx *Effects) {
 	r.log.append(m.GetEntries())
 	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
 	// until the node hears from a leader.
-	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == MetaGroup
-	switch {
-	case m.Term != nil:
+	withCommit := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == MetaGroup
+	hard := r.written
+	if m.Term != nil { // the message has a new hard state
+		hard.Term, hard.Vote = m.GetTerm(), m.GetVote()
 		r.commit = m.GetCommit()
 		r.c.Reads.Commit.Store(r.commit)
-		r.hardState(HardState{
-			Replica: r.c.Hard.Replica,
-			Term:    m.GetTerm(),
-			Vote:    m.GetVote(),
-			Commit:  m.GetCommit(),
-		}, mustRecord, fx)
-	case mustRecord && r.commit > r.written.Commit:
-		h := r.written
-		h.Commit = r.commit
-		r.hardState(h, true, fx)
 	}
+	hard.Commit = r.commit
+	r.recordHardState(hard, withCommit, fx)
 	r.host.respond(r, m.GetResponses(), fx)
 }
 
-// hardState stores a hard state. It returns it as a record if the term or vote has changed, or if
-// mustRecord is set. A new commit index alone needs no record, because after a restart the leader
-// sends it again.
+// recordHardState adds a record if the term or the vote has changed. A new commit index alone needs a record only
+// with withCommit, because after a restart the leader sends it again.
 //
 // But the commit index is recorded together with the next entries. A replica with such an entry must
 // restart with the configuration that was committed before it. With the previous configuration, a different
 // set of replicas could be a majority, even this replica alone.
-func (r *replica) hardState(h HardState, mustRecord bool, fx *Effects) {
+func (r *replica) recordHardState(h HardState, withCommit bool, fx *Effects) {
 	voted := h.Term != r.written.Term || h.Vote != r.written.Vote
-	if voted || mustRecord {
+	if voted || withCommit && h != r.written {
 		r.written = h
 		fx.Records = append(fx.Records, StateRecord(r.c.Group, h))
 		fx.Sync = fx.Sync || voted // under every policy: a replica that forgets its vote could vote twice
@@ -313,7 +305,8 @@ func (w *logWriter) write(recs []wal.Record, number uint64, sync bool) (again bo
 	return false, nil
 }
 
-// recorded adds a batch that the log contains up to pos.
+// recorded follows a batch that the log contains up to pos. With wal.Always, it only starts the fsync, and
+// reportDurable sees its end in a later iteration. With a weaker policy, the batch counts as stored at once.
 func (w *logWriter) recorded(pos, number uint64, sync bool) (again bool, err error) {
 	if w.o.Policy == wal.Always {
 		w.log.Kick()
@@ -321,20 +314,16 @@ func (w *logWriter) recorded(pos, number uint64, sync bool) (again bool, err err
 		w.bytes = 0
 		return false, nil
 	}
-	if err := w.persist(pos, sync); err != nil {
+	if sync { // see Effects.Sync
+		err = w.log.Sync(context.Background()) // returns at the latest when the log is closed
+	} else {
+		err = w.log.Flush(pos)
+	}
+	if err != nil {
 		return false, err
 	}
 	w.host.Persisted(number)
 	return true, nil
-}
-
-// persist makes records as durable as the policy requires (the policy is not always). If sync is true, the
-// records are synced with every policy: see Effects.
-func (w *logWriter) persist(pos uint64, sync bool) error {
-	if sync {
-		return w.log.Sync(context.Background()) // returns at the latest when the log is closed
-	}
-	return w.log.Flush(pos)
 }
 
 // append appends records in order, and waits while the log is busy. done is the number of appended records.

@@ -23,7 +23,7 @@ import (
 //	            replica.proposeQueued    passes the queued entries of a group to Raft, together
 //	            replica.assignIndex      remembers which waiter belongs to which index
 //
-// Nothing on this path waits for the disk or the network. While one fsync is running, the proposals of many
+// Nothing on this path waits for an fsync or the network. While one fsync is running, the proposals of many
 // clients collect in the inbox. They then share one append to the log, one fsync, and one frame to each
 // follower. So the cost of a write falls as the load rises, and a lone write waits for no timer.
 
@@ -94,8 +94,8 @@ func (in *Inbox) Flush() {
 	}
 }
 
-// iterate processes everything that has arrived since the last iteration. The order is always the same, so the same
-// events have the same effects.
+// iterate processes everything that has arrived since the last iteration. The order is always the same, so
+// the same events have the same effects.
 func (l *Loop) iterate() error {
 	began := l.NowMs()
 	l.host.Now(began)
@@ -157,14 +157,14 @@ func (l *Loop) iterate() error {
 
 // propose passes a proposal to its group, if the log has space for it and the group can take it.
 func (l *Loop) propose(p Proposal) {
-	err := l.admit(&p)
-	if err == nil && l.host.Propose(p) || p.Waiter == nil {
-		return
+	switch err := l.admit(&p); {
+	case err == nil && l.host.Propose(p): // the group answers the waiter
+	case p.Waiter == nil:
+	case err != nil:
+		p.Waiter.Failed(err)
+	default:
+		p.Waiter.Failed(l.env.Supervisor.Refusal(p.Group))
 	}
-	if err == nil {
-		err = l.env.Supervisor.Refusal(p.Group)
-	}
-	p.Waiter.Failed(err)
 }
 
 // Propose adds an entry to the log of p.Group. The host keeps the entry, and a Packer may change it.

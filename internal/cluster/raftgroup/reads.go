@@ -156,11 +156,9 @@ func (r *replica) confirmed(index uint64, began int64, readers []Waiter) {
 
 // applied completes the reads whose index has been reached.
 func (q *readQueue) applied(index uint64) {
-	kept := q.waiting[:0]
-	for _, w := range q.waiting {
+	q.waiting = slices.DeleteFunc(q.waiting, func(w waitingRead) (completed bool) {
 		if w.index > index {
-			kept = append(kept, w)
-			continue
+			return false
 		}
 		if w.began != 0 {
 			q.shared.SetFresh(w.began)
@@ -169,9 +167,8 @@ func (q *readQueue) applied(index uint64) {
 			q.shared.LeaderTime.Store(w.leaderTime)
 		}
 		w.w.Done()
-	}
-	clear(q.waiting[len(kept):])
-	q.waiting = kept
+		return true
+	})
 }
 
 // expireReads fails the reads that have waited for an election timeout. Those that have waited for the answer

@@ -29,23 +29,19 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 		return ErrNotLeader
 	}
 	cc := &raftpb.ConfChangeV2{}
-	add := func(t raftpb.ConfChangeType, id uint64) {
-		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: proto.Uint64(id)})
+	add := func(t raftpb.ConfChangeType, ids ...uint64) {
+		for _, id := range ids {
+			cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: &id})
+		}
 	}
 	var places []replicaNode
 	for _, a := range c.Add {
 		add(raftpb.ConfChangeAddLearnerNode, a.ID)
 		places = append(places, replicaNode{a.ID, a.Node})
 	}
-	for _, id := range c.Promote {
-		add(raftpb.ConfChangeAddNode, id)
-	}
-	for _, id := range c.Demote {
-		add(raftpb.ConfChangeAddLearnerNode, id)
-	}
-	for _, id := range c.Remove {
-		add(raftpb.ConfChangeRemoveNode, id)
-	}
+	add(raftpb.ConfChangeAddNode, c.Promote...)
+	add(raftpb.ConfChangeAddLearnerNode, c.Demote...)
+	add(raftpb.ConfChangeRemoveNode, c.Remove...)
 	cc.Context = changeContext(c.Revision, places)
 	// An invalid change would stop every replica that applies it, so check it here.
 	b, err := proto.Marshal(cc)
@@ -95,7 +91,6 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	r.conf = next
 	r.sealAt = r.log.last()
 	r.seal = true
-	r.log.conf = next.confState()
 	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
 	fx.changed(r.c.Group)
 	return r.recordApplied(r.unapplied.remaining()[:1])

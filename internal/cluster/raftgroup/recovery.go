@@ -365,12 +365,7 @@ func StateLost(group uint32, why string) error {
 		group, ErrStateLost, why)
 }
 
-func (r *Recovery) source() string {
-	if r.base.Source == "" {
-		return "no snapshot"
-	}
-	return r.base.Source
-}
+func (r *Recovery) source() string { return cmp.Or(r.base.Source, "no snapshot") }
 
 func (r *Recovery) gapError(format string, args ...any) error {
 	return fmt.Errorf("%w: group %d: %s", ErrGap, r.group, fmt.Sprintf(format, args...))

@@ -134,7 +134,7 @@ func newReplica(h *Host, c RaftConfig) (*replica, error) {
 	}
 	hard.Commit = max(hard.Commit, c.Applied)
 	r.written, r.commit = hard, hard.Commit // its first record must not be older than the result of StateRecords
-	r.log = &memLog{conf: r.conf.confState(), offset: c.Applied, offsetTerm: c.AppliedTerm}
+	r.log = &memLog{offset: c.Applied, offsetTerm: c.AppliedTerm}
 	r.log.applied = func() (uint64, uint64, *raftpb.ConfState) { return r.applied, r.appliedTerm, r.conf.confState() }
 	r.log.hard = raftpb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}
 	entries := make([]*raftpb.Entry, len(c.Entries))

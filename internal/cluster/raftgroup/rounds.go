@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -100,14 +101,10 @@ func decodeRound(b []byte) (*Round, error) {
 }
 
 func (d *decoder) roundEntry() roundEntry {
-	group := d.Number()
-	e := roundEntry{group: uint32(group), to: d.Number(), from: d.Number(), term: d.Number()}
-	e.index = d.Number()
-	e.time = int64(d.Number())
-	if group > 1<<32-1 {
-		d.Fail()
+	return roundEntry{
+		group: uint32(d.AtMost(math.MaxUint32)), to: d.Number(), from: d.Number(), term: d.Number(),
+		index: d.Number(), time: int64(d.Number()),
 	}
-	return e
 }
 
 // rounds is the state of a host's read rounds.

@@ -64,7 +64,6 @@ func (h *Host) Installed(group uint32, index, term uint64) {
 		r.c.Packer.Restored()
 	}
 	r.conf, r.incoming = r.incoming, nil
-	r.log.conf = r.conf.confState()
 	msgs := r.afterInstall
 	r.afterInstall = nil
 	h.deliver(r, msgs)

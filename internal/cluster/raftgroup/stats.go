@@ -34,11 +34,11 @@ func (h *Host) Stats() stats.Raft {
 }
 
 func (r *replica) addStats(s *stats.Raft) {
-	b := r.rn.BasicStatus()
+	commit := r.rn.BasicStatus().GetCommit()
 	switch {
 	case r.role == raft.StateLeader:
 		s.Leaders++
-		r.addProgress(s, b.GetCommit())
+		r.addProgress(s, commit)
 	case r.lead == 0:
 		s.Leaderless++
 	case slices.Contains(r.conf.Learners, r.c.Hard.Replica):
@@ -60,7 +60,7 @@ func (r *replica) addStats(s *stats.Raft) {
 	for i := range r.reads.asked {
 		s.ReadsPending += len(r.reads.asked[i].readers)
 	}
-	s.ApplyLag += b.GetCommit() - min(r.applied, b.GetCommit())
+	s.ApplyLag += commit - min(r.applied, commit)
 }
 
 // addProgress adds the other replicas of a group that is led here.
