@@ -1,6 +1,7 @@
 package archtest
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,36 @@ func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
 				t.Errorf("%s imports %s: let the test pass in what it needs, as with node.Machine", f.Path, target)
 			}
 		}
+	}
+}
+
+// Any state machine can use package raftgroup, so it must not depend on VegaDB's, not even through other packages.
+func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
+	const forbidden = "command/... types/... storage/store protocol/wire protocol/resp cluster/txn " +
+		"cluster/statemachine changelog/... node/..."
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	reached := []string{"cluster/raftgroup"}
+	for i := 0; i < len(reached); i++ {
+		for _, f := range files {
+			if f.Test || !matches(reached[i], f.Package) {
+				continue
+			}
+			for _, imported := range f.Imports {
+				target, ours := relative(imported)
+				target = strings.TrimPrefix(target, "internal/")
+				if ours && matches(forbidden, target) {
+					t.Errorf("raftgroup depends on %s through %s", target, f.Path)
+				} else if ours && !slices.Contains(reached, target) {
+					reached = append(reached, target)
+				}
+			}
+		}
+	}
+	if !slices.Contains(reached, "base/vfs") || !slices.Contains(reached, "protocol/stats") {
+		t.Errorf("the test has followed only %v", reached)
 	}
 }
 

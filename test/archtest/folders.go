@@ -104,11 +104,13 @@ var mayImport = map[string]string{
 	"changelog":      "",
 	"changelog/redo": "command changelog storage/store",
 
-	"storage/...":   "storage/store",
-	"protocol/glob": "protocol/resp",
-	"protocol/...":  "base/... protocol/wire",
-	"base/...":      "base/database base/invariants base/mutant base/timeutil base/vfs",
-	"base/testnet":  "base/network",
+	"storage/...":    "storage/store",
+	"protocol/glob":  "protocol/resp",
+	"protocol/stats": "base/...",
+	"protocol/wire":  "base/... protocol/stats",
+	"protocol/...":   "base/... protocol/wire",
+	"base/...":       "base/database base/invariants base/mutant base/timeutil base/vfs",
+	"base/testnet":   "base/network",
 
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -27,7 +28,7 @@ type Meter struct {
 }
 
 type period struct {
-	before  wire.TransactionCounts // the totals when it began
+	before  stats.TransactionCounts // the totals when it began
 	tracked []tracked
 }
 
@@ -38,7 +39,7 @@ type tracked struct {
 }
 
 // EndPeriod begins the next period. totals are the node's counters since its start.
-func (m *Meter) EndPeriod(totals wire.TransactionCounts) {
+func (m *Meter) EndPeriod(totals stats.TransactionCounts) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	copy(m.periods[1:], m.periods[:])
@@ -46,7 +47,7 @@ func (m *Meter) EndPeriod(totals wire.TransactionCounts) {
 }
 
 // Recent returns the part of totals that belongs to the present period and to so many before it, at most Minute.
-func (m *Meter) Recent(totals wire.TransactionCounts, periods int) wire.TransactionCounts {
+func (m *Meter) Recent(totals stats.TransactionCounts, periods int) stats.TransactionCounts {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return totals.Since(m.periods[periods].before)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -65,7 +66,7 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 			m.Note(wire.CrossPartitionRequest{Request: "frequent", Writes: 1})
 		}
 		if i == 7000 {
-			m.EndPeriod(wire.TransactionCounts{Across: 7})
+			m.EndPeriod(stats.TransactionCounts{Across: 7})
 		}
 	}
 	if n := len(m.periods[0].tracked); n > maxTracked {
@@ -74,7 +75,7 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	if top := m.Top(); len(top) != MaxListed || top[0].Request != "frequent" || top[0].Writes != 500 {
 		t.Errorf("top: %v", top)
 	}
-	totals := wire.TransactionCounts{Across: 10}
+	totals := stats.TransactionCounts{Across: 10}
 	if present, all := m.Recent(totals, 0), m.Recent(totals, Minute); present.Across != 3 || all.Across != 10 {
 		t.Errorf("%d writes in this period, %d in the last minute", present.Across, all.Across)
 	}

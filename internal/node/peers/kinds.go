@@ -22,7 +22,7 @@ const (
 
 	CallReport          = 10 // a request of the console
 	CallChangeDatabases = 11 // to the coordinator: flush or swap databases
-	CallWrites          = 12 // the node's recent wire.TransactionCounts
+	CallWrites          = 12 // the node's recent stats.TransactionCounts
 	CallSplitReady      = 13 // has the node copied the keys for a split?
 	CallUsage           = 16 // the sizes and request rates of the node's partitions
 	CallStandby         = 17 // the node's state as part of a standby cluster

@@ -48,9 +48,9 @@ func (m *TransactionMeter) CountCommit(requests int, describe func(sample int) w
 }
 
 // totals returns the counters since the start of the node.
-func (m *TransactionMeter) totals() wire.TransactionCounts {
+func (m *TransactionMeter) totals() stats.TransactionCounts {
 	batches := m.batches()
-	counts := wire.TransactionCounts{
+	counts := stats.TransactionCounts{
 		Across: m.across.Load(), Attempts: m.attempts.Load(),
 		Committed: batches.Committed, Aborted: batches.Aborted, Unknown: batches.Unknown, Recovered: batches.Recovered,
 	}
@@ -64,7 +64,7 @@ func (m *TransactionMeter) totals() wire.TransactionCounts {
 }
 
 // lastPeriod returns the counts of the last complete period and of the present one.
-func (m *TransactionMeter) lastPeriod() wire.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
+func (m *TransactionMeter) lastPeriod() stats.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
 
 // Report returns this node's part of the cluster's status. Only leaders report pending batches, because a
 // follower that is cut off would do so for ever.
@@ -146,7 +146,7 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 		}
 		was, together := view.Setting(metagroup.SettingLeadersTogether) != "", false
 		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
-			var sum wire.TransactionCounts
+			var sum stats.TransactionCounts
 			for _, counts := range peers.AskAll(ctx, m.c.Network, peers.CallWrites, m.lastPeriod()) {
 				sum.Add(counts)
 			}

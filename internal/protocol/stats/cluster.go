@@ -1,10 +1,6 @@
 package stats
 
-import (
-	"time"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-)
+import "time"
 
 // Cluster describes the cluster as this node knows it. `vega-client cluster status` asks all nodes and is
 // more complete.
@@ -35,11 +31,11 @@ type Cluster struct {
 
 // Transactions holds this node's statistics of transactions across partitions. It names no keys.
 type Transactions struct {
-	Totals          wire.TransactionCounts `json:"totals"`
-	LeadersTogether bool                   `json:"leaders_together" metric:"cluster_leaders_together" help:"1 while the leaders are kept on the coordinator's node."`
-	Pending         int                    `json:"pending" metric:"transaction_pending_batches" help:"Batches that have locked keys in partitions led here."`
-	OldestSeconds   float64                `json:"oldest_pending_seconds" metric:"transaction_oldest_pending_seconds" help:"Age of the oldest of them; 0: there is none."`
-	CrossPartition  map[string]uint64      `json:"crossings" metric:"transaction_recent_writes request" help:"Writes across partitions in the last minute, for at most 10 commands and scripts; an estimate."`
+	Totals          TransactionCounts `json:"totals"`
+	LeadersTogether bool              `json:"leaders_together" metric:"cluster_leaders_together" help:"1 while the leaders are kept on the coordinator's node."`
+	Pending         int               `json:"pending" metric:"transaction_pending_batches" help:"Batches that have locked keys in partitions led here."`
+	OldestSeconds   float64           `json:"oldest_pending_seconds" metric:"transaction_oldest_pending_seconds" help:"Age of the oldest of them; 0: there is none."`
+	CrossPartition  map[string]uint64 `json:"crossings" metric:"transaction_recent_writes request" help:"Writes across partitions in the last minute, for at most 10 commands and scripts; an estimate."`
 }
 
 // Member is a node of the cluster.
