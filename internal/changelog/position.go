@@ -16,7 +16,7 @@ type Cursor struct {
 	Index     uint64
 	// Passed divides the batches of the partition: those up to this id are before the place, and the
 	// others after it. It is needed only if a position may lie between the parts of a batch, as the
-	// snapshots of the partitions do. See replica.Group.Passed.
+	// snapshots of the partitions do. See statemachine.Group.Passed.
 	Passed BatchID
 	// Timeline is that of the entry at Index; 0: any.
 	Timeline Timeline

@@ -31,7 +31,7 @@ type recoveringGroup struct {
 // truncated up to floor. alone means that no other node has ever relied on this replica.
 func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoveringGroup {
 	reach := max(l.MustReach, floor, l.Meta.Index)
-	g := &recoveringGroup{Recovery: raftgroup.NewRecovery(l.Group, raftgroup.Base{
+	g := &recoveringGroup{Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
 	})}
 	if l.Bad > l.Meta.Index && l.Group > 0 {

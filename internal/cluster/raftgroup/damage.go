@@ -20,9 +20,9 @@ type Damage struct {
 }
 
 // NewDamage returns a Damage for a group. index is the highest index of its damaged snapshots. For
-// mustReach see Base.
+// mustReach see BaseSnapshot.
 func NewDamage(group uint32, index, mustReach uint64) *Damage {
-	r := NewRecovery(group, Base{Index: index, Raft: true, Source: "the damaged snapshot", MustReach: mustReach})
+	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the damaged snapshot", MustReach: mustReach})
 	r.anyTerm = true
 	return &Damage{r: r, index: index}
 }

@@ -50,7 +50,7 @@ func TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn(t *test
 	}
 	for round := range 3 {
 		propose()
-		rec := NewRecovery(testGroup, Base{Index: 1, Term: 1, Raft: true})
+		rec := NewRecovery(testGroup, BaseSnapshot{Index: 1, Term: 1, Raft: true})
 		last := uint64(0)
 		for i := range b.records {
 			if _, err := rec.Add(&b.records[i]); err != nil {

@@ -57,7 +57,7 @@ func Open(c MemberConfig) (*Member, error) {
 	loop := NewLoop(o)
 
 	// Recovery only checks the records, and drops entries that were overwritten. Raft applies the rest.
-	recovery := NewRecovery(memberGroup, Base{})
+	recovery := NewRecovery(memberGroup, BaseSnapshot{})
 	log, err := wal.Open(wal.Options{
 		FS:           cmp.Or(c.FS, vfs.OS()),
 		Dir:          c.Dir,

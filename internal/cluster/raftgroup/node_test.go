@@ -195,11 +195,11 @@ func (n *node) start() {
 	w, m := n.w, n.machine
 	n.life++
 	m.reset()
-	base := Base{MustReach: n.disk.floor}
+	base := BaseSnapshot{MustReach: n.disk.floor}
 	if last := len(n.disk.files); last > 0 {
 		img := &n.disk.files[last-1]
 		m.load(img)
-		base = Base{Index: img.state.Index, Term: img.state.Term, Raft: true, Source: "the snapshot", MustReach: max(n.disk.floor, img.state.Index)}
+		base = BaseSnapshot{Index: img.state.Index, Term: img.state.Term, Raft: true, Source: "the snapshot", MustReach: max(n.disk.floor, img.state.Index)}
 	}
 	r := NewRecovery(testGroup, base)
 	for i := range n.disk.records {

@@ -12,7 +12,7 @@ import (
 )
 
 // restored puts what was recorded together again, as a start does.
-func restored(t *testing.T, base Base, recs []wal.Record) (handed []string, r *Recovery) {
+func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []string, r *Recovery) {
 	t.Helper()
 	r = NewRecovery(testGroup, base)
 	for i := range recs {
@@ -38,7 +38,7 @@ func TestRaft_HardStateRecordedAnewCommitsNothingThatIsOverwritten(t *testing.T)
 	b.appends(3, 3, 1, 1, 3, 3, 3) // in other words: 2 and 3 are others, and committed
 	b.records = append(b.records, b.h.StateRecords()...)
 	b.work()
-	handed, r := restored(t, Base{Index: 1, Term: 1, Raft: true}, b.records)
+	handed, r := restored(t, BaseSnapshot{Index: 1, Term: 1, Raft: true}, b.records)
 	for _, payload := range handed {
 		if !strings.Contains(payload, "@3") {
 			t.Errorf("a start takes %q for committed", payload)

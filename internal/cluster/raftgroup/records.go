@@ -33,15 +33,15 @@ const (
 	// RecordFork is the first record of a replica that begins without a snapshot, after a split. It stands for
 	// its first hard state, and names the group from whose log recovery gets its first data.
 	RecordFork uint8 = 7
-	// SoloRecordJoined is a RecordEntry of a single node whose write goes on in the next record, of another
-	// partition. The history needs that link. Peers never see it: see Unjoin.
-	SoloRecordJoined uint8 = 8
+	// StandaloneRecordJoined is a RecordEntry of a single node whose write goes on in the next record, of another
+	// partition. The change log needs that link. Peers never see it: see Unjoin.
+	StandaloneRecordJoined uint8 = 8
 )
 
-// Unjoin changes a SoloRecordJoined from the log to a RecordEntry, and reports whether it was one. All other
+// Unjoin changes a StandaloneRecordJoined from the log to a RecordEntry, and reports whether it was one. All other
 // functions expect that.
 func Unjoin(rec *wal.Record) (joined bool) {
-	joined = rec.Type == SoloRecordJoined
+	joined = rec.Type == StandaloneRecordJoined
 	if joined {
 		rec.Type = RecordEntry
 	}

@@ -16,8 +16,8 @@ var ErrGap = errors.New("the snapshot and the log do not fit together")
 // vote, so it must not take part in elections again. It must not become a single node's group either.
 var ErrStateLost = errors.New("a replica's term and vote are lost")
 
-// Base describes the snapshot from which a group's recovery starts.
-type Base struct {
+// BaseSnapshot describes the snapshot from which a group's recovery starts.
+type BaseSnapshot struct {
 	Index, Term uint64 // 0: no snapshot
 	// Raft is set if the group used Raft when the snapshot was taken. Then every entry waits until a hard
 	// state shows that it is committed. The log may no longer contain the first hard state, because the
@@ -49,7 +49,7 @@ type Base struct {
 // end are the uncommitted tail, with which Raft continues.
 type Recovery struct {
 	group uint32
-	base  Base
+	base  BaseSnapshot
 
 	raft bool      // there was a hard state
 	hard HardState // the newest one
@@ -83,7 +83,7 @@ type Entry struct {
 }
 
 // NewRecovery returns the Recovery of a group.
-func NewRecovery(group uint32, base Base) *Recovery {
+func NewRecovery(group uint32, base BaseSnapshot) *Recovery {
 	return &Recovery{
 		group:    group,
 		base:     base,
@@ -266,7 +266,7 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	base := r.base
 	anyTerm := r.anyTerm
 	if r.Invalidates(rec) {
-		base = Base{}
+		base = BaseSnapshot{}
 	}
 	base.MustReach = base.Index // a higher value may belong to the removed replica
 	*r = *NewRecovery(r.group, base)

@@ -87,7 +87,7 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 		"truncated as far as the snapshot goes": {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			base := Base{Index: c.snapshot, Term: 1, MustReach: c.mustReach}
+			base := BaseSnapshot{Index: c.snapshot, Term: 1, MustReach: c.mustReach}
 			if c.snapshot > 0 {
 				base.Source = "the snapshot"
 			}
@@ -116,7 +116,7 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 
 func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
-		base    Base
+		base    BaseSnapshot
 		recs    []wal.Record
 		applied string
 		tail    string
@@ -144,42 +144,42 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			applied: "1@1 2@1 3@1 4@1", tail: "5@1", hard: HardState{Replica: 1, Term: 1, Commit: 4},
 		},
 		"the records that said it was one have been given up": {
-			base:    Base{Index: 9, Term: 1, Raft: true},
+			base:    BaseSnapshot{Index: 9, Term: 1, Raft: true},
 			recs:    join(run(1, 8, 9, 10, 11), run(2, 11), one(state(1, 2, 10))),
 			applied: "10@1", tail: "11@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
 		"the log begins among entries that a new leader has replaced": {
-			base:    Base{Index: 9, Term: 2, Raft: true},
+			base:    BaseSnapshot{Index: 9, Term: 2, Raft: true},
 			recs:    join(run(1, 12, 13), run(2, 8, 9, 10), one(state(1, 2, 10))),
 			applied: "10@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
 		"the log begins among entries that a snapshot has replaced": {
-			base: Base{Index: 9, Term: 2, Raft: true},
+			base: BaseSnapshot{Index: 9, Term: 2, Raft: true},
 			recs: join(run(1, 12, 13), one(ResetRecord(1, 9, 2)), one(state(1, 2, 9))),
 			hard: HardState{Replica: 1, Term: 2, Commit: 9},
 		},
 		"the log begins late, and the replacement does too": {
-			base: Base{Index: 9, Term: 1, Raft: true},
+			base: BaseSnapshot{Index: 9, Term: 1, Raft: true},
 			recs: join(run(1, 12, 13), run(2, 11), one(state(1, 2, 9))),
 			gap:  "reaches index 9 and the log goes on at 12",
 		},
 		"a snapshot that came replaces what was there": {
-			base: Base{Index: 50, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(state(3, 4, 50)), run(4, 51, 52)),
 			tail: "51@4 52@4", hard: HardState{Replica: 3, Term: 4, Commit: 50},
 		},
 		"a snapshot that came reaches into what was there": {
-			base: Base{Index: 2, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 2, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)), one(state(3, 4, 2)), run(4, 3)),
 			tail: "3@4", hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"a snapshot that came ends what was behind it": {
-			base: Base{Index: 2, Term: 1, Raft: true},
+			base: BaseSnapshot{Index: 2, Term: 1, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)), one(state(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"a snapshot came, and a crash before it was recorded": {
-			base: Base{Index: 50, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(state(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
@@ -188,37 +188,37 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			gap:  "a snapshot at index 50 was installed: it is missing",
 		},
 		"the snapshot that came is not there, and nothing came after it": {
-			base:    Base{Index: 1, Term: 1, Raft: true},
+			base:    BaseSnapshot{Index: 1, Term: 1, Raft: true},
 			recs:    join(one(state(3, 1, 0)), run(1, 1, 2), one(state(3, 4, 2)), one(ResetRecord(1, 50, 4))),
 			applied: "2@1", gap: "a snapshot at index 50 was installed: it is missing",
 		},
 		"a snapshot came, and a crash before it was recorded left entries of another history": {
-			base: Base{Index: 3, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4, 5), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
 		"of another history, the record of the snapshot's own index is gone": {
-			base: Base{Index: 3, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 4, 5), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
 		"another history of a higher term": {
-			base: Base{Index: 3, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 1, 2, 3), run(5, 4, 5), one(state(3, 5, 0))),
 			hard: HardState{Replica: 3, Term: 5}, apart: true,
 		},
 		"nothing behind the snapshot, but another history before it": {
-			base: Base{Index: 3, Term: 4, Raft: true},
+			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 1, 2, 3), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
 		"a start has recorded that the snapshot replaces another history": {
-			base:    Base{Index: 3, Term: 4, Raft: true},
+			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs:    join(run(1, 1, 2, 3, 4), one(state(3, 4, 0)), one(ResetRecord(1, 3, 4)), run(4, 4), one(state(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
 		"the leader has overwritten another history before the snapshot was needed": {
-			base:    Base{Index: 3, Term: 4, Raft: true},
+			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs:    join(run(1, 1, 2, 3, 4), run(4, 2, 3, 4), one(state(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
@@ -244,7 +244,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "replica 5, which was removed before",
 		},
 		"another came after it as a snapshot": {
-			base: Base{Index: 70, Term: 6, Raft: true, MustReach: 900}, // as the one that was removed had
+			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900}, // as the one that was removed had
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),
 			applied: "71@6", hard: HardState{Replica: 6, Term: 6, Commit: 71},
@@ -296,7 +296,7 @@ func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 		"reset":        {Group: 1, Type: RecordReset, Payload: make([]byte, 9)},
 		"gone":         {Group: 1, Type: RecordGone},
 	} {
-		if _, err := NewRecovery(1, Base{}).Add(&rec); err == nil || errors.Is(err, ErrGap) || !strings.Contains(err.Error(), "group 1") {
+		if _, err := NewRecovery(1, BaseSnapshot{}).Add(&rec); err == nil || errors.Is(err, ErrGap) || !strings.Contains(err.Error(), "group 1") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -312,7 +312,7 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 		used := rapid.Uint64Range(0, published).Draw(t, "used")
 		floor := rapid.Uint64Range(0, published).Draw(t, "floor")
 		restored := used
-		r := NewRecovery(1, Base{Index: used, Term: 1, MustReach: max(published, floor)})
+		r := NewRecovery(1, BaseSnapshot{Index: used, Term: 1, MustReach: max(published, floor)})
 		for i := uint64(1); i <= last; i++ {
 			// Truncation takes whole segments: any record up to the floor may be gone.
 			if i <= floor && rapid.Bool().Draw(t, "truncated") {
@@ -350,7 +350,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 		terms := []uint64{0} // of each entry; the log is terms[1:]
 		recs := []wal.Record{StateRecord(1, h)}
 		type image struct {
-			base Base
+			base BaseSnapshot
 			from int // records before it that may be given up
 		}
 		images := []image{{}}
@@ -375,7 +375,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 				recs = append(recs, StateRecord(1, h))
 			case "snapshot":
 				// What the segments before hold is recorded anew before they go.
-				images = append(images, image{Base{Index: h.Commit, Term: terms[h.Commit], Raft: true, MustReach: h.Commit}, len(recs)})
+				images = append(images, image{BaseSnapshot{Index: h.Commit, Term: terms[h.Commit], Raft: true, MustReach: h.Commit}, len(recs)})
 				recs = append(recs, StateRecord(1, h))
 			case "install":
 				h.Term++
@@ -384,7 +384,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 				terms = append(make([]uint64, at), h.Term)
 				h.Commit = at
 				recs = append(recs, ResetRecord(1, at, h.Term), StateRecord(1, h))
-				images = []image{{Base{Index: at, Term: h.Term, Raft: true, MustReach: at}, len(recs) - 2}}
+				images = []image{{BaseSnapshot{Index: at, Term: h.Term, Raft: true, MustReach: at}, len(recs) - 2}}
 			}
 		}
 		used := rapid.SampledFrom(images).Draw(t, "used")
@@ -432,7 +432,7 @@ func FuzzRecovery(f *testing.F) {
 	f.Add([]byte{1, 1, 1, 1, 1, 2, 4, 1, 1, 1, 2, 3, 4, 2, 1}, uint8(0), false)
 	f.Add([]byte{4, 1, 0, 1, 1, 1, 5, 1, 9, 6, 1, 2, 4, 3, 0}, uint8(3), true)
 	f.Fuzz(func(t *testing.T, b []byte, base uint8, raft bool) {
-		r := NewRecovery(1, Base{Index: uint64(base), Term: 1, Raft: raft})
+		r := NewRecovery(1, BaseSnapshot{Index: uint64(base), Term: 1, Raft: raft})
 		at := uint64(base)
 		for ; len(b) >= 3; b = b[3:] {
 			rec := wal.Record{Group: 1, Type: b[0] % 8, Term: uint64(b[1]), Index: uint64(b[2])}

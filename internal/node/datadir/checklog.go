@@ -191,7 +191,7 @@ func (in *inspection) startRecovery() {
 		!slices.ContainsFunc(in.groups, func(g *groupCheck) bool { return g.id() != metaGroup && g.loaded.Meta.Raft })
 	for _, g := range in.groups {
 		m := &g.loaded.Meta
-		g.recovery = raftgroup.NewRecovery(g.id(), raftgroup.Base{
+		g.recovery = raftgroup.NewRecovery(g.id(), raftgroup.BaseSnapshot{
 			Index:     m.Index,
 			Term:      m.Term,
 			Raft:      m.Raft,

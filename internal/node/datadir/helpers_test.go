@@ -252,7 +252,7 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	watermarks := d.LowWatermarks()
 	groups := make([]*raftgroup.Recovery, len(loaded))
 	for i, l := range loaded {
-		groups[i] = raftgroup.NewRecovery(l.Group, raftgroup.Base{
+		groups[i] = raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
 			Index: l.Meta.Index, Term: l.Meta.Term, Raft: l.Meta.Raft, Alone: l.Group == metaGroup && !d.Clustered(),
 			Source: l.Path, MustReach: max(l.MustReach, watermarks[l.Group]),
 		})

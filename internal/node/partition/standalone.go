@@ -130,7 +130,7 @@ func (w *standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
 		if i < len(parts)-1 {
-			records[i].Type = raftgroup.SoloRecordJoined
+			records[i].Type = raftgroup.StandaloneRecordJoined
 		}
 	}
 	switch {

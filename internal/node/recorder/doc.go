@@ -3,7 +3,7 @@
 //
 //	r, err := recorder.Open(options)
 //	t := r.Track(partition)
-//	err = t.Apply(group, table, entry, sink) // instead of replica.Group.Apply
+//	err = t.Apply(group, table, entry, sink) // instead of statemachine.Group.Apply
 //	go r.Run(ctx)                            // after recovery
 //	page, err := t.Read(after)
 //
