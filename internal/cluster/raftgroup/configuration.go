@@ -220,7 +220,8 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	switch {
 	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see replica.applyConfChange
 		for _, one := range cc.Changes {
-			if t.Config, t.Progress, err = changer.Simple(one); err != nil {
+			t.Config, t.Progress, err = changer.Simple(one)
+			if err != nil {
 				break
 			}
 		}
