@@ -29,7 +29,7 @@
 //   - While Apply executes a batch, it holds the locks of all stripes involved. So no reader sees half of a
 //     batch within a partition.
 //
-// Apply can also collect the ops that have taken effect, for the history: see Effects. A value that is too large for
+// Apply can also collect the ops that have taken effect, for the change log: see Effects. A value that is too large for
 // an entry is written in steps: see Stage.
 //
 // # Entry
@@ -92,7 +92,7 @@
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
-//	21 flushed      no key; a bit for each database, i64: the entry has a flush as deletes, and the history lists it
+//	21 flushed      no key; a bit for each database, i64: the entry has a flush as deletes, and the change log lists it
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).

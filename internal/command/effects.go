@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Effects collects the ops of an entry that have changed the data, for the history (package redo). They
+// Effects collects the ops of an entry that have changed the data, for the change log (package redo). They
 // have no conditions, and do the same in any table with the same keys and values:
 //
 //	SET k v NX EX 10   put v at k, expires at 1766080012345; nothing if k exists

@@ -231,7 +231,7 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 	return s.Flags&FlagFast == 0 && s.Wait == nil
 }
 
-// NeedsOwnRecord reports whether a write with Do must not share a record of the history with other requests.
+// NeedsOwnRecord reports whether a write with Do must not share a record of the change log with other requests.
 // A standby replays a record as one transaction of limited size. These writes can need any amount of that:
 //
 //   - RENAME, LMOVE and SORT STORE take a value from one key to another.

@@ -24,7 +24,7 @@ import (
 // checksum of all chunks and the bytes of an incomplete entry. A step with another checksum fails, so a lost
 // step, a flush or a second client cannot cause a wrong value.
 //
-// The history has only the last step, as the whole value.
+// The change log has only the last step, as the whole value.
 
 // StagingLifetime is how long a staged value stays after its last chunk.
 const StagingLifetime = time.Minute
@@ -136,7 +136,7 @@ func Install(c *Call, key []byte, sum, expireAt int64) bool {
 		return true
 	}
 	c.Copy(s.value, key, expireAt)
-	if e := c.Entry(key); e.Large() && c.effects != nil { // the history encodes it later, without a lock
+	if e := c.Entry(key); e.Large() && c.effects != nil { // the change log encodes it later, without a lock
 		c.effects.at(c.Now)
 		c.effects.take(key, e)
 		c.recorded = true

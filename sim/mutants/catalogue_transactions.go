@@ -87,7 +87,7 @@ var acrossPartitions = []entry{
 		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut"},
 	{mutant.LateBase, "a restore keeps a base snapshot with a part of a later transaction", "undo `Plan.cut`",
 		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut"},
-	{mutant.ShareFirst, "the history keeps to its share of the disk, and loses the last minute",
+	{mutant.ShareFirst, "the change log keeps to its share of the disk, and loses the last minute",
 		"recorder `Recorder.trimTo`", "node/recorder", "TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom"},
 	{mutant.KeptSegment, "BGREWRITEAOF leaves the log's newest segment", "snapshots `Scheduler.erase`",
 		"../test/tools", "TestBGRewriteAOF_ErasesADeletedValueFromEveryFile"},

@@ -82,7 +82,7 @@ func (m *machine) adjust(o *node.Options) {
 	}
 	o.HistoryFileBytes = 8 << 10
 	if m.w.cfg.uses(featureRetention) {
-		o.History, o.HistoryDiskPercent = shortHistory, 1
+		o.History, o.HistoryDiskPercent = shortRetention, 1
 	}
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.BeforeDrop = m.w.delayDrop

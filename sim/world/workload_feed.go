@@ -14,7 +14,7 @@ import (
 )
 
 // feed is a workload that sets keys in all partitions to one value, so that it sees a torn transaction: in the
-// replayed history, and in a client.Feed that begins in the middle of the run.
+// replayed change log, and in a client.Feed that begins in the middle of the run.
 type feed struct {
 	*user
 	keys   []string
@@ -49,7 +49,7 @@ func (l *feed) run(ctx context.Context) {
 	})
 }
 
-// compareKeys returns an error unless the keys have the same value in the replayed history.
+// compareKeys returns an error unless the keys have the same value in the replayed change log.
 func (l *feed) compareKeys() error {
 	var values []string
 	for _, key := range l.keys {

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// replay is a workload that replays the history of the cluster, with the writes of all other workloads, on tables
+// replay is a workload that replays the change log of the cluster, with the writes of all other workloads, on tables
 // of its own. These must end with the cluster's data.
 type replay struct {
 	*user
@@ -51,22 +51,22 @@ func (l *replay) run(context.Context) {
 	go func() { l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil)) }()
 }
 
-// mayLoseHistory reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
+// mayLoseChangeLog reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
 // wrong clock.
-func (w *World) mayLoseHistory() bool {
+func (w *World) mayLoseChangeLog() bool {
 	return slices.ContainsFunc([]string{kindDisk, kindFull, kindDamage, kindDescriptors}, w.has) ||
 		slices.ContainsFunc([]string{featureMembers, featureWiped, featureWrongClock}, w.cfg.uses) || w.skew != skew{}
 }
 
-// readerEnded checks the reason why a reader of the history has ended, and reports whether that is a gap.
+// readerEnded checks the reason why a reader of the change log has ended, and reports whether that is a gap.
 func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
-	case errors.Is(err, client.ErrCompacted) && w.mayLoseHistory():
+	case errors.Is(err, client.ErrCompacted) && w.mayLoseChangeLog():
 		w.countEvent("feed: gaps")
 		return true
 	default:
-		w.fail("a reader of the history ends: %v", err)
+		w.fail("a reader of the change log ends: %v", err)
 	}
 	return false
 }
@@ -82,7 +82,7 @@ func (l *replay) apply(t *changelog.Transaction) error {
 			l.split(l.tables[part.Partition], part.Split)
 		}
 	}
-	if t.Partial && !l.w.mayLoseHistory() { // a reader needs no lost part that has changed nothing
+	if t.Partial && !l.w.mayLoseChangeLog() { // a reader needs no lost part that has changed nothing
 		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
 	}
 	for _, observe := range l.observers {
@@ -143,7 +143,7 @@ func (l *replay) split(parent *store.Table, split changelog.Split) {
 
 func (l *replay) check(ctx context.Context) {
 	defer l.stop()
-	l.w.eventually(ctx, "the replayed history", func() error {
+	l.w.eventually(ctx, "the replayed change log", func() error {
 		if l.lost || len(l.w.result.Broken) > 0 {
 			return nil
 		}

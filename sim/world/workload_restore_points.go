@@ -30,7 +30,7 @@ func (l *restorePoints) run(ctx context.Context) {
 	l.ended = l.w.rec.Now()
 }
 
-// clockError returns how much a time in the history may differ from the true one.
+// clockError returns how much a time in the change log may differ from the true one.
 func (w *World) clockError() time.Duration {
 	if w.skew == (skew{}) {
 		return 2 * time.Millisecond
@@ -60,7 +60,7 @@ func (l *restorePoints) checkPoint(past *undo.Past, target time.Time) {
 	defer cancel()
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	_, gap := errors.AsType[*changelog.GapError](err)
-	if (gap || errors.Is(err, client.ErrCompacted)) && w.mayLoseHistory() {
+	if (gap || errors.Is(err, client.ErrCompacted)) && w.mayLoseChangeLog() {
 		w.countEvent("undo: gaps")
 		return
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	shortHistory = 20 * time.Second // the setting history
+	shortRetention = 20 * time.Second // the setting history
 	counterKey   = "retention"
 	secretKey    = "secret"
 	secretValue  = "q7Zp-please-erase-K3xw9"
@@ -50,7 +50,7 @@ func (l *retention) run(ctx context.Context) {
 }
 
 func (l *retention) check(context.Context) {
-	if l.w.skew != (skew{}) { // the times in the history are not true
+	if l.w.skew != (skew{}) { // the times in the change log are not true
 		return
 	}
 	ctx, cancel := timeLimit(time.Minute) // a snapshot that has failed is tried again after half of that
@@ -59,7 +59,7 @@ func (l *retention) check(context.Context) {
 	l.checkErasure()
 }
 
-// restoreOldest returns an error if it is worth another try: the history may move on meanwhile.
+// restoreOldest returns an error if it is worth another try: the change log may move on meanwhile.
 func (l *retention) restoreOldest(ctx context.Context) error {
 	w := l.w
 	st, err := w.operator.status()
@@ -70,10 +70,10 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 		return fmt.Errorf("undo lacks the partitions %v", st.ChangeLog.Lacking)
 	}
 	now, since := time.Now(), time.UnixMilli(st.ChangeLog.SinceMs)
-	if !w.mayLoseHistory() && since.After(now.Add(time.Second-shortHistory)) && since.After(l.writes[0].sent) {
+	if !w.mayLoseChangeLog() && since.After(now.Add(time.Second-shortRetention)) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
 	}
-	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortHistory), l.writes[0].sent.Add(beat)},
+	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortRetention), l.writes[0].sent.Add(beat)},
 		time.Time.Compare)
 	past, err := undo.Open(ctx, l.client)
 	if err != nil {
@@ -111,13 +111,13 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 
 func (l *retention) checkErasure() {
 	w := l.w
-	ctx, cancel := timeLimit(shortHistory + time.Minute)
+	ctx, cancel := timeLimit(shortRetention + time.Minute)
 	defer cancel()
 	w.eventually(ctx, "the deletion", func() error {
 		l.send(ctx, secretKey, false, "set", secretKey, secretValue)
 		return errorOf(l.send(ctx, secretKey, false, "getdel", secretKey))
 	})
-	time.Sleep(shortHistory + time.Second)
+	time.Sleep(shortRetention + time.Second)
 	for _, m := range w.present() {
 		conn := &redisConn{u: l.user, port: clientPort, only: m}
 		erased := w.eventually(ctx, "BGREWRITEAOF", func() error {

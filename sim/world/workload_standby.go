@@ -62,7 +62,7 @@ func (l *standbyWorkload) follow(ctx context.Context) {
 		switch {
 		case err == nil, ctx.Err() != nil:
 			return
-		case errors.Is(err, standby.ErrNeedsCopy) && !w.mayLoseHistory() && !w.rewound:
+		case errors.Is(err, standby.ErrNeedsCopy) && !w.mayLoseChangeLog() && !w.rewound:
 			w.fail("the follower ends: %v", err)
 		}
 		w.log.Info("the follower begins a new copy", "err", err)

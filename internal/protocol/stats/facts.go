@@ -113,12 +113,12 @@ type Snapshot struct {
 
 // ChangeLog is the state of the change log on this node, for undo and the change feed.
 type ChangeLog struct {
-	DiskBytes           int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the history's records and old snapshots."`
+	DiskBytes           int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the change log's records and old snapshots."`
 	LimitBytes          int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now. The last minute and a running undo may have more."`
-	BufferedBytes       int64     `json:"buffered_bytes" metric:"history_buffered_bytes" help:"Records of the history that wait for the disk."`
-	Since               time.Time `json:"since" metric:"history_since_timestamp_seconds" help:"Time back to which this node can restore its replicas that have a base; 0: the beginning."`
-	WithoutBaseSnapshot int       `json:"replicas_without_base" metric:"history_replicas_without_base" help:"Replicas on this node without a snapshot since their history's last gap."`
-	Gaps                uint64    `json:"gaps_total" metric:"history_gaps_total" help:"Times that records of the history could not be stored or read."`
+	BufferedBytes       int64     `json:"buffered_bytes" metric:"history_buffered_bytes" help:"Records of the change log that wait for the disk."`
+	Since               time.Time `json:"since" metric:"history_since_timestamp_seconds" help:"Time back to which this node can restore its replicas that have a base snapshot; 0: the beginning."`
+	WithoutBaseSnapshot int       `json:"replicas_without_base" metric:"history_replicas_without_base" help:"Replicas on this node without a snapshot since their change log's last gap."`
+	Gaps                uint64    `json:"gaps_total" metric:"history_gaps_total" help:"Times that records of the change log could not be stored or read."`
 }
 
 // Server holds statistics of the client port.

@@ -22,7 +22,7 @@ const (
 	watchedFor = 10 * time.Second
 	// operationsKept is the number of commands in a sample. Less frequent ones are added up as Others.
 	operationsKept = 12
-	// samplesKept is the length of the history: 15 minutes with an open page, 75 without one.
+	// samplesKept is how far the charts reach back: 15 minutes with an open page, 75 without one.
 	samplesKept = 900
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Node is the node whose history is uploaded. Package node describes the methods.
+// Node is the node whose change log is uploaded. Package node describes the methods.
 type Node interface {
 	Now() int64
 	Holder() uint32
