@@ -25,10 +25,10 @@ import (
 //   - The copies that a batch has changed stay in the copySet until its entry is applied.
 //   - The next batch begins when Raft has given that entry its index, and is accepted only in the same term. In a
 //     later term, the index may belong to the entry of another leader.
-//   - The next entry checks a key that has this index as its version: the chain key, here n. It does so even if
+//   - The next entry checks a key that has this index as its version: the guard key, here n. It does so even if
 //     its own jobs do not use the key. The check of lock is not enough, because another client may have deleted
 //     that key. So an entry fails if the one before it has failed, for whatever reason.
-//   - A batch that has only read or deleted leaves no chain key. The next batch waits for its outcome.
+//   - A batch that has only read or deleted leaves no guard key. The next batch waits for its outcome.
 //   - But nothing depends on a batch that has only stored replies, such as "the queue is empty", unless the lane
 //     must keep the order of its jobs. The order of a stream is in the entries: command.Session.After.
 //
@@ -81,7 +81,7 @@ type inFlightBatch struct {
 	messages []dataset.Message
 	position uint64
 	bytes    int
-	chainKey usedKey // has no version; its Partition is nil if the batch has no chain key
+	guardKey usedKey // has no version; its Partition is nil if the batch has no guard key
 	onlyTerm uint64
 
 	// The node's goroutines write these fields. They write an atomic field last, which makes the others visible.
@@ -124,8 +124,8 @@ func (p *pipeline) changesKey(key string) bool {
 // acceptsBatch reports whether another batch may follow as soon as the newest one has its index.
 func (p *pipeline) acceptsBatch() bool {
 	before := p.dependency()
-	chained := before == nil || before.chainKey.Partition != nil || mutant.On(mutant.UnchainedBatch)
-	return chained && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
+	guarded := before == nil || before.guardKey.Partition != nil || mutant.On(mutant.UnchainedBatch)
+	return guarded && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
 }
 
 // awaitJobs answers batches as they end, until the lane has jobs that can follow those in flight. It
@@ -220,7 +220,7 @@ func (p *pipeline) propose(c *localCommitter) bool {
 		f.onlyTerm = p.newest().term
 	}
 	if before := p.dependency(); before != nil && !mutant.On(mutant.UnchainedBatch) {
-		b.checkChainKey(before.chainKey, before.index.Load())
+		b.checkGuardKey(before.guardKey, before.index.Load())
 	}
 	if mutant.On(mutant.PredictedIndex) { // bug: the entries of other lanes may get an index first
 		f.index.Store(p.runner.Node.Applied(c.partition) + 1 + p.proposed - p.ended)
@@ -236,8 +236,8 @@ func (p *pipeline) propose(c *localCommitter) bool {
 	f.messages = append(f.messages, ws.messages...)
 	f.position = b.position
 	f.bytes = ws.memory.bytes
-	chainKey, changes := b.noteChanges(p.changed, p.proposed)
-	f.chainKey = chainKey
+	guardKey, changes := b.noteChanges(p.changed, p.proposed)
+	f.guardKey = guardKey
 	if changes || slices.ContainsFunc(b.jobs, func(j *job) bool { return j.request.Ordered() }) {
 		p.dependOn = p.proposed + 1
 	}
@@ -288,20 +288,20 @@ func (f *inFlightBatch) Failed(err error) {
 	p.wake()
 }
 
-// checkChainKey makes sure that the entry checks a key whose version is the index of the entry before it.
-func (c *copySet) checkChainKey(chainKey usedKey, index uint64) {
+// checkGuardKey makes sure that the entry checks a key whose version is the index of the entry before it.
+func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 	for i := range c.used {
 		if c.used[i].inFlight && c.used[i].version == index {
 			return
 		}
 	}
-	chainKey.version = index
-	c.used = append(c.used, chainKey)
+	guardKey.version = index
+	c.used = append(c.used, guardKey)
 }
 
 // noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It returns the
-// chain key, which is the changed key that expires last, and whether any key was changed.
-func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (chainKey usedKey, changes bool) {
+// guard key, which is the changed key that expires last, and whether any key was changed.
+func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
 	var until uint64
 	for i := range c.used {
 		k, e := &c.used[i], &c.ws.entry
@@ -316,9 +316,9 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (chainKe
 		changes = true
 		// A key that never expires has the ExpireAt 0, which becomes the highest number here.
 		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until {
-			chainKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
+			guardKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
 			until = expiry
 		}
 	}
-	return chainKey, changes
+	return guardKey, changes
 }
