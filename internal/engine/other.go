@@ -41,7 +41,7 @@ func (c *Conn) executeQuery(r *request.Request, out *request.Reply) (pending boo
 		return c.afterBatches(r, out, c.count)
 	}
 	e, db := c.engine, r.Query.Database
-	c.inBackground(func(*request.Reply) error { return e.Node.Flush(e.Ctx, db) })
+	c.inBackground(func(*request.Reply) error { return e.Node.Keyspace().Flush(e.Ctx, db) })
 	return true, nil
 }
 
@@ -93,7 +93,7 @@ func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending b
 		}
 		c.inBackground(func(later *request.Reply) error {
 			later.W.OK()
-			return e.Node.Flush(e.Ctx, db)
+			return e.Node.Keyspace().Flush(e.Ctx, db)
 		})
 		return true, nil
 	}
@@ -172,7 +172,7 @@ func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bo
 	session := idempotencyKeyOf(r)
 	c.inBackground(func(later *request.Reply) error {
 		later.W.OK()
-		return e.Node.SwapDatabases(e.Ctx, a, b, session)
+		return e.Node.Keyspace().SwapDatabases(e.Ctx, a, b, session)
 	})
 	return true, nil
 }

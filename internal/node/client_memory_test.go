@@ -111,12 +111,12 @@ func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
 	before, id := contents(n), sessionAt(n.Now(), 1)
 	var after [2]string
 	for attempt := range after {
-		if err := n.SwapDatabases(t.Context(), 0, 1, &id); err != nil {
+		if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &id); err != nil {
 			t.Fatal(err)
 		}
 		after[attempt] = contents(n)
 	}
-	err := n.SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
+	err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
 	if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.SessionExpired {
 		t.Errorf("an expired session: %v", err)
 	}

@@ -321,7 +321,7 @@ func TestSweeper_GivesMemoryBackWithoutAnythingExpiring(t *testing.T) {
 		mustPut(t, n, "key-"+string(rune('a'+i%26))+string(rune('a'+i/26)), value)
 	}
 	full := n.partitions[0].Table.Stats().Mapped
-	if err := n.Flush(t.Context(), database.All); err != nil {
+	if err := n.Keyspace().Flush(t.Context(), database.All); err != nil {
 		t.Fatal(err)
 	}
 	sweepAll(n)

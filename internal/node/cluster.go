@@ -163,9 +163,7 @@ func (n *Node) makeClusterParts() {
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
 	n.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: n.network}
-	n.transactions = newTransactions(n, n.boot)
 	meters := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
-	n.transactions.Meter = traffic.NewTransactionMeter(meters, n.transactions.Coordinator.Stats)
 	n.splitMeter = traffic.NewSplitMeter(meters, o.SplitPeriod)
 	n.controller = members.NewController(members.ControllerConfig{
 		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,

@@ -16,166 +16,171 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// LeaderService answers the requests of package exchange that are not messages of package txn. Its
-// methods must not block.
+// LeaderService answers the requests of package exchange that are not messages of two-phase commit, such as
+// fetches and reservations. The engine implements it. Its methods must not block.
 type LeaderService interface {
 	Serve(p *partition.Partition, r exchange.Request, answer exchange.Answer)
-	// Prepare calls propose with the Hold of a batch, which may be nil, or returns why the batch must not
-	// be proposed. owner is coordinator.Batch.Owner.
+	// Prepare calls propose with the write lock that the batch has reserved, which may be nil. Or it returns why
+	// the batch must not be proposed. owner is coordinator.Batch.Owner.
 	Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error
-	// SetCoordinator tells which node leads partition 0. It is called at least after each change.
+	// SetCoordinator tells the service which node leads partition 0. It is called at least after each change.
 	SetCoordinator(ring.NodeID)
 }
 
-// Transactions connects a node in a cluster to the packages coordinator and exchange.
-type Transactions struct {
+// Config has the parts that a Manager uses. All fields are required.
+type Config struct {
+	traffic.Config // the partitions, the meta replica, the leaders and the network
+	// MaxRecordBytes limits the share of one partition in a batch. 0 means no limit.
+	MaxRecordBytes int64
+}
+
+// Manager plays both roles of two-phase commit for one node. It is safe for concurrent use.
+type Manager struct {
 	Coordinator *coordinator.Coordinator
 	Exchange    *exchange.Exchange
 	Meter       *traffic.TransactionMeter
-	// WholeTurn has an element while a job of this node reserves whole partitions for long, or a batch
-	// locks all of them. Side by side, each would get some partitions and wait for the others.
-	WholeTurn chan struct{}
+	// AllPartitions is a semaphore. It has an element while a job of this node reserves whole partitions for
+	// long, or while a batch locks all of them. If two did that at once, each would get some partitions and wait
+	// for the others.
+	AllPartitions chan struct{}
 
-	n       *Node
+	c       Config
+	leaders leadership
 	service atomic.Pointer[LeaderService]
 }
 
-// Transactions returns nil if the node can have no peers.
-func (n *Node) Transactions() *Transactions { return n.transactions }
-
-func newTransactions(n *Node, boot uint64) *Transactions {
-	t := &Transactions{n: n, WholeTurn: make(chan struct{}, 1)}
-	t.Exchange = exchange.New(exchange.Options{
-		Self:        n.dir.Node,
-		FirstNumber: boot >> 8,
-		Leader:      t.leader,
-		Send:        t.send,
-		Handle:      t.handle,
+// NewManager returns a Manager that handles its frames and calls from other nodes from now on. The caller must
+// run its Coordinator and its Meter, and call TopologyChanged.
+func NewManager(c Config) *Manager {
+	m := &Manager{c: c, leaders: leadership{c.Partitions, c.Leaders}, AllPartitions: make(chan struct{}, 1)}
+	m.Exchange = exchange.New(exchange.Options{
+		Self:        c.Leaders.Self(),
+		FirstNumber: c.Network.Describe().Boot >> 8,
+		Leader:      m.leaders.of,
+		Send:        m.send,
+		Handle:      m.handle,
 	})
-	t.Coordinator = coordinator.New((*coordinatorNode)(t), t.Exchange)
-	n.OnTopology(t.topologyChanged)
-	n.partitions[0].OnFirstEpoch(t.Coordinator.Changed)
-	return t
+	m.Coordinator = coordinator.New(m.leaders, m.Exchange)
+	m.Meter = traffic.NewTransactionMeter(c.Config, m.Coordinator.Stats)
+	c.Partitions.Partitions()[0].OnFirstEpoch(m.Coordinator.Changed)
+	c.Network.HandleFrame(peers.FrameExchange, m.Exchange.Receive)
+	c.Network.HandleCall(peers.CallChangeDatabases, m.handleChange)
+	return m
 }
 
-func (t *Transactions) topologyChanged() {
-	t.Coordinator.Changed()
-	if service, leader := t.service.Load(), t.leader(0); service != nil && !leader.IsZero() {
+// TopologyChanged must be called after each change of a leader or of the number of partitions.
+func (m *Manager) TopologyChanged() {
+	m.Coordinator.Changed()
+	if service, leader := m.service.Load(), m.leaders.of(0); service != nil && !leader.IsZero() {
 		(*service).SetCoordinator(leader)
 	}
 }
 
 // SetService sets the receiver of the requests that jobs send to this node.
-func (t *Transactions) SetService(s LeaderService) { t.service.Store(&s) }
+func (m *Manager) SetService(s LeaderService) { m.service.Store(&s) }
 
-// Commit is Coordinator.Commit with the errors of this package. It sets Batch.Now.
-func (t *Transactions) Commit(ctx context.Context, b *coordinator.Batch) error {
-	b.Now = t.n.Now()
-	err := t.Coordinator.Commit(ctx, b)
+// MaxRecordBytes returns Config.MaxRecordBytes.
+func (m *Manager) MaxRecordBytes() int64 { return m.c.MaxRecordBytes }
+
+// Commit sets Batch.Now, and calls Coordinator.Commit. It returns the errors of package partition for an unknown
+// outcome, and if another node is the coordinator.
+func (m *Manager) Commit(ctx context.Context, b *coordinator.Batch) error {
+	b.Now = m.c.Partitions.Now()
+	err := m.Coordinator.Commit(ctx, b)
 	switch {
 	case errors.Is(err, coordinator.ErrUnknownOutcome):
 		return partition.ErrUnknownOutcome
 	case errors.Is(err, coordinator.ErrNotCoordinator):
-		return t.n.Refusal(partition.GroupID(0))
+		return m.c.Partitions.Reader.Refusal(partition.GroupID(0))
 	}
 	return err
 }
 
-func (t *Transactions) leader(number int) ring.NodeID {
-	if number >= len(t.n.partitions) {
-		return ring.NodeID{}
-	}
-	leader, _ := t.n.leaders.Get(partition.GroupID(number))
-	return leader
-}
-
-func (t *Transactions) send(to ring.NodeID, head, body []byte) {
+func (m *Manager) send(to ring.NodeID, head, body []byte) {
 	if len(body) >= partition.LargeEntryBytes {
-		t.n.network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
+		m.c.Network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
-	t.n.network.SendParts(to, []byte{peers.FrameExchange}, head, body)
+	m.c.Network.SendParts(to, []byte{peers.FrameExchange}, head, body)
 }
 
-// handle implements exchange.Handler.
-func (t *Transactions) handle(r exchange.Request, answer exchange.Answer) {
-	n, service := t.n, t.service.Load()
-	if !n.Ready() || r.Partition >= len(n.partitions) {
-		answer(nil, WireError(partition.ErrNotHere))
-		return
-	}
-	p := n.partitions[r.Partition]
+// handle implements exchange.Handler. It passes a request to the partition, or to the LeaderService.
+func (m *Manager) handle(r exchange.Request, answer exchange.Answer) {
+	all, service := m.c.Partitions.Partitions(), m.service.Load()
 	var err error
 	switch {
+	case !m.c.Partitions.Ready() || r.Partition >= len(all):
+		err = partition.ErrNotHere
 	case r.Kind <= exchange.Fence:
-		err = t.participate(p, r, answer)
+		err = m.participate(all[r.Partition], r, answer)
 	case service == nil:
 		err = partition.ErrNotHere
 	default:
-		(*service).Serve(p, r, answer)
+		(*service).Serve(all[r.Partition], r, answer)
 	}
 	if err != nil {
 		answer(nil, WireError(err))
 	}
 }
 
-// participate proposes a message of the coordinator. Without an error, answer is called later.
-func (t *Transactions) participate(p *partition.Partition, r exchange.Request, answer exchange.Answer) error {
+// participate proposes a message of the coordinator to a partition's Raft group. Unless it returns an error,
+// answer is called when the message is applied.
+func (m *Manager) participate(p *partition.Partition, r exchange.Request, answer exchange.Answer) error {
 	var head coordinator.PrepareHead
 	encoded := r.Body
 	if r.Kind == exchange.Prepare {
 		head, encoded = coordinator.CutPrepareHead(encoded)
 	}
-	m, err := txn.Decode(encoded)
+	message, err := txn.Decode(encoded)
 	if err != nil {
 		return err
 	}
-	propose := func(hold *partition.Hold) error {
-		return t.n.Participate(p, m, hold, func(a txn.Answer, err error) { answer(a.Append(nil), WireError(err)) })
+	propose := func(lock *partition.Hold) error {
+		return m.c.Partitions.Writer.Participate(p, message, lock, func(a txn.Answer, err error) {
+			answer(a.Append(nil), WireError(err))
+		})
 	}
 	if r.Kind != exchange.Prepare {
 		return propose(nil)
 	}
-	if err := t.checkClock(p, head); err != nil {
+	if err := m.checkClock(p, head); err != nil {
 		return err
 	}
-	if service := t.service.Load(); service != nil {
+	if service := m.service.Load(); service != nil {
 		return (*service).Prepare(p, head.Owner, propose)
 	}
 	return propose(nil)
 }
 
-// unreservedSkewMs is how far the time of a batch without a reservation may be behind a leader's clock.
-// The answer to a reservation has that clock.
+// unreservedSkewMs is how far the time of a batch without a reservation may be behind a leader's clock. If it is
+// further behind, the batch is repeated with a reservation, and the answer to that carries the leader's clock.
 const unreservedSkewMs = 250
 
-// checkClock refuses a batch whose time would give its keys wrong expiry times.
-func (t *Transactions) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
-	ahead := t.n.Now() - head.Now
-	switch {
-	case head.Owner == coordinator.Urgent:
+// checkClock refuses a batch whose time would give its keys wrong expiry times. For example, SET k v EX 10 from a
+// coordinator whose clock is a minute behind would write a key that has expired already.
+func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
+	ahead := m.c.Partitions.Now() - head.Now
+	switch skew := max(ahead, -ahead); {
+	case head.Owner == coordinator.Urgent: // a flush, a swap or a barrier does not depend on the time
 		return nil
-	case max(ahead, -ahead) > monoclock.Tolerance:
+	case skew > monoclock.Tolerance:
 		return wire.Errorf(wire.InvalidArgument,
 			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
-			t.addressOfLeader(0), t.n.network.Describe().Addr, p.Number, max(ahead, -ahead)/1000)
+			m.coordinatorAddress(), m.c.Network.Describe().Addr, p.Number, skew/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return partition.ErrCheckFailed
 	}
 	return nil
 }
 
-func (t *Transactions) addressOfLeader(partition int) string {
-	if view := t.n.meta.View(); view != nil {
-		if m := view.Member(t.leader(partition)); m != nil {
-			return m.Addr
+func (m *Manager) coordinatorAddress() string {
+	if view := m.c.Meta.View(); view != nil {
+		if member := view.Member(m.leaders.of(0)); member != nil {
+			return member.Addr
 		}
 	}
 	return "an unknown node"
 }
-
-// MaxRecordBytes returns the size that the share of one partition in a batch may have; 0: no limit.
-func (t *Transactions) MaxRecordBytes() int64 { return t.n.opts.MaxRecordBytes }
 
 // WireError converts an error for exchange.Answer. It returns nil for nil.
 func WireError(err error) *wire.Error {
@@ -191,7 +196,8 @@ func WireError(err error) *wire.Error {
 		return wire.NewError(status, text)
 	case errors.Is(err, partition.ErrCheckFailed):
 		status = wire.VersionMismatch
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, partition.ErrLeaseEnded):
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
+		errors.Is(err, partition.ErrLeaseEnded):
 		status = wire.Unavailable
 	default:
 		status = wire.Internal
@@ -199,25 +205,35 @@ func WireError(err error) *wire.Error {
 	return wire.NewError(status, err.Error())
 }
 
-// coordinatorNode implements coordinator.Node.
-type coordinatorNode Transactions
+// leadership tells the coordinator and the exchange which nodes lead the partitions. It implements
+// coordinator.Node.
+type leadership struct {
+	set   *partition.Set
+	known *peers.Leaders
+}
 
-// Epoch returns the term in which this node leads partition 0.
-func (c *coordinatorNode) Epoch() uint64 {
-	leader, term := c.n.leaders.Get(partition.GroupID(0)) // both at once, so no other node has led in this term
-	if leader != c.n.dir.Node {
+// of returns the leader of a partition, or the zero ID if none is known.
+func (l leadership) of(number int) (leader ring.NodeID) {
+	if number < len(l.set.Partitions()) {
+		leader, _ = l.known.Get(partition.GroupID(number))
+	}
+	return leader
+}
+
+// Epoch returns the term in which this node leads partition 0, or 0.
+func (l leadership) Epoch() uint64 {
+	leader, term := l.known.Get(partition.GroupID(0)) // one call, so that the term is the one of this leader
+	if leader != l.known.Self() {
 		return 0
 	}
 	return term
 }
 
 // SeenEpoch reports whether partition 0 has applied a message of a coordinator.
-func (c *coordinatorNode) SeenEpoch() bool { return !c.n.partitions[0].High().IsZero() }
+func (l leadership) SeenEpoch() bool { return !l.set.Partitions()[0].High().IsZero() }
 
 // Partitions returns the number of partitions.
-func (c *coordinatorNode) Partitions() int { return c.n.Slots().Load().Len() }
+func (l leadership) Partitions() int { return l.set.Slots().Load().Len() }
 
 // HasLeader reports whether a leader of the partition is known.
-func (c *coordinatorNode) HasLeader(partition int) bool {
-	return !(*Transactions)(c).leader(partition).IsZero()
-}
+func (l leadership) HasLeader(number int) bool { return !l.of(number).IsZero() }

@@ -168,7 +168,8 @@ type Node struct {
 	sender       *snapshots.Sender
 	receiver     *snapshots.Receiver
 	switchover   *switchover.Switch
-	transactions *Transactions
+	transactions *Manager
+	keyspace     *Keyspace
 	splitMeter   *traffic.SplitMeter
 	status       *statusCollector
 	loadedMs     int64 // when the groups began to run, on the clock of peers; set before the node is ready
@@ -273,6 +274,12 @@ func (n *Node) makeParts() {
 	n.lost = replicas.NewLost()
 	n.jobs.Clustered = n.Clustered
 	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
+	if n.network != nil {
+		parts := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
+		n.transactions = NewManager(Config{Config: parts, MaxRecordBytes: n.opts.MaxRecordBytes})
+		n.OnTopology(n.transactions.TopologyChanged)
+	}
+	n.keyspace = &Keyspace{Partitions: n.Set, Cluster: n.transactions, Rand: n.opts.Rand}
 	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
 	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = &admin.Executor{Versions: n.Versions}
@@ -303,7 +310,7 @@ func (n *Node) makeStorageParts() {
 	}
 	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
 	n.backups = backups.NewManager(backups.ManagerOptions{
-		Partitions: n.Set, Barrier: n.beginBarrier, Disk: disk, Pacer: pacer,
+		Partitions: n.Set, Barrier: n.transactions.CommitBarrier, Disk: disk, Pacer: pacer,
 		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
 	n.changeLog = changes.NewLog(changes.LogOptions{
@@ -462,6 +469,12 @@ func (n *Node) Libraries() *catalog.Libraries { return n.libraries }
 
 // Users returns the users of the cluster; nil without Options.Cluster.
 func (n *Node) Users() *catalog.Users { return n.users }
+
+// Transactions returns the part that commits writes across partitions; nil without Options.Cluster.
+func (n *Node) Transactions() *Manager { return n.transactions }
+
+// Keyspace returns the part that flushes and swaps databases.
+func (n *Node) Keyspace() *Keyspace { return n.keyspace }
 
 // Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }

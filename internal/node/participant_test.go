@@ -199,7 +199,7 @@ func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 		by := command.Session{Seq: 1}
 		binary.BigEndian.PutUint64(by.ID[:], uint64(c.nodes[0].Now()))
 		for _, n := range append(c.nodes, c.nodes[0]) { // an even number of times
-			if err := n.SwapDatabases(t.Context(), 0, 1, &by); err != nil {
+			if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &by); err != nil {
 				t.Fatal(err)
 			}
 		}

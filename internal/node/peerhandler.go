@@ -18,9 +18,6 @@ func (n *Node) registerHandlers() {
 		network.HandleCall(peers.CallReport, func(_ context.Context, b []byte) ([]byte, error) { return report(b) })
 	}
 
-	network.HandleFrame(peers.FrameExchange, n.transactions.Exchange.Receive)
-	network.HandleCall(peers.CallChangeDatabases, n.handleChange)
-
 	network.HandleSnapshots(n.receiver.Receive)
 	network.HandleCall(peers.CallStandby, n.switchover.Handle)
 

@@ -218,7 +218,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 
 		once := &command.Session{Seq: 1}
 		binary.BigEndian.PutUint64(once.ID[:], uint64(c.nodes[1].Now()))
-		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].SwapDatabases(t.Context(), 0, 1, once) == nil })
+		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, once) == nil })
 		swapped := map[string]string{}
 		for key, value := range want {
 			swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value
@@ -228,9 +228,9 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		maps.Copy(swapped, want)
 		expect("after SWAPDB", swapped)
 
-		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Flush(t.Context(), 1) == nil })
+		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Keyspace().Flush(t.Context(), 1) == nil })
 		expect("after FLUSHDB", want)
-		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Flush(t.Context(), database.All) == nil })
+		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Keyspace().Flush(t.Context(), database.All) == nil })
 		clear(want)
 		c.putMany(want, "last-", 30, "last")
 		expect("after FLUSHALL", want)

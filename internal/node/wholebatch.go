@@ -2,11 +2,9 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
@@ -19,30 +17,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// FLUSHALL, FLUSHDB, SWAPDB and the barrier of a backup in a cluster. Each is one batch that locks all
-// partitions whole. It reads nothing, so it needs no reservation and no check.
+// In a cluster, FLUSHALL, FLUSHDB, SWAPDB and the barrier of a backup are each one batch that locks all keys of all
+// partitions. Such a batch reads nothing, so it needs no reservation and no check.
 
 const (
-	// A batch stops all writes while a vote is missing. So its first attempt waits only briefly. Each further
-	// one waits twice as long, after a pause.
-	firstPatience, lastPatience = 200 * time.Millisecond, 2 * time.Second
+	// While a vote is missing, the batch stops all writes of the cluster. So its first attempt waits only for
+	// firstVoteTimeout. Each further attempt waits twice as long, up to lastVoteTimeout.
+	firstVoteTimeout, lastVoteTimeout = 200 * time.Millisecond, 2 * time.Second
+	// electionTimeout is how long a flush, a swap or a barrier waits for partitions without a leader.
+	electionTimeout = 10 * time.Second
 )
+
+// retryPauses are the pauses between two attempts, in which other writes go on. Read only.
+var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
 // errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.
 var errSplitting = wire.NewError(wire.Unavailable,
 	"a partition is being split, and nothing was executed; try again")
 
-// commitWhole commits a batch in all partitions, and repeats it after passing errors until ctx ends. This node is
-// the coordinator. body returns the part of a partition. done is called after a vote of no, and reports whether
-// the batch is no longer needed; then the id is zero.
-func (n *Node) commitWhole(ctx context.Context, body func(number int) []byte, done func() bool) (txn.ID, error) {
+// commitInAll commits a batch in all partitions, and repeats it after temporary errors until ctx ends. This node
+// must be the coordinator. body returns the share of a partition. done is called after a partition has voted no.
+// If it returns true, the batch is no longer needed, and commitInAll returns the zero ID.
+func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte, done func() bool) (txn.ID, error) {
 	var pause backoff.Pause
-	for patience := firstPatience; ; {
-		id, err := n.attemptWhole(ctx, body, patience)
+	for timeout := firstVoteTimeout; ; {
+		id, err := m.attemptInAll(ctx, body, timeout)
 		silent, isSilent := errors.AsType[*coordinator.UnavailableError](err)
 		switch {
 		case isSilent:
-			patience = min(2*patience, lastPatience)
+			timeout = min(2*timeout, lastVoteTimeout)
 			err = wire.NewError(wire.Unavailable, silent.Error())
 		case errors.Is(err, coordinator.ErrMoved):
 			err = errSplitting
@@ -53,52 +56,46 @@ func (n *Node) commitWhole(ctx context.Context, body func(number int) []byte, do
 		default:
 			err = partition.ErrLocked
 		}
-		if !pause.Sleep(ctx, wholePauses) {
+		if !pause.Sleep(ctx, retryPauses) {
 			return txn.ID{}, err
 		}
 	}
 }
 
-func (n *Node) attemptWhole(
-	ctx context.Context, body func(number int) []byte, patience time.Duration,
+func (m *Manager) attemptInAll(
+	ctx context.Context, body func(number int) []byte, timeout time.Duration,
 ) (id txn.ID, err error) {
 	select {
-	case n.transactions.WholeTurn <- struct{}{}:
-		defer func() { <-n.transactions.WholeTurn }()
+	case m.AllPartitions <- struct{}{}:
+		defer func() { <-m.AllPartitions }()
 	case <-ctx.Done():
 		return id, partition.ErrLocked
 	}
-	b := coordinator.Batch{AllKeys: true, Timeout: patience, Locked: func(locked txn.ID) { id = locked }}
+	b := coordinator.Batch{AllKeys: true, Timeout: timeout, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
-	slots := n.Slots().Load()
+	slots := m.c.Partitions.Slots().Load()
 	for number := range slots.Len() {
 		_, last := slots.Range(number)
 		b.Parts = append(b.Parts, coordinator.Part{Partition: number, LastSlot: last, Body: body(number)})
 	}
-	err = n.transactions.Commit(ctx, &b)
+	err = m.Commit(ctx, &b)
 	return id, err
 }
 
-// beginBarrier is BeginBackup in a cluster.
-func (n *Node) beginBarrier(ctx context.Context) (id txn.ID, partitions int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+// CommitBarrier commits a batch that changes nothing, but has one position in the log of every partition. A backup
+// takes each partition at that position, and so shows one moment of the cluster. This node must be the coordinator.
+func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	noBody := func(number int) []byte {
 		partitions = number + 1
 		return nil
 	}
-	id, err = n.commitWhole(ctx, noBody, func() bool { return false })
+	id, err = m.commitInAll(ctx, noBody, func() bool { return false })
 	if errors.Is(err, partition.ErrUnknownOutcome) {
 		err = partition.ErrNoLeader // a barrier changes nothing, so the client may ask again
 	}
 	return id, partitions, err
-}
-
-// databaseChange is a flush or a swap. It is the body of peers.CallChangeDatabases.
-type databaseChange struct {
-	Swap    bool
-	A, B    int // a flush has only A, which may be database.All
-	Session command.Session
 }
 
 // changeResult is the reply to peers.CallChangeDatabases.
@@ -107,33 +104,21 @@ type changeResult struct {
 	Text   string
 }
 
-// errExpiredSession refuses a write that may be a retry. Never change it.
-var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too old to recognize a retry")
-
-// changeDatabases lets the coordinator execute a change. Partition 0 stores its session, so the change takes effect
-// once, although it is repeated after the end of a coordinator. by is nil if the client has no session.
-func (n *Node) changeDatabases(ctx context.Context, c databaseChange, by *command.Session) error {
-	if by != nil {
-		c.Session = *by
-	} else {
-		c.Session.Seq = 1
-		binary.BigEndian.PutUint64(c.Session.ID[:], uint64(n.Now()))
-		if _, err := io.ReadFull(n.opts.Rand, c.Session.ID[8:]); err != nil {
-			return fmt.Errorf("create a session: %w", err)
-		}
-	}
-	deadline := time.Now().Add(flushTimeout)
+// changeDatabases lets the coordinator execute a change, and asks again if the coordinator fails. Partition 0
+// stores the change's session, so the change takes effect only once.
+func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
+	deadline := time.Now().Add(electionTimeout)
 	uncertain := false
 	var pause backoff.Pause
 	for {
-		err := n.changeAtCoordinator(ctx, c)
+		err := m.changeAtCoordinator(ctx, c)
 		if err == nil {
 			return nil
 		}
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
-		passes := err.Status.Retry() != wire.RetryNone || err.Status == wire.UnknownOutcome
+		temporary := err.Status.Retry() != wire.RetryNone || err.Status == wire.UnknownOutcome
 		switch {
-		case passes && time.Now().Before(deadline) && n.Ready() && pause.Sleep(ctx, wholePauses):
+		case temporary && time.Now().Before(deadline) && m.c.Partitions.Ready() && pause.Sleep(ctx, retryPauses):
 		case uncertain:
 			return partition.ErrUnknownOutcome
 		case err.Status == wire.NotLeader:
@@ -144,21 +129,21 @@ func (n *Node) changeDatabases(ctx context.Context, c databaseChange, by *comman
 	}
 }
 
-// changeAtCoordinator makes one attempt, here or on another node.
-func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.Error {
-	leader := n.transactions.leader(0)
+// changeAtCoordinator makes one attempt, on this node or on another one.
+func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.Error {
+	leader := m.leaders.of(0)
 	switch {
 	case leader.IsZero():
 		return WireError(partition.ErrNoLeader)
-	case leader == n.dir.Node:
-		return WireError(n.commitChange(ctx, c))
+	case leader == m.c.Leaders.Self():
+		return WireError(m.commitChange(ctx, c))
 	}
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	var result changeResult
 	reply, err := json.Marshal(c)
 	if err == nil {
-		reply, err = n.network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
+		reply, err = m.c.Network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
 		return WireError(partition.ErrUnknownOutcome)
@@ -170,7 +155,7 @@ func (n *Node) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.
 }
 
 // handleChange answers peers.CallChangeDatabases.
-func (n *Node) handleChange(ctx context.Context, body []byte) ([]byte, error) {
+func (m *Manager) handleChange(ctx context.Context, body []byte) ([]byte, error) {
 	var c databaseChange
 	if err := json.Unmarshal(body, &c); err != nil {
 		return nil, err
@@ -180,43 +165,37 @@ func (n *Node) handleChange(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("there is no such database: %s", body)
 	}
 	var result changeResult
-	if err := WireError(n.commitChange(ctx, c)); err != nil {
+	if err := WireError(m.commitChange(ctx, c)); err != nil {
 		result = changeResult{err.Status, err.Text}
 	}
 	return json.Marshal(result)
 }
 
-// commitChange commits a change on the coordinator.
-func (n *Node) commitChange(ctx context.Context, c databaseChange) error {
-	if !n.Ready() {
+// commitChange commits a change. This node must be the coordinator.
+func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
+	set := m.c.Partitions
+	if !set.Ready() {
 		return partition.ErrNoLeader
-	}
-	op := command.AppendFlush(nil, c.A)
-	if c.Swap {
-		op = command.AppendSwap(nil, c.A, c.B)
 	}
 	body := func(number int) []byte {
 		commit := command.NewCommit(command.MaxValueBytes)
 		if number == 0 {
 			commit.Once(c.Session, []byte("+OK\r\n"))
 		}
-		commit.Execute(0, op, 1) // neither op depends on the time
+		commit.Execute(0, c.appendOp(nil), 1) // neither op depends on the time
 		return commit.Entry()
 	}
 	var first command.Result
 	repeated := func() (found bool) {
-		result, isNew := n.Outcome(n.partitions[0], c.Session)
+		result, isNew := set.Writer.Outcome(set.Partitions()[0], c.Session)
 		first = result
 		return !isNew
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*lastPatience)
+	ctx, cancel := context.WithTimeout(ctx, 2*lastVoteTimeout)
 	defer cancel()
-	id, err := n.commitWhole(ctx, body, repeated)
+	id, err := m.commitInAll(ctx, body, repeated)
 	if err == nil && id.IsZero() && first.Status != wire.OK {
 		return errExpiredSession
 	}
 	return err
 }
-
-// wholePauses are those between two attempts of a batch in all partitions. Read only.
-var wholePauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}

@@ -58,7 +58,7 @@ func (c *oneNodeCluster) CountByDatabase(context.Context) ([]wire.DatabaseCount,
 }
 
 func (c *oneNodeCluster) Flush(ctx context.Context, db int) error {
-	return c.node.h.engine().node.Flush(ctx, db)
+	return c.node.h.engine().node.Keyspace().Flush(ctx, db)
 }
 
 func (c *oneNodeCluster) View(context.Context) (*proxy.View, error) {

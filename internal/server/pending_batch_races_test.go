@@ -122,7 +122,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		s, n := coordinatorOf(t)
 		h := &harness{t: t}
-		flush := func() bool { return n.Flush(t.Context(), 0) == nil }
+		flush := func() bool { return n.Keyspace().Flush(t.Context(), 0) == nil }
 		h.await("a flush succeeds", flush)
 
 		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
@@ -132,7 +132,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		before := n.Transactions().Coordinator.Stats()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		_ = n.Flush(ctx, 0)
+		_ = n.Keyspace().Flush(ctx, 0)
 		if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
 			t.Error("the flush has begun a batch before its turn")
 		}

@@ -52,7 +52,7 @@ func (r *Refusal) Empty() bool { return len(r.Keys) == 0 && len(r.Partitions) ==
 // reservation ends with Commit or End. Partitions that do not answer have a Delay afterwards.
 func (v *View) Reserve(w *LockRequest) (refused Refusal) {
 	if w.Whole && w.Slow {
-		semaphore := v.client.data.Node.Transactions().WholeTurn
+		semaphore := v.client.data.Node.Transactions().AllPartitions
 		semaphore <- struct{}{}
 		defer v.limitSemaphore(semaphore)
 		v.awaitAllFree(w)
@@ -119,7 +119,7 @@ func (v *View) awaitAllFree(w *LockRequest) {
 	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 
-// limitSemaphore ends the View's node.Transactions.WholeTurn with its reservation, also if that expires.
+// limitSemaphore ends the View's transactions.Manager.AllPartitions with its reservation, also if that expires.
 // Otherwise an endless script would keep out all flushes and backups.
 func (v *View) limitSemaphore(semaphore <-chan struct{}) {
 	expiry := time.AfterFunc(reserve.Longest, func() { <-semaphore })

@@ -292,7 +292,7 @@ const voteTimeoutFactor = 4
 // jobs depend on all keys: then all partitions are reserved whole, and each has an entry.
 //
 // If indexes is not nil, Commit waits until the entries are applied, and stores their indexes there; 0: not
-// known. The error is ErrStalled, ErrValueTooLarge, or one of node.Transactions.Commit.
+// known. The error is ErrStalled, ErrValueTooLarge, or one of transactions.Manager.Commit.
 func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) error {
 	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
