@@ -202,9 +202,7 @@
 //	leaders, relay, topology, mover   leaders; moves of replicas, with package reconfig
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
-//	participant, coordinator          transactions across partitions
 //	versions                          the offset between log indexes and the versions that clients see
 //	sweeper                           expiry
-//	keyspace, wholebatch              operations on all keys
 //	admin, status, *stats             requests of administrators; status and metrics
 package node

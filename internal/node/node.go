@@ -42,6 +42,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -168,8 +169,8 @@ type Node struct {
 	sender       *snapshots.Sender
 	receiver     *snapshots.Receiver
 	switchover   *switchover.Switch
-	transactions *Manager
-	keyspace     *Keyspace
+	transactions *transactions.Manager
+	keyspace     *transactions.Keyspace
 	splitMeter   *traffic.SplitMeter
 	status       *statusCollector
 	loadedMs     int64 // when the groups began to run, on the clock of peers; set before the node is ready
@@ -276,10 +277,12 @@ func (n *Node) makeParts() {
 	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
 	if n.network != nil {
 		parts := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
-		n.transactions = NewManager(Config{Config: parts, MaxRecordBytes: n.opts.MaxRecordBytes})
+		n.transactions = transactions.NewManager(transactions.Config{
+			Config: parts, MaxRecordBytes: n.opts.MaxRecordBytes,
+		})
 		n.OnTopology(n.transactions.TopologyChanged)
 	}
-	n.keyspace = &Keyspace{Partitions: n.Set, Cluster: n.transactions, Rand: n.opts.Rand}
+	n.keyspace = &transactions.Keyspace{Partitions: n.Set, Cluster: n.transactions, Rand: n.opts.Rand}
 	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
 	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = &admin.Executor{Versions: n.Versions}
@@ -471,10 +474,10 @@ func (n *Node) Libraries() *catalog.Libraries { return n.libraries }
 func (n *Node) Users() *catalog.Users { return n.users }
 
 // Transactions returns the part that commits writes across partitions; nil without Options.Cluster.
-func (n *Node) Transactions() *Manager { return n.transactions }
+func (n *Node) Transactions() *transactions.Manager { return n.transactions }
 
 // Keyspace returns the part that flushes and swaps databases.
-func (n *Node) Keyspace() *Keyspace { return n.keyspace }
+func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 
 // Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }

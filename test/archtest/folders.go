@@ -56,7 +56,7 @@ var mayImport = map[string]string{
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"cluster/statemachine node/copies/changes " +
-		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal " +
+		"changelog/... node/monoclock node/standby node node/partition node/transactions request script storage/store storage/wal " +
 		"cluster/meta node/catalog node/members node/peers",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
@@ -74,6 +74,8 @@ var mayImport = map[string]string{
 	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/peers storage/store storage/wal",
 	"node/split": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/memory " +
 		"node/partition node/peers node/split/fork storage/snapshot storage/store",
+	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command node/monoclock " +
+		"node/partition node/peers node/traffic",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers storage/store",

@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -202,7 +202,7 @@ func (s *Service) reserve(p *partition.Partition, from ring.NodeID, in *exchange
 		r.keys[string(in.Bytes())] = struct{}{}
 	}
 	if err := cmp.Or(in.Err(), s.data.Node.Leader(p)); err != nil {
-		answer(nil, node.WireError(err))
+		answer(nil, transactions.WireError(err))
 		return
 	}
 
@@ -230,7 +230,7 @@ func (s *Service) keepLease(ctx context.Context, name leaseName, l *lease, r *le
 	defer s.release(name)
 	p := s.data.Partitions[name.partition]
 	refused, allRefused, err := s.acquire(ctx, p, l, r)
-	l.err = node.WireError(err)
+	l.err = transactions.WireError(err)
 	l.answer.Number(p.Complete())
 	l.answer.Number(uint64(s.data.Node.Now()))
 	l.answer.Bool(allRefused)
@@ -335,7 +335,7 @@ func (s *Service) release(name leaseName) {
 	}
 }
 
-// SetCoordinator implements node.LeaderService. It ends the leases of earlier coordinators, which cannot
+// SetCoordinator implements transactions.LeaderService. It ends the leases of earlier coordinators, which cannot
 // commit any more. Those of a dead one would stop writes until they expire.
 func (s *Service) SetCoordinator(id ring.NodeID) {
 	s.mu.Lock()
@@ -351,7 +351,7 @@ func (s *Service) SetCoordinator(id ring.NodeID) {
 	}
 }
 
-// Prepare implements node.LeaderService. A proposed PREPARE ends its reservation: later writes to its keys
+// Prepare implements transactions.LeaderService. A proposed PREPARE ends its reservation: later writes to its keys
 // wait in the leader, in the order of their arrival.
 func (s *Service) Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error {
 	name := leaseName{owner, p.Number}

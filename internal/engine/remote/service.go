@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -20,7 +20,7 @@ import (
 const longestRequest = 2 * time.Second
 
 // Service answers the requests of Views for the partitions that this node leads. It implements
-// node.LeaderService.
+// transactions.LeaderService.
 type Service struct {
 	data          *dataset.Dataset
 	reservations  *reserve.Table
@@ -60,7 +60,7 @@ func (s *Service) start(answer exchange.Answer, f func()) {
 	}
 }
 
-// Serve implements node.LeaderService.
+// Serve implements transactions.LeaderService.
 func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer exchange.Answer) {
 	in := exchange.NewReader(r.Body)
 	var execute func(context.Context, *partition.Partition, *exchange.Reader, *exchange.Writer) error
@@ -97,7 +97,7 @@ func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer excha
 		defer cancel()
 		var out exchange.Writer
 		err := s.whileReadable(p, func() error { return execute(ctx, p, in, &out) })
-		answer(out, node.WireError(cmp.Or(in.Err(), err)))
+		answer(out, transactions.WireError(cmp.Or(in.Err(), err)))
 	})
 }
 
