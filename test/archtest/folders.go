@@ -56,8 +56,8 @@ var mayImport = map[string]string{
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"cluster/statemachine node/copies/changes " +
-		"changelog/... node/monoclock node/standby node node/partition node/transactions request script storage/store storage/wal " +
-		"cluster/meta node/catalog node/members node/peers",
+		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal " +
+		"node/transactions cluster/meta node/catalog node/members node/peers",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",

@@ -165,7 +165,8 @@ func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHea
 		return nil
 	case skew > monoclock.Tolerance:
 		return wire.Errorf(wire.InvalidArgument,
-			"nothing was written: the clocks of %s (the coordinator) and %s (the leader of partition %d) differ by %d s",
+			"nothing was written: the clocks of %s (the coordinator) and %s "+
+				"(the leader of partition %d) differ by %d s",
 			m.coordinatorAddress(), m.c.Network.Describe().Addr, p.Number, skew/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return partition.ErrCheckFailed

@@ -1,0 +1,153 @@
+package transactions
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+var self, other = ring.NodeID{1}, ring.NodeID{2}
+
+// newManager returns a Manager with two standalone partitions in memory. The clock stands still, and neither the
+// Raft loop nor the network runs.
+func newManager(t *testing.T) *Manager {
+	start := time.Now()
+	loop, leaders, states := raftgroup.NewLoop(raftgroup.Options{}), peers.NewLeaders(self, 5), peers.NewStates()
+	replica := metagroup.New(loop, rand.Reader, start.UnixMilli)
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
+		Clock:    &monoclock.Clock{Wall: func() time.Time { return start }, Start: start},
+		Founding: 2, MaxPartitions: 4, QueueBytes: 1 << 20,
+		Leaders: leaders, Peers: states, Own: new(peers.Own), View: replica.View,
+		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetLoop(loop)
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	network := peers.NewNetwork(meta.Describe{ID: self}, replica, states, set.Ready, set.Ready)
+	return NewManager(Config{Config: traffic.Config{Partitions: set, Meta: replica, Leaders: leaders, Network: network}})
+}
+
+// recordingService is a LeaderService that remembers its calls.
+type recordingService struct {
+	LeaderService
+	served      []int
+	coordinator ring.NodeID
+}
+
+func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, answer exchange.Answer) {
+	s.served = append(s.served, p.Number)
+	answer(nil, nil)
+}
+
+func (s *recordingService) SetCoordinator(id ring.NodeID) { s.coordinator = id }
+
+func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
+	m, service := newManager(t), new(recordingService)
+	refuses := func(number int) (refused bool) {
+		m.handle(exchange.Request{Kind: exchange.Fetch, Partition: number}, func(_ []byte, err *wire.Error) {
+			refused = err != nil
+		})
+		return refused
+	}
+	if !refuses(1) {
+		t.Error("a request was accepted without a service")
+	}
+	m.SetService(service)
+	if refuses(1) || !refuses(4) {
+		t.Error("partition 1 must be served, and partition 4 refused")
+	}
+	m.c.Partitions.SetReady(false)
+	if !refuses(1) || len(service.served) != 1 || service.served[0] != 1 {
+		t.Errorf("the service got requests for the partitions %v", service.served)
+	}
+}
+
+func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
+	m, service := newManager(t), new(recordingService)
+	m.SetService(service)
+	for term, leader := range []ring.NodeID{other, self, other} {
+		m.c.Leaders.Set(partition.GroupID(0), uint64(term+1), leader)
+		m.TopologyChanged()
+		wantEpoch := uint64(0)
+		if leader == self {
+			wantEpoch = uint64(term + 1)
+		}
+		if service.coordinator != leader || m.leaders.Epoch() != wantEpoch {
+			t.Errorf("term %d: coordinator %v, epoch %d", term+1, service.coordinator, m.leaders.Epoch())
+		}
+	}
+}
+
+func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
+	const reserved, slack = 77, 5000 // the slack covers the time that the test takes on a busy machine
+	m := newManager(t)
+	check := func(owner uint64, behindMs int64) error {
+		head := coordinator.PrepareHead{Owner: owner, Now: m.c.Partitions.Now() - behindMs}
+		return m.checkClock(m.c.Partitions.Present()[1], head)
+	}
+	if err := check(coordinator.Unreserved, 2*unreservedSkewMs); !errors.Is(err, partition.ErrCheckFailed) {
+		t.Errorf("a little behind, without a reservation: %v", err)
+	}
+	if err := errors.Join(check(reserved, 2*unreservedSkewMs), check(coordinator.Urgent, 1e6)); err != nil {
+		t.Errorf("a little behind with a reservation, or far behind in a flush: %v", err)
+	}
+	for _, behindMs := range []int64{monoclock.Tolerance + slack, -monoclock.Tolerance - slack} {
+		if err := check(reserved, behindMs); err == nil || !strings.Contains(err.Error(), "clocks") {
+			t.Errorf("%d ms behind: %v", behindMs, err)
+		}
+	}
+}
+
+func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
+	const keys = 20
+	set := newManager(t).c.Partitions
+	k := &Keyspace{Partitions: set, Rand: rand.Reader}
+	for i := range keys {
+		key := []byte(strconv.Itoa(i))
+		entry := command.AppendPut(command.Begin(nil), key, key, command.PutOp{})
+		part := partition.Part{Partition: set.Partition(key), Entry: entry}
+		if err := set.Writer.SubmitAndWait(t.Context(), part); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(step string, err error, want [2]int) {
+		t.Helper()
+		var got [2]int
+		for _, p := range set.Present() {
+			for db := range got {
+				got[db] += int(p.Databases()[db].Entries)
+			}
+		}
+		if err != nil || got != want {
+			t.Errorf("%s: the databases have %v keys, want %v (%v)", step, got, want, err)
+		}
+	}
+	session := &command.Session{Seq: 1}
+	binary.BigEndian.PutUint64(session.ID[:], uint64(set.Now()))
+	expect("swap", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
+	expect("retry", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
+	expect("flush of the other database", k.Flush(t.Context(), 0), [2]int{0, keys})
+	expect("flush of all", k.Flush(t.Context(), database.All), [2]int{})
+}
