@@ -225,7 +225,7 @@ func (n *Node) load(ctx context.Context) {
 	if n.archiver != nil {
 		n.archiver.Start()
 	}
-	n.logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
+	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys, "took", time.Since(began).Round(time.Millisecond))
 	n.servesPeers.Store(true)
 	n.awaitUsers(ctx)
 	if n.cfg.Import != "" {
@@ -303,7 +303,7 @@ func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().S
 
 // ClusterStatus asks all nodes for their state; see node.Node.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
-	return n.node.ClusterStatus(ctx)
+	return n.node.Status().ClusterStatus(ctx)
 }
 
 // Done is closed when Close has finished.

@@ -33,7 +33,7 @@ func (n *Node) State() stats.State {
 
 // Facts returns all statistics of the node. The admin API and the native operation STATS return them.
 func (n *Node) Facts() stats.Facts {
-	f, srv := n.node.Stats(), n.server.Stats()
+	f, srv := n.node.Status().Stats(), n.server.Stats()
 	f.State = n.State()
 	f.Node.Version, f.Node.Addr = version.Build(), srv.Addr
 	f.Archive = n.archiveFacts()

@@ -25,15 +25,16 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 		r.Inventory() // writes the record
 		r.FreeSpace(1 << 30)
 		r.Inventory()
-		st := n.Stats()
-		if st.Node.Unusable["undo"] != 1 || historyStatus(1, r.Spans(), nil).Problem == "" {
+		st := n.status.Stats()
+		_, lacking := changelog.Reach(1, r.Spans())
+		if st.Node.Unusable["undo"] != 1 || len(lacking) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
 			t.Errorf("the gap is not reported: %v, %v", st.Node.Unusable, r.Spans())
 		}
-		suite.Eventually(t, "there is a new base", func() bool { return n.Stats().Node.Unusable["undo"] == 0 })
+		suite.Eventually(t, "there is a new base", func() bool { return n.status.Stats().Node.Unusable["undo"] == 0 })
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("undo was away for %v", took)
 		}
-		if since := n.Stats().ChangeLog.Since; since.Before(began.Truncate(time.Millisecond)) {
+		if since := n.status.Stats().ChangeLog.Since; since.Before(began.Truncate(time.Millisecond)) {
 			t.Errorf("the history claims to reach back to %v", since)
 		}
 	})

@@ -24,7 +24,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -71,8 +70,7 @@ type ClusterOptions struct {
 // Archiver uploads the node's change log.
 type Archiver interface {
 	admin.Archive
-	// Status does not block; nil: the cluster has no archive.
-	Status() *wire.ArchiveStatus
+	Archive
 }
 
 // transport returns the options that all connections to other nodes have in common.
@@ -170,12 +168,14 @@ func (n *Node) makeClusterParts() {
 		Partitions: n.Set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
 	n.makeReplicaParts()
-	n.status = &statusCollector{
-		n.dir, n.Set, n.meta, n.loop, n.network, n.peers, n.leaders, n.member, n.lost, n.splitMeter, o, n.dir.Node,
-		n.sender, n.receiver, n.changeLog, &n.sweeper.clockJumps, &n.standby, n.transactions.Meter,
+	n.status.Cluster = &Cluster{
+		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
+		Topology: n.TopologyCache, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
+		Splits: n.splitMeter, Transactions: n.transactions.Meter,
+		Archiver: o.Archiver, Settings: o.Settings, UsersProblem: o.UsersProblem,
 	}
 	n.admin = &admin.Executor{
-		Meta: n.meta, Versions: n.Versions, Status: n.status.collect, Transfer: n.mover.Transfer,
+		Meta: n.meta, Versions: n.Versions, Status: n.status.ClusterStatus, Transfer: n.mover.Transfer,
 		Standby: n.switchover.Execute, Archive: o.Archiver, Secret: o.Secret,
 	}
 }
@@ -300,4 +300,13 @@ func (n *Node) applySettings(view *meta.State) {
 	n.Versions.Observe(view.VersionOffset()) // before a promoted standby takes writes
 	n.standby.Update(view)
 	n.users.Publish()
+}
+
+// AskPeers passes a request to [ClusterOptions.Report] of all other nodes, and returns their replies.
+// A node that fails, or does not answer within 2 s, is missing.
+func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]byte {
+	if n.network == nil || !n.Ready() || n.meta.View() == nil {
+		return nil
+	}
+	return n.network.CallAll(ctx, peers.CallReport, request)
 }

@@ -33,7 +33,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 		suite.Eventually(t, "the figures add up", func() bool {
 			sum := stats.Cluster{Reads: stats.Reads{ByLevel: map[string]uint64{}}}
 			for _, n := range c.nodes {
-				s := n.ClusterStats()
+				s := n.status.Stats().Cluster
 				if len(s.Members) != 3 || s.Partitions.WithoutLeader+s.Partitions.Degraded+s.Partitions.WithoutMajority != 0 || !s.Member || s.Detached != "" || s.MetaContact.IsZero() || s.MetaLeader == "" {
 					return false
 				}
@@ -84,7 +84,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			t.Errorf("out of touch for a minute: %q", why)
 		}
 		suite.Eventually(t, "two of three nodes are missed", func() bool {
-			s := left.ClusterStats()
+			s := left.status.Stats().Cluster
 			return s.Partitions.WithoutMajority == len(left.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 

@@ -204,5 +204,4 @@
 //	lostreplicas
 //	versions                          the offset between log indexes and the versions that clients see
 //	sweeper                           expiry
-//	admin, status, *stats             requests of administrators; status and metrics
 package node

@@ -130,7 +130,7 @@ func TestEviction_KeepsTheCacheFullWithEveryTypeAndPolicy(t *testing.T) {
 			for _, kind := range kinds {
 				c.churn(c.all[0], kind, kind, 400)
 			}
-			if evicted := c.all[0].Stats().Node.Evicted; evicted < 1000 {
+			if evicted := c.all[0].status.Stats().Node.Evicted; evicted < 1000 {
 				t.Errorf("%d keys were evicted", evicted)
 			}
 		})

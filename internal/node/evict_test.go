@@ -54,7 +54,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 			t.Fatalf("a key that is read all the time was evicted after %d writes", i)
 		}
 	}
-	if s := n.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
+	if s := n.status.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
 		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
 	n.limit.Evictor.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
@@ -106,7 +106,7 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		}
 		time.Sleep(300 * time.Millisecond)
 		for _, n := range c.nodes[:2] {
-			if s := n.Stats(); s.Node.Evicted > 0 {
+			if s := n.status.Stats(); s.Node.Evicted > 0 {
 				t.Errorf("%d keys were evicted", s.Node.Evicted)
 			}
 		}

@@ -294,3 +294,14 @@ func refused(t testing.TB, disk vfs.FS) error {
 	closeNode(t, n)
 	return err
 }
+
+// Keys returns the number of entries, including expired ones that are not deleted yet.
+func (n *Node) Keys() (keys int64) {
+	if !n.Ready() {
+		return 0
+	}
+	for _, p := range n.Present() {
+		keys += int64(p.Table.Len())
+	}
+	return keys
+}

@@ -43,7 +43,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 		loaded, closed := make(chan error, 1), make(chan error, 1)
 		go func() { loaded <- n.Load(context.Background()) }()
 		<-reading
-		if st := n.Stats(); n.Ready() || st.Node.Keys != 0 {
+		if st := n.status.Stats(); n.Ready() || st.Node.Keys != 0 {
 			t.Errorf("figures while loading: %+v", st)
 		}
 		go func() { closed <- n.Close() }()

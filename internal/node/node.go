@@ -43,6 +43,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -172,7 +173,6 @@ type Node struct {
 	transactions *transactions.Manager
 	keyspace     *transactions.Keyspace
 	splitMeter   *traffic.SplitMeter
-	status       *statusCollector
 	loadedMs     int64 // when the groups began to run, on the clock of peers; set before the node is ready
 
 	files      *snapshots.Store
@@ -186,6 +186,7 @@ type Node struct {
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	lifecycle lifecycle
+	status    Collector
 
 	clock     timeutil.AlignedClock
 	ctx       context.Context // ends with Close
@@ -297,6 +298,11 @@ func (n *Node) makeParts() {
 	n.makeStorageParts()
 	n.restorer.files = n.files
 	n.restorer.opts = &n.opts
+	n.status = Collector{
+		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.DurabilityName()},
+		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: &n.sweeper, Snapshots: n.snapshots,
+		ChangeLog: n.changeLog, Standby: &n.standby,
+	}
 }
 
 // makeStorageParts creates the parts that write the data of the partitions to files.
@@ -540,3 +546,14 @@ type disk struct {
 	dir *datadir.Dir // nil: nothing is stored on disk
 	log *wal.Log     // nil: nothing is stored on disk; set by Load
 }
+
+// DurabilityName returns the name of the fsync policy.
+func (n *Node) DurabilityName() string {
+	if n.opts.Dir == "" {
+		return "in-memory"
+	}
+	return n.opts.Durability.String()
+}
+
+// Status returns the part that describes the node and its cluster.
+func (n *Node) Status() *Collector { return &n.status }

@@ -21,5 +21,5 @@ func (n *Node) registerHandlers() {
 	network.HandleSnapshots(n.receiver.Receive)
 	network.HandleCall(peers.CallStandby, n.switchover.Handle)
 
-	network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.status.local))
+	network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.status.Report))
 }

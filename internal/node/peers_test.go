@@ -131,7 +131,7 @@ func (c *testCluster) settled(replicas int) {
 			if n == nil {
 				continue
 			}
-			st := n.ClusterStatus(c.t.Context())
+			st := n.status.ClusterStatus(c.t.Context())
 			if err := status.Converged(st); err != nil {
 				return err
 			}

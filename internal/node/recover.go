@@ -199,7 +199,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	if err != nil {
 		return fmt.Errorf("recover the log in %s: %w", n.dir.LogDir(), err)
 	}
-	n.log = log
+	n.log, n.status.Log = log, log
 	n.Log.Attach(log)
 	n.files.Begin(log, n.changeLog.Recorder(), applied) // the part of the log that no snapshot includes counts as growth
 	return n.sideloaded.Clean()

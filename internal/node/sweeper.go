@@ -278,3 +278,9 @@ func (s *sweeper) forwardAcks(all []*partition.Partition) {
 	}
 	n.FlushLog(until) // after an error, the process ends
 }
+
+// Expired returns the number of deleted entries.
+func (s *sweeper) Expired() uint64 { return s.expired.Load() }
+
+// ClockJumps returns how often the system clock has jumped.
+func (s *sweeper) ClockJumps() uint64 { return s.clockJumps.Load() }

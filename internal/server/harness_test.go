@@ -86,7 +86,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
+	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }}
 	options.NewEngine, options.Local = engineOn(n), local.New(n)
 	if o.peer != nil {
 		o.peer.Node = n

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -22,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/local"
+	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -53,7 +53,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
+		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -79,7 +79,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 	}
 	for _, s := range slices.Backward(servers[:]) {
 		n := engineOf(s).node.(*node.Node)
-		suite.EventuallySucceeds(t, func() error { return status.Converged(n.ClusterStatus(t.Context())) })
+		suite.EventuallySucceeds(t, func() error { return status.Converged(n.Status().ClusterStatus(t.Context())) })
 	}
 	return servers
 }

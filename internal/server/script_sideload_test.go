@@ -44,7 +44,7 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 			t.Fatalf("%q: %.200q, want %.200q", request, got, want)
 		}
 	}
-	logged := func() uint64 { return h.engine().node.(*node.Node).Stats().Log.RecordBytes }
+	logged := func() uint64 { return h.engine().node.(*node.Node).Status().Stats().Log.RecordBytes }
 	for _, request := range []string{
 		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0", "LMPOP 2 {b}no {a}l RIGHT COUNT 3",
 		"ZMPOP 2 {b}no {a}z MAX COUNT 2", "MULTI; BLPOP {b}no {a}l 0; BZPOPMIN {b}no {a}z 0; EXEC",

@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 		"server/session",
 
 	"server/...":     "command/...",
-	"server/local":   "cluster/nodeapi node/copies/... node/snapshots node/memory node node/partition",
+	"server/local":   "cluster/nodeapi node/copies/... node/snapshots node/memory node/status node node/partition",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
@@ -77,6 +77,7 @@ var mayImport = map[string]string{
 	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command node/monoclock " +
 		"node/partition node/peers node/traffic",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
+	"node/status":     "changelog cluster/... command node/... storage/wal",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers storage/store",
 

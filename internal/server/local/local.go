@@ -21,7 +21,7 @@ type Node interface {
 	Partitions() []*partition.Partition
 	Leads(p *partition.Partition) bool
 	Holds(p *partition.Partition) bool
-	Stats() stats.Facts
+	Status() *node.Collector
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	Snapshots() *snapshots.Scheduler
 	Backups() *backups.Manager
@@ -78,7 +78,7 @@ func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	return reply, withStatus(err)
 }
 
-func (a admin) Stats() stats.Facts { return a.node.Stats() }
+func (a admin) Stats() stats.Facts { return a.node.Status().Stats() }
 
 type snapshotsAPI struct{ *snapshots.Scheduler }
 

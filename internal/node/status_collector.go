@@ -1,0 +1,189 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
+	"github.com/prakashpandey/vegadb/internal/node/members"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Collector has the parts of a node that it reads. Set the fields before the node is ready.
+type Collector struct {
+	Identity   stats.Node // has the ids, the start and the durability
+	Commands   *command.Table
+	Partitions *partition.Set
+	Sweeper    Sweeper
+	Snapshots  *snapshots.Scheduler
+	ChangeLog  *changes.Log
+	Standby    *standby.State
+	Log        *wal.Log // nil: the node keeps nothing on disk
+	Cluster    *Cluster // nil: the node cannot have peers
+}
+
+// Cluster has the parts of a node that can have peers.
+type Cluster struct {
+	Meta         *metagroup.Replica
+	Leaders      *peers.Leaders
+	Peers        *peers.States
+	Network      *peers.Network
+	Loop         *raftgroup.Loop
+	Member       *members.Member
+	Topology     *members.TopologyCache
+	Lost         *replicas.Lost
+	Sender       *snapshots.Sender
+	Receiver     *snapshots.Receiver
+	Splits       *traffic.SplitMeter
+	Transactions *traffic.TransactionMeter
+
+	// What the program around the node reports. Each may be nil.
+	Archiver     Archive
+	Settings     func() map[string]string // the settings that should be equal on all nodes
+	UsersProblem func() string
+}
+
+// Sweeper deletes expired keys, and watches the clock.
+type Sweeper interface {
+	Expired() uint64
+	ClockJumps() uint64
+}
+
+// Archive uploads the change log.
+type Archive interface {
+	// Status does not block. It returns nil if the cluster has no archive.
+	Status() *wire.ArchiveStatus
+}
+
+// Stats returns the node's statistics. It is fast enough to be called every second, also while the node loads.
+func (c *Collector) Stats() stats.Facts {
+	limiter := c.Partitions.Limiter
+	f := stats.Facts{
+		Node: c.Identity,
+		Memory: stats.Memory{
+			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused(),
+		},
+		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
+		Snapshot: c.Snapshots.Status(),
+		Cluster:  c.clusterStats(),
+	}
+	node := &f.Node
+	node.Partitions = len(c.Partitions.Present())
+	node.Expired, node.ClockJumps = c.Sweeper.Expired(), c.Sweeper.ClockJumps()
+	node.Evicted = limiter.Evictor.Evicted()
+	now := c.Partitions.Now()
+	replay := c.Standby.Status(now)
+	if replay != nil {
+		node.StandbyLag = new(float64(max(now-cmp.Or(replay.CompleteMs, node.StartedAt.UnixMilli()), 0)) / 1000)
+	}
+	if !c.Partitions.Ready() {
+		return f // recovery is still using the tables and the log
+	}
+	c.addPartitions(node)
+	f.ChangeLog = c.ChangeLog.Stats()
+	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)
+	if c.Log != nil {
+		_, noSpace := c.Partitions.Writer.Refused()
+		f.Log = c.Log.Stats()
+		f.Log.RefusedNoSpace += noSpace
+	}
+	return f
+}
+
+// addPartitions adds the sums over all partitions.
+func (c *Collector) addPartitions(s *stats.Node) {
+	s.Types = map[string]int64{}
+	for _, p := range c.Partitions.Present() {
+		table := p.Table.Stats()
+		s.Keys += int64(table.Entries - table.Staging)
+		s.Expiring += int64(table.Expiring - table.Staging)
+		for _, typ := range c.Commands.Types() {
+			s.Types[typ.Name] += int64(table.Kinds[typ.Kind])
+		}
+		if p.Leads() {
+			s.Led++
+		}
+		if c.Partitions.Reader.Holds(p) {
+			s.Replicated++
+		}
+		p.Locked(func(g *statemachine.Group) {
+			watches, bytes := g.WatchStats()
+			s.Watched += watches
+			s.WatchBytes += bytes
+		})
+	}
+}
+
+// archive returns nil if the node uploads nothing.
+func (c *Collector) archive() *wire.ArchiveStatus {
+	if c.Cluster == nil || c.Cluster.Archiver == nil {
+		return nil
+	}
+	return c.Cluster.Archiver.Status()
+}
+
+// clusterStats returns nil if the node cannot have peers.
+func (c *Collector) clusterStats() *stats.Cluster {
+	k := c.Cluster
+	if k == nil {
+		return nil
+	}
+	leader, term := k.Leaders.Get(0)
+	s := &stats.Cluster{
+		Clustered:  c.Partitions.Clustered(),
+		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(k.Member.LastContact()),
+		Members: []stats.Member{}, Moves: []stats.Move{},
+		Raft: k.Loop.Stats(), Peers: k.Network.Stats(), Transactions: k.Transactions.Stats(),
+	}
+	ready := c.Partitions.Ready()
+	if ready {
+		s.Detached = k.Member.Detached()
+	}
+	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
+	s.Raft.Busy, _ = c.Partitions.Writer.Refused()
+	k.Sender.AddStats(&s.Snapshots)
+	k.Receiver.AddStats(&s.Snapshots)
+	s.Snapshots.Damaged = len(k.Lost.DamagedGroups())
+	s.Snapshots.Dropped, s.Snapshots.Replaced = k.Lost.Counts()
+	s.Reads.ByLevel = map[string]uint64{}
+	for _, p := range c.Partitions.Present() {
+		s.Partitions.Total++
+		p.AddReadStats(&s.Reads)
+		if ready {
+			p.Locked(func(g *statemachine.Group) { s.Sessions += int64(g.Sessions()) })
+		}
+	}
+	if view := k.Meta.View(); view != nil {
+		k.addView(s, view)
+	}
+	return s
+}
+
+// addView adds the statistics that come from the state of the meta group.
+func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
+	s.Member = view.Member(k.Leaders.Self()) != nil && !k.Member.Removed()
+	s.Epoch = view.Epoch
+	s.Replicas = view.Replicas
+	s.MovesPaused = view.Paused
+	topology, _ := k.Topology.Topology()
+	observer{view, k.Leaders, k.Peers}.addMembers(s, topology)
+	for _, m := range meta.Moves(view) {
+		move := stats.Move{Partition: m.Partition, From: nodeName(m.From), To: nodeName(m.To), Step: string(m.Step)}
+		if m.Step == meta.Copying {
+			move.SentBytes, move.TotalBytes = k.Sender.ProgressOf(partition.GroupID(m.Partition), m.To)
+		}
+		s.Moves = append(s.Moves, move)
+	}
+}

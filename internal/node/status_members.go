@@ -1,0 +1,77 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has
+// the leaders that this node tells its clients.
+func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
+	shares := sharesOf(o.view)
+	up := map[ring.NodeID]bool{}
+	for _, m := range o.view.Members {
+		self := m.ID == o.leaders.Self()
+		member := stats.Member{
+			ID:        m.ID.String(),
+			Self:      self,
+			Addr:      m.Addr,
+			PeerAddr:  m.PeerAddr,
+			AdminAddr: m.AdminAddr,
+			Zone:      m.Zone,
+			Version:   m.Version,
+			LastHeard: fromUnixMs(o.peers.LastHeardUnix(m.ID)),
+			Meta:      shares.metaRoles[m.ID],
+			Replicas:  shares.replicas[m.ID],
+			State:     memberState(&m, shares.replicas[m.ID], self || o.peers.Alive(m.ID, m.Boot)),
+		}
+		s.Members = append(s.Members, member)
+		up[m.ID] = member.State != wire.NodeDown && member.State != wire.NodeRemoved
+		for k := range s.Peers {
+			if s.Peers[k].ID == member.ID {
+				s.Peers[k].LastHeard = member.LastHeard
+			}
+		}
+	}
+	wanted := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))
+	for p, pl := range o.view.Placements {
+		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {
+			s.Partitions.WithoutLeader++
+		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) { // a single node has only one member
+			s.Members[i].Leads++
+		}
+		voters, alive := countVoters(pl.Actual, up)
+		if alive < wanted {
+			s.Partitions.Degraded++
+		}
+		if 2*alive <= voters {
+			s.Partitions.WithoutMajority++
+		}
+	}
+}
+
+// countVoters returns the number of voters, and how many of them are on nodes that are up.
+func countVoters(replicas []meta.Replica, up map[ring.NodeID]bool) (voters, alive int) {
+	for _, r := range replicas {
+		if r.Role != meta.Voter {
+			continue
+		}
+		voters++
+		if up[r.Node] {
+			alive++
+		}
+	}
+	return voters, alive
+}
+
+// fromUnixMs returns the zero time for 0.
+func fromUnixMs(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
+}

@@ -1,0 +1,190 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// observer is what a node knows of its cluster without asking the other nodes.
+type observer struct {
+	view    *meta.State
+	leaders *peers.Leaders
+	peers   *peers.States
+}
+
+// reports has the reports of the nodes that have answered.
+type reports = map[ring.NodeID]Report
+
+// merge combines the reports of all nodes.
+func (o observer) merge(all reports) *wire.ClusterStatus {
+	view := o.view
+	s := &wire.ClusterStatus{
+		TimeMs:        time.Now().UnixMilli(),
+		Node:          o.leaders.Self().String(),
+		Epoch:         view.Epoch,
+		Paused:        view.Paused,
+		Replicas:      view.Replicas,
+		PeerProtocol:  int(metagroup.AgreedVersion(view)),
+		Nodes:         o.nodes(all),
+		Partitions:    o.partitions(all),
+		Moves:         []wire.MoveStatus{},
+		MovesWaiting:  meta.Waiting(view),
+		TargetsChange: !meta.KeepsTargets(view, metagroup.LeadersTogether(view)),
+	}
+	s.Meta.Leader, s.Meta.Term = o.leaderOf(0)
+	for _, r := range view.Meta.Actual {
+		if r.Role == meta.Voter {
+			s.Meta.Voters = append(s.Meta.Voters, r.Node.String())
+		}
+	}
+	for _, m := range meta.Moves(view) {
+		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], all))
+	}
+	var transactions []*wire.TransactionStatus
+	usage := map[ring.NodeID]*traffic.UsageReport{}
+	for id, r := range all {
+		transactions = append(transactions, r.Transactions)
+		usage[id] = r.Usage
+	}
+	s.Transactions = traffic.MergeTransactions(view, transactions)
+	s.Splits = traffic.SplitStatus(view, usage)
+	s.ChangeLog = changeLogStatus(len(s.Partitions), all)
+	s.Archive = archiveStatus(view, s.Partitions, all)
+	return s
+}
+
+// leaderOf returns the last known leader of a group and its term; "" and 0 if there is none.
+func (o observer) leaderOf(group uint32) (node string, term uint64) {
+	if leader, term := o.leaders.Get(group); !leader.IsZero() {
+		return leader.String(), term
+	}
+	return "", 0
+}
+
+// partitions returns the status of each partition as its leader has reported it. If two nodes believe that they
+// lead, the higher term counts. Without a report, the status is that of the meta state.
+func (o observer) partitions(all reports) []wire.PartitionStatus {
+	slots := o.view.Slots()
+	parts := make([]wire.PartitionStatus, slots.Len())
+	for _, r := range all {
+		for _, p := range r.Partitions {
+			if p.Number < len(parts) && p.Term >= parts[p.Number].Term {
+				parts[p.Number] = p
+			}
+		}
+	}
+	for i := range parts {
+		p, pl := &parts[i], &o.view.Placements[i]
+		p.Number, p.Moving = i, !pl.Converged()
+		if first, last := slots.Range(i); first <= last {
+			p.Slots = [2]int{int(first), int(last)}
+		}
+		if len(p.Replicas) == 0 {
+			p.Leader, p.Term = o.leaderOf(partition.GroupID(i))
+			p.Replicas = []wire.ReplicaStatus{} // not null in JSON
+			for _, r := range pl.Actual {
+				p.Replicas = append(p.Replicas, wire.ReplicaStatus{Node: r.Node.String(), ID: r.ID, Role: r.Role.String()})
+			}
+		}
+		for _, r := range pl.Target {
+			p.Target = append(p.Target, r.Node.String())
+		}
+	}
+	for child, pl := range o.view.Placements {
+		if pl.Splitting() && pl.From.Partition < len(parts) {
+			parts[pl.From.Partition].Splitting = child
+		}
+	}
+	return parts
+}
+
+// nodes returns the status of each member.
+func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
+	shares := sharesOf(o.view)
+	for _, m := range o.view.Members {
+		r, answers := all[m.ID]
+		node := r.Node
+		if !answers {
+			node.Replicas = shares.replicas[m.ID]
+		}
+		o.describeMember(&node, &m, answers)
+		node.Meta, node.Target = shares.metaRoles[m.ID], shares.targets[m.ID]
+		nodes = append(nodes, node)
+	}
+	return nodes
+}
+
+// shares is what the placement gives to each node.
+type shares struct {
+	metaRoles         map[ring.NodeID]string
+	replicas, targets map[ring.NodeID]int // the present and the desired number of its replicas
+}
+
+func sharesOf(view *meta.State) shares {
+	s := shares{map[ring.NodeID]string{}, map[ring.NodeID]int{}, map[ring.NodeID]int{}}
+	for _, r := range view.Meta.Actual {
+		s.metaRoles[r.Node] = r.Role.String()
+	}
+	for _, pl := range view.Placements {
+		for _, r := range pl.Target {
+			s.targets[r.Node]++
+		}
+		for _, r := range pl.Actual {
+			s.replicas[r.Node]++
+		}
+	}
+	return s
+}
+
+// describeMember adds the node's data from the meta state. A node that does not answer is shown as
+// down, even before the cluster has marked it as down. Otherwise `cluster status --wait` could
+// report a healthy cluster too early.
+func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
+	s.ID = m.ID.String()
+	s.Addr = m.Addr
+	s.PeerAddr = m.PeerAddr
+	s.AdminAddr = m.AdminAddr
+	s.Zone = m.Zone
+	s.Capacity = int(m.Capacity)
+	s.Version = m.Version
+	s.Since = max(m.JoinedMs, m.StateMs)
+	s.Joined = m.JoinedMs
+	s.Leaving = m.State == meta.Leaving
+	s.Draining = m.State == meta.Draining || s.Leaving
+	switch heard := o.peers.LastHeard(m.ID); {
+	case m.ID == o.leaders.Self():
+	case heard == 0:
+		s.LastSeenMsAgo = -1
+	default:
+		s.LastSeenMsAgo = max(1, o.peers.NowMs()-heard)
+	}
+	s.State = memberState(m, s.Replicas, answers)
+	if s.State == wire.NodeDown {
+		s.Since = max(m.DownSinceMs-peers.SilentMs, 1) // it was silent for some time before it was marked as down
+		if m.Up() {
+			s.Since = o.peers.LastHeardUnix(m.ID)
+		}
+	}
+}
+
+// memberState returns the state of a member for users.
+func memberState(m *meta.Member, replicas int, answers bool) string {
+	switch {
+	case m.State == meta.Removed:
+		return wire.NodeRemoved
+	case !m.Up() || !answers:
+		return wire.NodeDown
+	case m.State != meta.Active:
+		return wire.NodeDraining
+	case replicas == 0:
+		return wire.NodeJoining
+	}
+	return wire.NodeActive
+}

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// moveStatus describes the progress of a move. It uses the bytes of the snapshot that the leader has sent,
+// or the part of the log that the new replica has. Bytes are converted to memory size, because the
+// snapshot's file may have another size.
+func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.MoveStatus {
+	s := wire.MoveStatus{Partition: m.Partition, SecondsLeft: -1, BytesTotal: part.Bytes}
+	s.From, s.To = nodeName(m.From), nodeName(m.To)
+	switch m.Step {
+	case meta.Adding:
+		s.Step = wire.MoveLearner
+	case meta.Copying:
+		s.Step = wire.MoveCatchingUp
+		for _, r := range all {
+			for _, send := range r.Sends {
+				if send.Partition == m.Partition && send.To == m.To {
+					s.BytesDone = scale(part.Bytes, send.Sent, send.Total)
+					s.BytesPerSecond = scale(s.BytesDone, 1000, send.TookMs)
+				}
+			}
+		}
+		for _, r := range part.Replicas {
+			if r.Node == s.To && part.Commit > 0 && r.Match > 0 {
+				s.BytesDone = scale(part.Bytes, int64(min(r.Match, part.Commit)), int64(part.Commit))
+			}
+		}
+	case meta.Removing:
+		s.Step, s.BytesDone = wire.MoveRemoving, part.Bytes
+	}
+	if s.BytesTotal > 0 {
+		s.BytesDone = min(s.BytesDone, s.BytesTotal)
+		s.Percent = 100 * float64(s.BytesDone) / float64(s.BytesTotal)
+	}
+	if s.BytesPerSecond > 0 {
+		s.SecondsLeft = (s.BytesTotal - s.BytesDone) / s.BytesPerSecond
+	}
+	return s
+}
+
+// scale returns value × numerator ÷ denominator without overflow; 0 if the denominator is 0.
+func scale(value, numerator, denominator int64) int64 {
+	if denominator <= 0 {
+		return 0
+	}
+	return int64(float64(value) * float64(numerator) / float64(denominator))
+}
+
+// nodeName returns a node's id as shown to people, or "" for the zero id.
+func nodeName(id ring.NodeID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file describes the means of recovery: the change log (for undo), the archive, and a standby.
+
+// changeLogStatus returns how far back the change logs of all nodes together reach; nil: no node keeps one.
+func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
+	var spans []changelog.Span
+	var holds []changelog.RetentionHold
+	for _, r := range all {
+		spans = append(spans, r.ChangeLog...)
+		holds = append(holds, r.Holds...)
+	}
+	if len(spans) == 0 {
+		return nil
+	}
+	since, lacking := changelog.Reach(partitions, spans)
+	s := &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
+	for _, h := range holds {
+		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
+		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
+	}
+	// A partition without any entry is being split off, or none of its nodes answers.
+	newest := changelog.NewestSpans(spans)
+	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
+		s.Problem = "the history has lost records, and has no snapshot since. " +
+			"If this lasts, give the nodes larger or faster disks; their logs name the cause"
+	}
+	return s
+}
+
+// archiveStatus returns the worst of the nodes' reports; nil: the cluster has no archive.
+func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all reports) *wire.ArchiveStatus {
+	s := &wire.ArchiveStatus{Place: view.Setting(metagroup.SettingArchive)}
+	if s.Place == "" {
+		return nil
+	}
+	led := map[int]bool{}
+	for _, m := range view.Members {
+		r, answers := all[m.ID]
+		switch {
+		case !answers:
+			continue
+		case r.Archive == nil:
+			s.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", m.Addr)
+			continue
+		case r.Archive.Error != "":
+			s.Error = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Error)
+		}
+		if r.Archive.Problem != "" {
+			s.Problem = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Problem)
+		}
+		s.LagMs = max(s.LagMs, r.Archive.LagMs)
+		for _, p := range r.Partitions {
+			led[p.Number] = led[p.Number] || r.Archive.Complete && r.Archive.Place == s.Place
+		}
+	}
+	s.Complete = !slices.ContainsFunc(partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })
+	return s
+}
+
+// unusable returns stats.Node.Unusable. An argument is nil if the node does not have that means of recovery.
+func unusable(log *stats.ChangeLog, archive *wire.ArchiveStatus, standby *wire.StandbyStatus) map[string]int64 {
+	means := map[string]int64{}
+	value := map[bool]int64{true: 1}
+	if log != nil {
+		means["undo"] = value[log.WithoutBaseSnapshot > 0]
+	}
+	if archive != nil {
+		means["archive"] = value[archive.Problem != ""]
+	}
+	if standby != nil {
+		means["standby"] = value[standby.Problem != ""]
+	}
+	return means
+}

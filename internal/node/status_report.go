@@ -1,0 +1,126 @@
+package node
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Report is one node's part of the cluster's status. It is the answer to peers.CallStatus.
+type Report struct {
+	Node       wire.NodeStatus        `json:"node"`
+	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
+	Sends      []snapshots.SendReport `json:"sends,omitempty"`
+
+	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
+	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
+	ChangeLog    []changelog.Span          `json:"history,omitempty"`
+	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
+	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
+}
+
+// ClusterStatus asks all reachable nodes for their reports, and combines them. The node must be ready, and able to
+// have peers.
+func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
+	k := c.Cluster
+	o := observer{k.Meta.View(), k.Leaders, k.Peers}
+	s := o.merge(peers.AskAll(ctx, k.Network, peers.CallStatus, c.Report()))
+	s.ClusterID = c.Identity.ClusterID
+	s.Standby = c.Standby.Status(c.Partitions.Now())
+	return s
+}
+
+// Report returns this node's report, under the same conditions as ClusterStatus.
+func (c *Collector) Report() Report {
+	k, recorder := c.Cluster, c.ChangeLog.Recorder()
+	r := Report{
+		Node:  wire.NodeStatus{Admission: k.Network.Admission(), ClockJumps: c.Sweeper.ClockJumps()},
+		Sends: k.Sender.Reports(), Transactions: k.Transactions.Report(),
+		ChangeLog: recorder.Spans(), Holds: recorder.Holds(), Archive: c.archive(),
+	}
+	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
+		r.Usage = k.Splits.Report()
+	}
+	if k.Settings != nil {
+		r.Node.Settings = k.Settings()
+	}
+	if k.UsersProblem != nil {
+		r.Node.UsersProblem = k.UsersProblem()
+	}
+	for _, group := range k.Lost.DamagedGroups() {
+		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
+	}
+	all := c.Partitions.Present()
+	sizes := make([]wire.PartitionStatus, len(all))
+	for i, p := range all { // not on the loop: a long entry may hold a stripe
+		table := p.Table.Stats()
+		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(table.Entries - table.Staging), Bytes: table.Bytes}
+	}
+	k.Loop.DoAndWait(func() {
+		for i, p := range all {
+			k.addReplica(&r, p, sizes[i])
+		}
+	})
+	return r
+}
+
+// addReplica adds this node's replica of a partition, if it has one. s has its size. On the loop.
+func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.PartitionStatus) {
+	mode := p.Mode()
+	if mode == partition.ModeAbsent {
+		return
+	}
+	r.Node.Replicas++
+	r.Node.Keys += s.Keys
+	r.Node.Bytes += s.Bytes
+	s.Leader = k.Leaders.Self().String()
+	if mode == partition.ModeRaft {
+		st, ok := k.Loop.Host().Status(partition.GroupID(p.Number))
+		r.Node.AppliedLag += st.Commit - min(st.Applied, st.Commit)
+		if !ok || !st.Leads {
+			return
+		}
+		progress := map[uint64]raftgroup.Progress{}
+		k.Loop.Host().Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
+		describeGroup(&s, &st, progress)
+	} else {
+		s.Commit = p.State().Index
+		s.Replicas = []wire.ReplicaStatus{
+			{Node: s.Leader, ID: raftgroup.FirstReplica, Role: wire.ReplicaVoter, Match: s.Commit},
+		}
+	}
+	r.Node.Leads++
+	r.Partitions = append(r.Partitions, s)
+}
+
+// describeGroup adds the leader's view of a Raft group. progress has the other replicas by their ids.
+func describeGroup(s *wire.PartitionStatus, st *raftgroup.Status, progress map[uint64]raftgroup.Progress) {
+	s.Term = st.Term
+	s.Commit = st.Commit
+	s.Epoch = st.Conf.Index
+	for _, r := range st.Conf.Replicas() {
+		p := progress[r.ID]
+		replica := wire.ReplicaStatus{Node: r.Node.String(), ID: r.ID, Role: wire.ReplicaVoter, Match: p.Match}
+		if r.Role == raftgroup.Learner {
+			replica.Role = wire.ReplicaLearner
+		}
+		switch {
+		case r.ID == st.Replica:
+			replica.Match = st.Last
+		case p.Snapshot:
+			replica.State = "snapshot"
+		case p.CaughtUp:
+			replica.State = "replicate"
+		default:
+			replica.State = "probe"
+		}
+		s.Replicas = append(s.Replicas, replica)
+	}
+}
