@@ -23,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
+	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -70,7 +71,7 @@ type ClusterOptions struct {
 // Archiver uploads the node's change log.
 type Archiver interface {
 	admin.Archive
-	Archive
+	status.Archive
 }
 
 // transport returns the options that all connections to other nodes have in common.
@@ -168,7 +169,7 @@ func (n *Node) makeClusterParts() {
 		Partitions: n.Set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
 	n.makeReplicaParts()
-	n.status.Cluster = &Cluster{
+	n.status.Cluster = &status.Cluster{
 		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
 		Topology: n.TopologyCache, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
 		Splits: n.splitMeter, Transactions: n.transactions.Meter,

@@ -41,6 +41,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -186,7 +187,7 @@ type Node struct {
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	lifecycle lifecycle
-	status    Collector
+	status    status.Collector
 
 	clock     timeutil.AlignedClock
 	ctx       context.Context // ends with Close
@@ -298,7 +299,7 @@ func (n *Node) makeParts() {
 	n.makeStorageParts()
 	n.restorer.files = n.files
 	n.restorer.opts = &n.opts
-	n.status = Collector{
+	n.status = status.Collector{
 		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.DurabilityName()},
 		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: &n.sweeper, Snapshots: n.snapshots,
 		ChangeLog: n.changeLog, Standby: &n.standby,
@@ -556,4 +557,4 @@ func (n *Node) DurabilityName() string {
 }
 
 // Status returns the part that describes the node and its cluster.
-func (n *Node) Status() *Collector { return &n.status }
+func (n *Node) Status() *status.Collector { return &n.status }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -21,7 +22,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/local"
-	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/testkit/bubble"

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -21,7 +22,7 @@ type Node interface {
 	Partitions() []*partition.Partition
 	Leads(p *partition.Partition) bool
 	Holds(p *partition.Partition) bool
-	Status() *node.Collector
+	Status() *status.Collector
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	Snapshots() *snapshots.Scheduler
 	Backups() *backups.Manager

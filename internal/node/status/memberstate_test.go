@@ -1,0 +1,35 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
+	o := observer{leaders: peers.NewLeaders(ring.NodeID{9}, 1), peers: peers.NewStates()}
+	const joined, since, down = 1_000, 50_000, 90_000
+	for _, c := range []struct {
+		name    string
+		member  meta.Member
+		answers bool
+		want    wire.NodeStatus
+	}{
+		{"active", meta.Member{}, true, wire.NodeStatus{State: wire.NodeActive, Since: joined}},
+		{"draining", meta.Member{State: meta.Draining, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true}},
+		{"leaving", meta.Member{State: meta.Leaving, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true, Leaving: true}},
+		{"down, and silent before", meta.Member{State: meta.Draining, StateMs: since, DownSinceMs: down}, false,
+			wire.NodeStatus{State: wire.NodeDown, Since: down - peers.SilentMs, Draining: true}},
+		{"not found to be down yet", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
+	} {
+		c.member.ID, c.member.JoinedMs = ring.NodeID{1}, joined
+		got := wire.NodeStatus{Replicas: 1}
+		o.describeMember(&got, &c.member, c.answers)
+		if got.State != c.want.State || got.Since != c.want.Since || got.Draining != c.want.Draining || got.Leaving != c.want.Leaving {
+			t.Errorf("%s: %+v", c.name, got)
+		}
+	}
+}

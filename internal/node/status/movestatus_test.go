@@ -1,0 +1,33 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
+	to, other := ring.NodeID{4}, ring.NodeID{5}
+	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
+	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
+	// The file is a fifth of what it holds in memory. It is another node that sends it.
+	all := reports{{1}: {Sends: []snapshots.SendReport{
+		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: other, Sent: 1, Total: 2, TookMs: 1},
+		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},
+	}}}
+
+	s := moveStatus(copying, &part, all)
+	if s.Percent != 25 || s.BytesDone != 2_500_000 || s.BytesPerSecond != 1_250_000 || s.SecondsLeft != 6 {
+		t.Errorf("a quarter has been sent: %+v", s)
+	}
+	if s := moveStatus(copying, &part, nil); s.Percent != 0 || s.SecondsLeft != -1 {
+		t.Errorf("nothing is being sent: %+v", s)
+	}
+	part.Replicas[0].Match = 900
+	if s := moveStatus(copying, &part, nil); s.Percent != 90 || s.SecondsLeft != -1 {
+		t.Errorf("it has 900 of 1000 entries: %+v", s)
+	}
+}

@@ -1,0 +1,129 @@
+package status
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
+
+// threeNodes returns the first of three nodes that all have a replica of two partitions. It has heard no peer.
+func threeNodes() observer {
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self}, 2, 3)
+	view.Members = append(view.Members, meta.Member{ID: second, Addr: "second:6379"}, meta.Member{ID: third})
+	replicas := []meta.Replica{{Node: self, ID: 1}, {Node: second, ID: 2}, {Node: third, ID: 3}}
+	for i := range view.Placements {
+		view.Placements[i] = meta.Placement{Target: replicas, Actual: replicas, NextID: 4}
+	}
+	return observer{view, peers.NewLeaders(self, 4), peers.NewStates()}
+}
+
+// leading returns the report of a node that leads partitions in a term.
+func leading(node ring.NodeID, term uint64, partitions ...int) Report {
+	r := Report{Node: wire.NodeStatus{Replicas: 2}}
+	for _, p := range partitions {
+		r.Partitions = append(r.Partitions, wire.PartitionStatus{
+			Number: p, Leader: node.String(), Term: term, Replicas: []wire.ReplicaStatus{{Node: node.String()}},
+		})
+	}
+	return r
+}
+
+func TestMerge_BelievesTheLeaderWithTheHigherTerm(t *testing.T) {
+	s := threeNodes().merge(reports{self: leading(self, 4, 0, 1), second: leading(second, 5, 1)})
+	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
+		t.Errorf("%+v", s.Partitions)
+	}
+	if s.Partitions[1].Slots != [2]int{ring.Slots / 2, ring.Slots - 1} || len(s.Partitions[1].Target) != 3 {
+		t.Errorf("%+v", s.Partitions[1])
+	}
+}
+
+func TestMerge_DescribesWhatHasNotAnsweredFromTheMetaState(t *testing.T) {
+	o := threeNodes()
+	o.leaders.Set(2, 7, third)
+	o.view.Placements = append(o.view.Placements,
+		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
+	s := o.merge(reports{self: leading(self, 4, 0)})
+	if p := s.Partitions[1]; p.Leader != third.String() || p.Term != 7 || len(p.Replicas) != 3 || p.Splitting != 2 {
+		t.Errorf("%+v", p)
+	}
+	if n := s.Nodes[2]; n.State != wire.NodeDown || n.Replicas != 2 || n.LastSeenMsAgo != -1 {
+		t.Errorf("%+v", n)
+	}
+	if len(s.Partitions) != 2 || s.Nodes[0].State != wire.NodeActive || s.Nodes[0].Meta != "voter" {
+		t.Errorf("%d partitions, %+v", len(s.Partitions), s.Nodes[0])
+	}
+}
+
+func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
+	o := threeNodes()
+	o.view.Settings = []meta.Setting{{Key: metagroup.SettingArchive, Value: "/archive"}}
+	a, b := leading(self, 1, 0), leading(second, 1, 1)
+	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
+	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
+	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node second:6379: no space" {
+		t.Errorf("%+v", s)
+	}
+	b.Archive = a.Archive
+	if s := o.merge(reports{self: a, second: b}).Archive; !s.Complete {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestAddMembers_CountsPartitionsThatLackReplicasOrALeader(t *testing.T) {
+	o := threeNodes()
+	var topology wire.Topology
+	topology.Partitions = slices.Grow(topology.Partitions, 1)[:1] // the first node leads partition 0
+	for _, c := range []struct{ heard, degraded, withoutMajority int }{{0, 2, 2}, {1, 2, 0}, {2, 0, 0}} {
+		o.peers.Connected(o.view.Members[c.heard].ID, 0)
+		var s stats.Cluster
+		o.addMembers(&s, &topology)
+		p := s.Partitions
+		if p.Degraded != c.degraded || p.WithoutMajority != c.withoutMajority || p.WithoutLeader != 1 || s.Members[0].Leads != 1 {
+			t.Errorf("%d peers are up: %+v", c.heard, p)
+		}
+	}
+}
+
+func TestDescribeGroup_TellsHowEachReplicaGetsTheLog(t *testing.T) {
+	st := &raftgroup.Status{Replica: 1, Last: 9, Conf: raftgroup.Among(
+		raftgroup.Replica{ID: 1, Node: self, Role: raftgroup.Voter},
+		raftgroup.Replica{ID: 2, Node: second, Role: raftgroup.Voter},
+		raftgroup.Replica{ID: 3, Node: third, Role: raftgroup.Learner})}
+	var s wire.PartitionStatus
+	describeGroup(&s, st, map[uint64]raftgroup.Progress{2: {Match: 8, CaughtUp: true}, 3: {Snapshot: true}})
+	want := []wire.ReplicaStatus{
+		{Node: self.String(), ID: 1, Role: wire.ReplicaVoter, Match: 9},
+		{Node: second.String(), ID: 2, Role: wire.ReplicaVoter, Match: 8, State: "replicate"},
+		{Node: third.String(), ID: 3, Role: wire.ReplicaLearner, State: "snapshot"},
+	}
+	if !slices.Equal(s.Replicas, want) {
+		t.Errorf("%+v", s.Replicas)
+	}
+}
+
+func TestUnusable_NamesOnlyTheSafetyNetsThatAreInUse(t *testing.T) {
+	got := unusable(&stats.ChangeLog{}, nil, &wire.StandbyStatus{Problem: "the source is gone"})
+	if !maps.Equal(got, map[string]int64{"undo": 0, "standby": 1}) {
+		t.Error(got)
+	}
+}
+
+func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
+	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
+	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
+	if s.Problem == "" || len(s.Lacking) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
+		t.Errorf("%+v", s)
+	}
+}
