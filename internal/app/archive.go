@@ -51,7 +51,7 @@ func (n *archivedNode) Process() archive.Process {
 // DumpFunctions returns the revision of the function libraries. dump encodes them as FUNCTION DUMP does, or
 // returns nil if there are none.
 func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error) {
-	libraries, err := n.Libraries().Libraries(ctx)
+	libraries, err := n.Libraries().Get(ctx)
 	if libraries == nil {
 		libraries = new(meta.Libraries)
 	}

@@ -110,7 +110,7 @@
 //	1  the first
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
-// the highest version that all members speak (package node, agreed.go). From then on a node that
+// the highest version that all members speak (peers.Network.RaiseVersion). From then on a node that
 // does not speak it is refused, with the reason. So is a node that speaks only versions below
 // [OldestVersion].
 //

@@ -13,22 +13,14 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Store keeps the sources of the libraries, for the whole cluster. *catalog.Libraries implements it.
-type Store interface {
-	Libraries(ctx context.Context) (*meta.Libraries, error)
-	LibrariesSetBy(ctx context.Context, by *command.Session) bool
-	SetLibraries(ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replay bool) error
-}
-
 // Options configure Libraries. All fields are required.
 type Options struct {
-	Store   Store
+	Store   *catalog.Libraries // keeps the sources, for the whole cluster
 	Scripts *script.Engine
 	Buffers *budget.Budget // pays for the compiled code
 	Logger  *slog.Logger
@@ -69,7 +61,7 @@ type library struct {
 
 // load returns the libraries that the node has now.
 func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
-	source, err := f.o.Store.Libraries(ctx)
+	source, err := f.o.Store.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +157,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		if err != nil {
 			return err
 		}
-		if f.Session != nil && f.o.Store.LibrariesSetBy(ctx, f.Session) {
+		if f.Session != nil && f.o.Store.SetBy(ctx, f.Session) {
 			return nil // the reply to an earlier attempt was lost
 		}
 		all, err := edit(slices.Clone(now.all))
@@ -180,7 +172,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		for i, l := range all {
 			sources[i] = l.source
 		}
-		err = f.o.Store.SetLibraries(ctx, f.Session, now.source, sources, f.replays)
+		err = f.o.Store.Set(ctx, f.Session, now.source, sources, f.replays)
 		if !errors.Is(err, catalog.ErrLibrariesChanged) {
 			return err
 		}

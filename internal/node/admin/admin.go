@@ -144,13 +144,12 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 
 // token returns the secret that a node needs to join.
 func (a *Executor) token() ([]byte, error) {
-	secret := a.Secret
-	if secret == nil {
+	if a.Secret == nil {
 		return nil, wire.NewError(wire.Unsupported,
 			"this node has no cluster secret: start it with --cluster-secret-file, "+
 				"or, if peers use certificates, give the new node a certificate")
 	}
-	return json.Marshal(wire.AdminTokenReply{Token: hex.EncodeToString(secret)})
+	return json.Marshal(wire.AdminTokenReply{Token: hex.EncodeToString(a.Secret)})
 }
 
 // claimArchive prepares the place of a request that sets the archive. It does nothing for other requests.

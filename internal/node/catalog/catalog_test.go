@@ -37,19 +37,19 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 		} {
 			ctx, write := t.Context(), &command.Session{Seq: 1}
 			first, second := []meta.Library{{Name: "first", Code: []byte("1")}}, []meta.Library{{Name: "second", Code: []byte("2")}}
-			if l.LibrariesSetBy(ctx, write) {
+			if l.SetBy(ctx, write) {
 				t.Errorf("%s: the write is done before it was made", name)
 			}
-			if err := l.SetLibraries(ctx, write, nil, first, false); err != nil || !l.LibrariesSetBy(ctx, write) {
+			if err := l.Set(ctx, write, nil, first, false); err != nil || !l.SetBy(ctx, write) {
 				t.Errorf("%s: the first change: %v", name, err)
 			}
-			if err := l.SetLibraries(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
+			if err := l.Set(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
 				t.Errorf("%s: a change of an earlier revision: %v", name, err)
 			}
-			if err := l.SetLibraries(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
+			if err := l.Set(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
 				t.Errorf("%s: a replayed change: %v", name, err)
 			}
-			if now, err := l.Libraries(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
+			if now, err := l.Get(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
 				t.Errorf("%s: %+v, %v", name, now, err)
 			}
 		}

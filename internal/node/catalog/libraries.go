@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrLibrariesChanged is the error of SetLibraries if another client was faster.
+// ErrLibrariesChanged is the error of Set if another client was faster.
 var ErrLibrariesChanged = errors.New("the function libraries have changed meanwhile")
 
 // Libraries stores the libraries of functions (FUNCTION LOAD). They are part of the meta group's state, so every
@@ -37,9 +37,9 @@ func NewLibraries(m *metagroup.Replica, network *peers.Network, role *standby.St
 	return &Libraries{meta: m, network: network, standby: role}
 }
 
-// Libraries returns the present function libraries; nil: there were never any. A new pointer means
+// Get returns the present function libraries; nil: there were never any. A new pointer means
 // that they have changed. After a start, it waits until the meta state is current.
-func (l *Libraries) Libraries(ctx context.Context) (*meta.Libraries, error) {
+func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	if l.network == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -51,11 +51,11 @@ func (l *Libraries) Libraries(ctx context.Context) (*meta.Libraries, error) {
 	return l.meta.View().Libraries, nil
 }
 
-// SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
+// Set replaces the function libraries, if seen is still the result of Get. It
 // returns when all reachable nodes have the new libraries. They are as durable as the list of
 // members. by identifies the write of a session, which takes effect only once; nil: the client will
 // not repeat it. replayed is as partition.Part.Replayed.
-func (l *Libraries) SetLibraries(
+func (l *Libraries) Set(
 	ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
 ) error {
 	if replayed && !l.standby.On() {
@@ -105,9 +105,9 @@ func (l *Libraries) isLatest(ctx context.Context, seen *meta.Libraries) bool {
 	return synced && latest != nil && latest.Revision == seen.Revision
 }
 
-// LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits
-// for the other nodes, as SetLibraries does.
-func (l *Libraries) LibrariesSetBy(ctx context.Context, by *command.Session) (done bool) {
+// SetBy reports whether this node has applied a Set of this write. Then it waits
+// for the other nodes, as Set does.
+func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) {
 	if l.network == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -144,7 +144,7 @@ func libraryError(r meta.Result) error {
 	return wire.NewError(wire.InvalidArgument, r.Text)
 }
 
-// setLocal is SetLibraries without a meta group.
+// setLocal is Set without a meta group.
 func (l *Libraries) setLocal(by *command.Session, op *meta.SetLibraries) meta.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()

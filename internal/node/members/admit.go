@@ -30,7 +30,8 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &op); err != nil {
 		return nil, err
 	}
-	if known := m.Meta.View().Member(op.Node.ID); known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
+	known := m.Meta.View().Member(op.Node.ID)
+	if known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
 		// At the same address, the node was restarted while it joined.
 		return json.Marshal(joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
@@ -118,7 +119,7 @@ func (m *Member) markClustered(ctx context.Context) error {
 	return m.Dir.MarkClustered()
 }
 
-// checkAppended returns wal.ErrNoSpace if records of the groups wait for room in the log.
+// checkAppended returns wal.ErrNoSpace if records of the groups wait for space in the log.
 func (m *Member) checkAppended() error {
 	waits := false
 	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full

@@ -36,7 +36,8 @@ func (m *Member) handleAnnounce(ctx context.Context, body []byte) ([]byte, error
 	if err := json.Unmarshal(body, &d); err != nil {
 		return nil, err
 	}
-	if known := m.Meta.View().Member(d.ID); known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
+	known := m.Meta.View().Member(d.ID)
+	if known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
 		if _, err := m.Meta.Propose(ctx, &meta.MarkDown{Node: known.ID, Boot: known.Boot}); err != nil {
 			return nil, err
 		}

@@ -68,37 +68,28 @@ func (c *TopologyCache) KeyspaceEvents() string {
 	return ""
 }
 
-func (c *TopologyCache) build() (t *wire.Topology) {
+func (c *TopologyCache) build() *wire.Topology {
 	view, slots := c.meta.View(), c.partitions.Slots().Load()
-	if view == nil || !c.partitions.Clustered() {
-		t = singleNodeTopology(c.leaders.Self().String(), slots.Len(), view)
-	} else {
-		t = c.clusterTopology(view, slots.Len())
-	}
-	t.ClusterID = c.clusterID
-	t.Firsts = slots.Firsts()
-	t.Standby = c.partitions.IsStandby()
-	return t
-}
-
-// singleNodeTopology is the topology of a single node. view is nil if it can have no peers.
-func singleNodeTopology(node string, partitions int, view *meta.State) *wire.Topology {
 	t := &wire.Topology{
-		Epoch:      1,
-		Nodes:      []wire.TopologyNode{{ID: node}},
-		Partitions: make([]wire.TopologyPartition, partitions),
+		Epoch: 1, ClusterID: c.clusterID, Standby: c.partitions.IsStandby(),
+		Firsts: slots.Firsts(), Partitions: make([]wire.TopologyPartition, slots.Len()),
 	}
 	if view != nil {
 		t.Epoch = view.Epoch
 	}
+	if view != nil && c.partitions.Clustered() {
+		c.addMembers(t, view)
+		return t
+	}
+	t.Nodes = []wire.TopologyNode{{ID: c.leaders.Self().String()}}
 	for p := range t.Partitions {
 		t.Partitions[p].Replicas = []uint16{0}
 	}
 	return t
 }
 
-func (c *TopologyCache) clusterTopology(view *meta.State, partitions int) *wire.Topology {
-	t := &wire.Topology{Epoch: view.Epoch, Partitions: make([]wire.TopologyPartition, partitions)}
+// addMembers fills in the nodes of a cluster, and the leader and the replicas of each partition.
+func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	at := make(map[ring.NodeID]uint16, len(view.Members))
 	for i := range view.Members {
 		m := &view.Members[i]
@@ -113,14 +104,14 @@ func (c *TopologyCache) clusterTopology(view *meta.State, partitions int) *wire.
 		})
 	}
 	for p := range t.Partitions {
-		group := uint32(p + 1)
+		group := partition.GroupID(p)
 		part := &t.Partitions[p]
 		part.Leader = wire.NoLeader
 		if leader, term := c.leaders.Get(group); !leader.IsZero() {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}
-		} else if c.partitions.Partitions()[p].IsStandalone() {
+		} else if c.partitions.OfGroup(group).IsStandalone() {
 			part.Leader = at[c.leaders.Self()]
 		}
 		pl := view.Group(uint64(group))
@@ -133,7 +124,6 @@ func (c *TopologyCache) clusterTopology(view *meta.State, partitions int) *wire.
 			}
 		}
 	}
-	return t
 }
 
 // nodeState returns a member's state for clients.

@@ -142,6 +142,9 @@ func (s *Set) TakeModeChange() bool { return s.modeChanged.Swap(false) }
 // log.
 func (s *Set) Now() int64 { return s.c.Clock.Now() }
 
+// OfGroup returns the partition whose GroupID is group.
+func (s *Set) OfGroup(group uint32) *Partition { return s.all[group-1] }
+
 // Present returns the partitions that exist now, as far as this node knows.
 func (s *Set) Present() []*Partition { return s.all[:s.slots.Load().Len()] }
 

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"sync/atomic"
 
@@ -57,10 +56,7 @@ type Gossip struct {
 func NewGossip(c GossipConfig) *Gossip {
 	n := c.Network
 	g := &Gossip{GossipConfig: c, states: n.states}
-	g.relay = relayer{
-		gossip: g, network: n, states: n.states, leaders: c.Leaders,
-		largeFrom: cmp.Or(c.LargeFrom, defaultLargeFrom),
-	}
+	g.relay.Gossip = g
 	n.HandleFrame(FrameLeaders, func(from ring.NodeID, b []byte) { g.receive(from, b) })
 	n.HandleFrame(FrameReport, g.relay.receiveReport)
 	n.HandleFrame(FrameUpdate, g.relay.receiveUpdate)

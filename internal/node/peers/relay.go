@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -28,12 +29,7 @@ const (
 // relayer is this node's part in the relay: as a sender of reports, and as the relay while it leads the
 // meta group.
 type relayer struct {
-	gossip    *Gossip
-	network   *Network
-	states    *States
-	leaders   *Leaders
-	largeFrom int
-
+	*Gossip
 	large atomic.Bool // only the loop writes it
 
 	// Used by the loop.
@@ -67,12 +63,12 @@ func (r *relayer) sendsDirectly(to ring.NodeID, changed bool) bool {
 }
 
 // leads reports whether this node is the relay.
-func (r *relayer) leads() bool { return r.leaders.IsSelf(0) }
+func (r *relayer) leads() bool { return r.Leaders.IsSelf(0) }
 
 // lockTable locks mu and returns the table for the present term of the meta group. The entries of an
 // earlier term may be those of processes that have ended, so each term begins with an empty table.
 func (r *relayer) lockTable() *relay.Table {
-	_, term := r.leaders.Get(0)
+	_, term := r.Leaders.Get(0)
 	r.mu.Lock()
 	if r.table == nil || r.table.Source() < term {
 		r.table = relay.NewTable(term)
@@ -83,10 +79,10 @@ func (r *relayer) lockTable() *relay.Table {
 // maintain reacts to a new size of the cluster and to a new relay, and sends the news of this node's table.
 // The loop calls it in each turn.
 func (r *relayer) maintain() {
-	if view := r.network.meta.View(); view != r.view && view != nil {
+	if view := r.Network.meta.View(); view != r.view && view != nil {
 		r.view = view
-		r.large.Store(len(view.Members) >= r.largeFrom)
-		r.gossip.Loop.Host().SetFewerHeartbeats(r.large.Load())
+		r.large.Store(len(view.Members) >= cmp.Or(r.LargeFrom, defaultLargeFrom))
+		r.Loop.Host().SetFewerHeartbeats(r.large.Load())
 	}
 	if !r.large.Load() {
 		return
@@ -96,31 +92,31 @@ func (r *relayer) maintain() {
 		return
 	}
 	r.newsAt = now
-	leader, _ := r.leaders.Get(0)
+	leader, _ := r.Leaders.Get(0)
 	if leader != r.reportTo || r.relied != r.works() {
-		r.gossip.Broadcast()
+		r.Broadcast()
 	}
-	if leader == r.leaders.self {
+	if leader == r.Leaders.self {
 		r.sendNews()
 	}
 }
 
 // report sends this node's frame of leaders, without its kind, to the relay. On the loop.
 func (r *relayer) report(state []byte) {
-	r.reportTo, _ = r.leaders.Get(0)
+	r.reportTo, _ = r.Leaders.Get(0)
 	r.relied = r.works()
 	switch {
 	case !r.large.Load() || r.reportTo.IsZero():
-	case r.reportTo == r.leaders.self:
+	case r.reportTo == r.Leaders.self:
 		table := r.lockTable()
 		defer r.mu.Unlock()
-		table.Set(relay.Entry{Node: r.leaders.self, Boot: r.network.self.Boot, State: state})
+		table.Set(relay.Entry{Node: r.Leaders.self, Boot: r.Network.self.Boot, State: state})
 		table.SetMembers(func(id ring.NodeID) bool { return r.view.Member(id) != nil }, r.silentMembers())
 	default:
 		r.receiving.Lock()
 		report := relay.Report{Cursor: r.cursor, State: state}
 		r.receiving.Unlock()
-		r.network.SendUrgent(r.reportTo, report.Append([]byte{FrameReport}))
+		r.Network.SendUrgent(r.reportTo, report.Append([]byte{FrameReport}))
 	}
 }
 
@@ -135,7 +131,7 @@ func (g *Gossip) ReloadLeaders() {
 // silentMembers returns the members without a recent sign of life. On the loop.
 func (r *relayer) silentMembers() (silent []ring.NodeID) {
 	for i := range r.view.Members {
-		if id := r.view.Members[i].ID; id != r.leaders.self && r.states.Silent(id) {
+		if id := r.view.Members[i].ID; id != r.Leaders.self && r.states.Silent(id) {
 			silent = append(silent, id)
 		}
 	}
@@ -153,7 +149,7 @@ func (r *relayer) sendNews() {
 	frame := news.Append([]byte{FrameUpdate})
 	for i := range r.view.Members {
 		if id := r.view.Members[i].ID; r.states.inContact(id) {
-			r.network.SendUrgent(id, frame)
+			r.Network.SendUrgent(id, frame)
 		}
 	}
 }
@@ -162,7 +158,7 @@ func (r *relayer) sendNews() {
 func (r *relayer) receiveReport(from ring.NodeID, b []byte) {
 	report, err := relay.DecodeReport(b)
 	contact := r.states.contactWith(from)
-	if err != nil || contact == nil || !r.gossip.receive(from, report.State) || !r.leads() {
+	if err != nil || contact == nil || !r.receive(from, report.State) || !r.leads() {
 		return
 	}
 	table := r.lockTable()
@@ -170,14 +166,14 @@ func (r *relayer) receiveReport(from ring.NodeID, b []byte) {
 	table.Set(relay.Entry{Node: from, Boot: contact.boot, State: report.State})
 	table.Heard(from)
 	update := table.Since(report.Cursor)
-	r.network.SendUrgent(from, update.Append([]byte{FrameUpdate}))
+	r.Network.SendUrgent(from, update.Append([]byte{FrameUpdate}))
 }
 
 // receiveUpdate processes an update of the relay.
 func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 	update, err := relay.DecodeUpdate(b)
-	view := r.network.meta.View()
-	if leader, _ := r.leaders.Get(0); err != nil || view == nil || from != leader {
+	view := r.Network.meta.View()
+	if leader, _ := r.Leaders.Get(0); err != nil || view == nil || from != leader {
 		return
 	}
 	r.receiving.Lock()
@@ -188,8 +184,8 @@ func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 		return // the answer to the next report has everything
 	}
 	for _, e := range update.Entries {
-		if e.Node != r.leaders.self && r.states.relayed(e.Node, e.Boot) {
-			r.gossip.receive(e.Node, e.State)
+		if e.Node != r.Leaders.self && r.states.relayed(e.Node, e.Boot) {
+			r.receive(e.Node, e.State)
 		}
 	}
 	r.states.recordRelayed(view, update.Silent)

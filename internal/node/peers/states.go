@@ -178,8 +178,8 @@ func (s *States) resolve(view *meta.State, node ring.NodeID) (string, bool) {
 					return *addr, true
 				}
 			}
-			if addr, ok := s.hint(node); ok {
-				return addr, true
+			if addr, ok := s.hints.Load(node); ok && s.Silent(node) {
+				return addr.(string), true
 			}
 			return m.PeerAddr, true
 		}
@@ -209,18 +209,6 @@ func (s *States) SetHint(node ring.NodeID, addr string) bool {
 
 // ClearHints forgets all addresses of SetHint.
 func (s *States) ClearHints() { s.hints.Clear() }
-
-// hint returns a possible address of a silent peer.
-func (s *States) hint(node ring.NodeID) (addr string, ok bool) {
-	if !s.Silent(node) {
-		return "", false
-	}
-	a, ok := s.hints.Load(node)
-	if !ok {
-		return "", false
-	}
-	return a.(string), true
-}
 
 // setAddr records the peer address that a node has sent.
 func (s *States) setAddr(node ring.NodeID, addr string) {

@@ -18,10 +18,10 @@ func (s *Supervisor) reportMemory() {
 }
 
 // Full is called when this node's disk becomes full or has space again.
-func (s *Supervisor) Full(full bool, roomBytes int64) {
+func (s *Supervisor) Full(full bool, freeBytes int64) {
 	if full {
 		s.Logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
-			"roomBytes", roomBytes, "do", "free some space: nothing else is needed")
+			"roomBytes", freeBytes, "do", "free some space: nothing else is needed")
 	} else {
 		s.Logger.Info("there is space on the disk again: writes are taken")
 	}

@@ -87,7 +87,7 @@ func (m *Mover) isEmpty(group uint32) bool {
 	if group == 0 {
 		return false
 	}
-	p := m.Partitions.Partitions()[group-1]
+	p := m.Partitions.OfGroup(group)
 	return !p.Stalled() && p.Table.Len() == 0 // counting would wait for a long entry
 }
 
@@ -124,7 +124,7 @@ func (m *Mover) advanceMove(
 // transfer transfers a group's leadership to another replica.
 func (m *Mover) transfer(group uint32, to uint64) {
 	if group > 0 {
-		m.Partitions.Partitions()[group-1].Raft().BeginTransfer(m.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
+		m.Partitions.OfGroup(group).Raft().BeginTransfer(m.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	}
 	m.Loop.Host().Transfer(group, to)
 }

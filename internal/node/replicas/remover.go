@@ -92,7 +92,7 @@ func (r *Remover) Quarantine(
 	if err := r.Dir.MakeDamagedDir(r.badFiles); err != nil {
 		return err.Error()
 	}
-	p := r.Partitions.Partitions()[group-1]
+	p := r.Partitions.OfGroup(group)
 	p.Open()
 	r.Lost.setDamaged(group, lost)
 	r.Logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",
@@ -156,27 +156,16 @@ func (r *Remover) removeDamaged(group uint32, pl *meta.Placement) {
 		return
 	}
 	damaged.discarding = true
-	r.Go(func(ctx context.Context) { r.discard(ctx, r.Partitions.Partitions()[group-1], damaged) })
+	r.Go(func(ctx context.Context) { r.discard(ctx, r.Partitions.OfGroup(group), damaged) })
 }
 
 // discard deletes a damaged replica after its group has removed it.
 func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *damagedReplica) {
-	for _, step := range []func(context.Context, *partition.Partition, *damagedReplica) error{
-		r.markBad, r.recordGone, r.dropDamaged,
-	} {
-		for {
-			err := step(ctx, p, damaged)
-			if err == nil {
-				break
-			}
-			if ctx.Err() != nil || errors.Is(err, nodeapi.ErrClosed) {
-				return // continued after the next start
-			}
-			r.Logger.Error("cannot remove a damaged replica; will try again", "partition", p.Number, "err", err)
-			if !timeutil.Sleep(ctx, dropAgainAfter) {
-				return
-			}
-		}
+	done := r.retry(ctx, p, func() error { return r.markBad(damaged) }) &&
+		r.retry(ctx, p, func() error { return r.recordGone(ctx, partition.GroupID(p.Number), damaged.hard.Replica) }) &&
+		r.retry(ctx, p, func() error { return r.DropFiles(p) })
+	if !done {
+		return
 	}
 	r.Lost.setDamaged(partition.GroupID(p.Number), nil)
 	r.Lost.replaced.Add(1)
@@ -188,7 +177,7 @@ func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *
 
 // markBad renames files that could not be read, so that no later start uses them, even if they become
 // readable again.
-func (r *Remover) markBad(_ context.Context, _ *partition.Partition, damaged *damagedReplica) error {
+func (r *Remover) markBad(damaged *damagedReplica) error {
 	for len(damaged.unreadable) > 0 {
 		if _, err := snapshot.SetAside(r.FS, damaged.unreadable[0]); err != nil {
 			return err
@@ -199,14 +188,12 @@ func (r *Remover) markBad(_ context.Context, _ *partition.Partition, damaged *da
 }
 
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
-func (r *Remover) recordGone(ctx context.Context, p *partition.Partition, damaged *damagedReplica) (err error) {
-	group, id := partition.GroupID(p.Number), damaged.hard.Replica
+func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) (err error) {
 	ran := r.Loop.DoAndWait(func() {
-		if err = r.Loop.Record(raftgroup.GoneRecord(group, id)); err != nil {
-			return
+		if err = r.Loop.Record(raftgroup.GoneRecord(group, id)); err == nil {
+			r.Lost.dropped.Add(1)
+			r.Lost.SetGone(group, id)
 		}
-		r.Lost.dropped.Add(1)
-		r.Lost.SetGone(group, id)
 	})
 	if !ran || errors.Is(err, wal.ErrClosed) {
 		return nodeapi.ErrClosed
@@ -217,37 +204,10 @@ func (r *Remover) recordGone(ctx context.Context, p *partition.Partition, damage
 	return r.SyncLog(ctx)
 }
 
-func (r *Remover) dropDamaged(_ context.Context, p *partition.Partition, _ *damagedReplica) error {
-	return r.DropFiles(p)
-}
-
-// dropAgainAfter is the pause before another attempt to delete a replica's data, after a disk error.
-const dropAgainAfter = time.Second
-
-// deleteData deletes the data of a removed replica after its removal is durable.
-func (r *Remover) deleteData(ctx context.Context, p *partition.Partition) {
-	if err := r.SyncLog(ctx); err != nil {
-		return // the next start completes this
-	}
-	for {
-		err := r.DropFiles(p)
-		if err == nil {
-			break
-		}
-		// Until this succeeds, the partition cannot come back to this node.
-		r.Logger.Error("cannot drop a replica's data; it is tried again", "partition", p.Number, "err", err)
-		if !timeutil.Sleep(ctx, dropAgainAfter) {
-			return // the next start completes this
-		}
-	}
-	p.SetMode(partition.ModeAbsent)
-	r.Loop.Wake()
-}
-
 // RemoveUnwanted removes a replica that its group has removed, and reports whether it has stopped the replica.
 // On the loop.
 func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (removed bool) {
-	p := r.Partitions.Partitions()[st.Group-1]
+	p := r.Partitions.OfGroup(st.Group)
 	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.Splitting() || p.Splits.LogNeeded() {
 		return false
 	}
@@ -264,6 +224,27 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 		r.Logger.Error("cannot record that a replica is gone", "err", err)
 		return true
 	}
-	r.Go(func(ctx context.Context) { r.deleteData(ctx, p) })
+	r.Go(func(ctx context.Context) {
+		// The data may go only when the removal is durable. If the node stops before, its next start deletes them.
+		if r.SyncLog(ctx) == nil && r.retry(ctx, p, func() error { return r.DropFiles(p) }) {
+			p.SetMode(partition.ModeAbsent)
+			r.Loop.Wake()
+		}
+	})
 	return true
+}
+
+// retry repeats a step of a removal each second until it succeeds, for example after a disk error. Until then,
+// the partition cannot come back to this node. It returns false if the node stops; its next start continues.
+func (r *Remover) retry(ctx context.Context, p *partition.Partition, step func() error) bool {
+	for {
+		err := step()
+		if err == nil || ctx.Err() != nil || errors.Is(err, nodeapi.ErrClosed) {
+			return err == nil
+		}
+		r.Logger.Error("cannot remove a replica; will try again", "partition", p.Number, "err", err)
+		if !timeutil.Sleep(ctx, time.Second) {
+			return false
+		}
+	}
 }

@@ -66,7 +66,7 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		{"at rest", func(*Supervisor, *meta.State) {}, 0},
 		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"a copy for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
-		{"a conversion", func(s *Supervisor, _ *meta.State) { s.partition(8).SetMode(partition.ModeStandalone) }, 901},
+		{"a conversion", func(s *Supervisor, _ *meta.State) { s.Partitions.OfGroup(8).SetMode(partition.ModeStandalone) }, 901},
 		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setDamaged(7, new(damagedReplica)) }, 901},
 	} {
 		view := &meta.State{Placements: make([]meta.Placement, 900)}
@@ -95,7 +95,7 @@ func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.
 		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
 		c.prepare(s.Lost)
 		s.UnknownGroup(&raftgroup.Message{Group: 1, Raft: &raftpb.Message{Type: c.kind.Enum(), To: &c.to}})
-		if _, here := s.Loop.Host().Has(1); here != c.created || (s.partition(1).Mode() == partition.ModeRaft) != c.created {
+		if _, here := s.Loop.Host().Has(1); here != c.created || (s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
 			t.Errorf("%s: created is %v", c.name, here)
 		}
 		if votes := s.Splits.(*fakeSplits).votes; (votes == 1) != (c.kind == raftpb.MsgVote) {

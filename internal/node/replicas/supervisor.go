@@ -76,7 +76,7 @@ func (s *Supervisor) Changed(group uint32) {
 		return
 	}
 	if group > 0 {
-		s.partition(group).Raft().SetStatus(&st)
+		s.Partitions.OfGroup(group).Raft().SetStatus(&st)
 	}
 	s.Wake()
 	s.Gossip.GroupChanged(&st)
@@ -105,8 +105,8 @@ func (s *Supervisor) Maintain() {
 		if pl.From != nil {
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
-		if group > 0 && !s.onlyRaft && s.partition(group).IsStandalone() {
-			s.convertToRaft(s.partition(group), pl)
+		if group > 0 && !s.onlyRaft && s.Partitions.OfGroup(group).IsStandalone() {
+			s.convertToRaft(s.Partitions.OfGroup(group), pl)
 			continue
 		}
 		st, here := s.Loop.Host().Status(group)
@@ -145,8 +145,9 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 		s.view = view
 		s.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
 	}
-	s.onlyRaft = s.onlyRaft || !slices.ContainsFunc(s.Partitions.Partitions(), (*partition.Partition).IsStandalone)
-	last := uint32(min(len(view.Placements), len(s.Partitions.Partitions())))
+	all := s.Partitions.Partitions()
+	s.onlyRaft = s.onlyRaft || !slices.ContainsFunc(all, (*partition.Partition).IsStandalone)
+	last := uint32(min(len(view.Placements), len(all)))
 	add := func(group uint32) {
 		if group <= last { // the meta state here may not have a new partition yet
 			groups = append(groups, group)
@@ -207,11 +208,10 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 		s.Splits.KeepVote(m)
 		return
 	}
-	p := s.partition(m.Group)
+	p := s.Partitions.OfGroup(m.Group)
 	pl := view.Group(uint64(m.Group))
-	gone := s.Lost.GoneUpTo(m.Group)
 	if pl == nil || p.Mode() != partition.ModeAbsent || s.Lost.IsDamaged(m.Group) ||
-		!reconfig.ShouldCreate(pl, s.Self, to, gone) {
+		!reconfig.ShouldCreate(pl, s.Self, to, s.Lost.GoneUpTo(m.Group)) {
 		return
 	}
 	p.Open()
@@ -225,7 +225,8 @@ func (s *Supervisor) StandaloneGroups(view *meta.State) (groups []uint32) {
 	if s.onlyRaft {
 		return nil
 	}
-	for i, p := range s.Partitions.Partitions()[:min(len(view.Placements), len(s.Partitions.Partitions()))] {
+	all := s.Partitions.Partitions()
+	for i, p := range all[:min(len(view.Placements), len(all))] {
 		target := view.Placements[i].Target
 		if len(target) == 1 && target[0].Node == s.Self && p.Mode() == partition.ModeStandalone {
 			groups = append(groups, partition.GroupID(i))
@@ -248,7 +249,3 @@ func (s *Supervisor) ReceiveDamaged(from ring.NodeID, b []byte) {
 }
 
 var le = binary.LittleEndian
-
-func (s *Supervisor) partition(group uint32) *partition.Partition {
-	return s.Partitions.Partitions()[group-1]
-}

@@ -31,7 +31,11 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	if number >= len(m.Partitions.Present()) {
 		return false, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(m.Partitions.Present())-1)
 	}
-	if leader, _ := m.Leaders.Get(partition.GroupID(number)); leader == node {
+	leads := func() bool {
+		leader, _ := m.Leaders.Get(partition.GroupID(number))
+		return leader == node
+	}
+	if leads() {
 		return false, nil
 	}
 	body, err := json.Marshal(transferRequest{number, node})
@@ -50,8 +54,7 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	var to *partition.NotLeaderError
 	switch err := m.Partitions.Reader.Leader(m.Partitions.Partitions()[number]); {
 	case err == nil:
-		err = m.handleTransfer(body)
-		if err != nil {
+		if err := m.handleTransfer(body); err != nil {
 			return false, wire.NewError(wire.InvalidArgument, err.Error())
 		}
 	case errors.As(err, &to):
@@ -61,22 +64,16 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	default:
 		return false, err
 	}
-	deadline := time.After(peers.CallTimeout)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if leader, _ := m.Leaders.Get(partition.GroupID(number)); leader == node {
-			return true, nil
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
+	for deadline := time.Now().Add(peers.CallTimeout); !leads(); {
+		if time.Now().After(deadline) {
 			return false, wire.NewError(wire.Unavailable,
 				"the leadership was not transferred in time: does the node have a replica that is up to date?")
-		case <-ctx.Done():
+		}
+		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			return false, ctx.Err()
 		}
 	}
+	return true, nil
 }
 
 // decodeTransfer decodes a transferRequest.
