@@ -73,7 +73,7 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 		if err := s.to(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
 			t.Errorf("the snapshot: %v", err)
 		}
-		for _, path := range files(t, n.fs, "snapshots", "") {
+		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}

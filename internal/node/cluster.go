@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
@@ -190,7 +191,7 @@ func (n *Node) makeReplicaParts() {
 		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.Set, Logger: n.logger, Go: n.spawn,
 	})
 	n.remover = &replicas.Remover{
-		FS: n.fs, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.Set, Lost: n.lost,
+		FS: n.opts.FS, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.Set, Lost: n.lost,
 		Logger: n.logger, DropFiles: n.files.Drop, SyncLog: n.syncLog, Go: n.spawn,
 	}
 	*n.supervisor = replicas.Supervisor{
@@ -246,15 +247,13 @@ func (n *Node) Isolated() bool {
 }
 
 // setUpGroups creates the Raft groups after recovery, starts their loop, and joins the cluster if necessary.
-func (n *Node) setUpGroups(ctx context.Context) error {
-	recovered := n.recovered
-	n.recovered = nil
+func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	if o := n.opts.Cluster; o == nil || o.PeerAddr == "" {
-		if err := refusePeers(n.dir, recovered); err != nil || o == nil {
+		if err := r.refusePeers(); err != nil || o == nil {
 			return err
 		}
 	}
-	if err := n.restoreGroups(ctx, recovered); err != nil {
+	if err := r.restoreGroups(ctx, n.firstMetaState); err != nil {
 		return err
 	}
 	n.meta.OnChange(n.metaChanged)
@@ -279,6 +278,19 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
 	n.spawn(n.controller.Run)
 	return nil
+}
+
+// firstMetaState returns the state of a new cluster whose only member is this node.
+func (n *Node) firstMetaState() *meta.State {
+	d := n.network.Describe()
+	self := meta.Member{JoinedMs: n.now.Now()}
+	d.CopyTo(&self)
+	state := meta.Bootstrap(n.dir.Cluster, self, n.dir.Partitions, n.opts.Cluster.Replicas)
+	state.UsersDoc, state.UsersRevision = n.opts.Cluster.FirstUsers, 1
+	if n.byDefault {
+		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
+	}
+	return state
 }
 
 // metaChanged passes a change of the meta state on to the parts that depend on it.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -49,61 +49,49 @@ type LastCopy struct {
 // gets the entries with their versions, the sessions of clients, and the cluster's settings and users.
 func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, error) {
 	o = withDefaults(o)
-	dir, files, err := datadir.OpenCopy(o.FS, o.Dir)
+	fs := o.FS
+	dir, readOnly, err := datadir.OpenCopy(fs, o.Dir)
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
-	o.Partitions = dir.Partitions
+	o.FS, o.Partitions = readOnly, dir.Partitions
 	n := newNode(o)
+	n.dir = dir
 	n.makeParts()
-	n.dir, n.fs = dir, files
-	n.clusterID, n.nodeID = dir.Cluster.String(), dir.Node.String()
-	for _, p := range n.partitions {
+	for _, p := range n.Partitions() {
 		p.Open()
 	}
 	defer n.CloseTables()
-	sideloaded := sideload.New() // the node's own instance would write missing files
-	defer sideloaded.Close()
-	sideloaded.FS, sideloaded.Dir = files, dir.SideloadDir()
-	report, err := n.restorer.readLastCopy(ctx, sideloaded)
+	defer n.sideloaded.Close()
+	r := n.newRecovery()
+	report, err := r.readLastCopy(ctx)
 	if err != nil || to == "" {
 		return report, err
 	}
 	// Write under another name first, so that no node starts on partial data after a crash.
 	unfinished := to + ".unfinished"
 	for _, path := range []string{to, unfinished} {
-		if _, err := o.FS.Stat(path); !errors.Is(err, os.ErrNotExist) {
+		if _, err := fs.Stat(path); !errors.Is(err, os.ErrNotExist) {
 			return nil, errors.Join(err, fmt.Errorf("%s exists: name a new directory, or remove it", path))
 		}
 	}
-	if err := n.writeLastCopy(ctx, unfinished, report); err != nil {
+	if err := r.writeLastCopy(ctx, fs, unfinished, report); err != nil {
 		return nil, err
 	}
-	return report, errors.Join(o.FS.Rename(unfinished, to), o.FS.SyncDir(filepath.Dir(filepath.Clean(to))))
+	return report, errors.Join(fs.Rename(unfinished, to), fs.SyncDir(filepath.Dir(filepath.Clean(to))))
 }
 
 // readLastCopy loads the snapshots and the whole log, with the entries that may not have been committed.
-func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files) (*LastCopy, error) {
-	loaded, err := r.loadSnapshots(ctx)
-	if err != nil {
+func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
+	if err := r.loadSnapshots(ctx); err != nil {
 		return nil, err
 	}
-	groups := r.recovering(loaded)
-	replayer := newReplayer(groups, r.partitions, sideloaded, runtime.GOMAXPROCS(0))
-	_, err = wal.Open(wal.Options{FS: r.fs, Dir: r.dir.LogDir()},
-		func(rec wal.Record) error { return replayer.add(&rec) })
-	if replayErr := replayer.finish(); replayErr != nil {
-		return nil, replayErr
-	}
-	if !datadir.IsReadOnly(err) {
-		return nil, fmt.Errorf("read the log in %s: %w", r.dir.LogDir(), err)
-	}
-	if err := finishRecovery(groups, nil); err != nil {
+	if _, err := r.replayLog(ctx, wal.Options{}); err != nil {
 		return nil, err
 	}
 	report := &LastCopy{Node: r.dir.Node.String(), Cluster: r.dir.Cluster.String()}
-	for _, e := range groups[0].Tail() { // the last change of a password may be among them
+	for _, e := range r.groups[0].Tail() { // the last change of a password may be among them
 		if err := r.meta.Replay(e); err != nil {
 			return nil, err
 		}
@@ -111,7 +99,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	if state := r.meta.View(); state != nil && state.Member(r.dir.Node) != nil {
 		report.Users = state.UsersDoc
 	}
-	for i, g := range groups[1:] {
+	for i, g := range r.groups[1:] {
 		for _, e := range g.Tail() {
 			if err := r.partitions[i].Replay(e); err != nil {
 				return nil, err
@@ -126,17 +114,11 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 		return nil, err
 	}
 	report.Partitions, report.splitOff = r.dir.Partitions+len(splitOff), splitOff
-	state := &recoveredNode{
-		ID:            r.dir.Node,
-		Joined:        !r.dir.Joined.IsZero(),
-		Clustered:     r.dir.Clustered(),
-		Founding:      r.dir.Partitions,
-		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].Group().Configuration() },
-	}
+	state := r.describe()
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.Group().Configuration().Voters)
 		switch {
-		case state.StatusOf(groups[i+1]) == statusAbsent && !slices.Contains(made, i) ||
+		case state.StatusOf(r.groups[i+1]) == statusAbsent && !slices.Contains(made, i) ||
 			voters == 0 && p.Group().State().Index == 0 && r.dir.Clustered():
 			report.Missing = append(report.Missing, i)
 			p.Reset()
@@ -153,7 +135,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 
 // endBatches ends the pending transactions across partitions. A batch is committed if one participant has
 // committed it or all have it pending. Otherwise a part of it is missing, and it is dropped.
-func (r *restorer) endBatches(report *LastCopy) (err error) {
+func (r *recovery) endBatches(report *LastCopy) (err error) {
 	commits := map[txn.ID]bool{}
 	for _, p := range r.partitions {
 		l := p.Group().Locks()
@@ -185,7 +167,7 @@ func (r *restorer) endBatches(report *LastCopy) (err error) {
 // completeSplits completes the splits that recovery has found. splitOff has the origin of each
 // partition that a split has created, in ascending order. made lists the partitions whose splits
 // were incomplete.
-func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err error) {
+func (r *recovery) completeSplits() (splitOff []*meta.SplitFrom, made []int, err error) {
 	learn := func(into int, from meta.SplitFrom) {
 		for r.dir.Partitions+len(splitOff) <= into {
 			splitOff = append(splitOff, nil)
@@ -227,20 +209,20 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 }
 
 // writeLastCopy writes the recovered data into a new data directory.
-func (n *Node) writeLastCopy(ctx context.Context, to string, report *LastCopy) (err error) {
-	old, fs := n.dir, n.opts.FS
+func (r *recovery) writeLastCopy(ctx context.Context, fs vfs.FS, to string, report *LastCopy) (err error) {
+	old := r.dir
 	dir, err := datadir.Open(fs, to, datadir.Want{
 		Partitions: old.Partitions,
 		Former:     old.Cluster,
-		Rand:       n.opts.Rand,
-		Now:        n.opts.Clock,
+		Rand:       r.opts.Rand,
+		Now:        r.opts.Clock,
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	log, err := wal.Open(wal.Options{
-		FS: fs, Dir: dir.LogDir(), Clock: n.opts.Clock, Logger: n.opts.Logger,
+		FS: fs, Dir: dir.LogDir(), Clock: r.opts.Clock, Logger: r.opts.Logger,
 		OnDurable: func(uint64) {}, OnFatal: func(error) {}, // Close returns the error
 	}, func(wal.Record) error { return nil })
 	if err != nil {
@@ -250,46 +232,41 @@ func (n *Node) writeLastCopy(ctx context.Context, to string, report *LastCopy) (
 	if err := dir.MarkInUse(); err != nil {
 		return err
 	}
-	n.dir, n.fs = dir, fs
-	n.makeStorageParts() // for the new directory
-	n.files.Begin(log, nil, 0)
+	// The tables have all sideloaded values, so the new directory needs no files of them.
+	files := snapshots.NewStore(snapshots.StoreOptions{
+		FS: fs, Dir: dir, Partitions: r.set, Meta: r.meta, Sideloaded: sideload.New(), Keep: 1, Clock: r.opts.Clock,
+	})
+	files.Begin(log, nil, 0)
 	self := raftgroup.Alone(dir.Node)
-	for _, p := range n.partitions[:report.Partitions] {
+	for _, p := range r.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // without a snapshot it would not begin
-			p.SetGroup(statemachine.NewGroup(n.opts.Commands, partition.GroupID(p.Number), statemachine.State{Term: 1, Index: 1}))
+			first := statemachine.State{Term: 1, Index: 1}
+			p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		}
 		p.Group().SetConfiguration(self)
-		if _, err := n.files.Write(ctx, p); err != nil {
+		if _, err := files.Write(ctx, p); err != nil {
 			return err
 		}
 	}
-	if err := n.restorer.bootstrapMeta(ctx, n.files, old.Node, self, report.splitOff); err != nil {
-		return err
-	}
 	report.NewNode, report.NewCluster = dir.Node.String(), dir.Cluster.String()
-	return nil
-}
-
-// bootstrapMeta writes the state of the new cluster: this node is its only member, and settings and
-// users are the old ones.
-func (r *restorer) bootstrapMeta(
-	ctx context.Context, files *snapshots.Store, was datadir.ID, self *raftgroup.Configuration, splitOff []*meta.SplitFrom,
-) error {
-	old := r.meta.View()
-	if old == nil {
+	state := r.nextMetaState(dir, report.splitOff)
+	if state == nil {
 		return nil // the first start creates the state
 	}
-	var member meta.Member
-	for i := range old.Members {
-		if old.Members[i].ID == was {
-			member = old.Members[i]
-		}
-	}
-	if member.ID.IsZero() {
+	r.meta.Bootstrap(state, self)
+	return files.WriteMeta(ctx)
+}
+
+// nextMetaState returns the state of the cluster in a new directory: this node is its only member, and the settings,
+// users and functions are the old ones. It returns nil if the old state does not list this node.
+func (r *recovery) nextMetaState(dir *datadir.Dir, splitOff []*meta.SplitFrom) *meta.State {
+	old := r.meta.View()
+	if old == nil || old.Member(r.dir.Node) == nil {
 		return nil
 	}
-	member.ID = r.dir.Node
-	state := meta.Bootstrap(r.dir.Cluster, member, r.dir.Partitions+len(splitOff), old.Replicas)
+	member := *old.Member(r.dir.Node)
+	member.ID = dir.Node
+	state := meta.Bootstrap(dir.Cluster, member, dir.Partitions+len(splitOff), old.Replicas)
 	for i, from := range splitOff {
 		state.Placements[r.dir.Partitions+i].From = from
 	}
@@ -298,6 +275,5 @@ func (r *restorer) bootstrapMeta(
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
 	}
-	r.meta.Bootstrap(state, self)
-	return files.WriteMeta(ctx)
+	return state
 }

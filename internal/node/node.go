@@ -124,7 +124,8 @@ const defaultQueueBytes = 64 << 20
 
 // Node is a running node with its data directory. Its methods are safe for concurrent use.
 type Node struct {
-	disk
+	dir       *datadir.Dir // nil: nothing is stored on disk
+	log       *wal.Log     // nil: nothing is stored on disk; set by Load
 	opts      Options
 	logger    *slog.Logger
 	nodeID    string
@@ -182,8 +183,6 @@ type Node struct {
 	backups    *backups.Manager
 	changeLog  *changes.Log
 
-	restorer  restorer
-	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	lifecycle lifecycle
@@ -231,7 +230,7 @@ func newNode(o Options) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Node{
 		ctx: ctx, cancel: cancel,
-		disk: disk{fs: o.FS}, opts: o, logger: o.Logger,
+		opts: o, logger: o.Logger,
 		memory:    store.NewMemory(o.MemoryLimit),
 		startedAt: o.Clock(),
 		clock:     o.stopwatch(),
@@ -289,16 +288,7 @@ func (n *Node) makeParts() {
 	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = &admin.Executor{Versions: n.Versions}
 	n.sweeper.init(n)
-	n.restorer = restorer{
-		disk:       &n.disk,
-		logger:     n.logger,
-		partitions: n.partitions,
-		meta:       n.meta,
-		progress:   &n.progress,
-	}
 	n.makeStorageParts()
-	n.restorer.files = n.files
-	n.restorer.opts = &n.opts
 	n.status = status.Collector{
 		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.DurabilityName()},
 		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: &n.sweeper, Snapshots: n.snapshots,
@@ -311,7 +301,7 @@ func (n *Node) makeStorageParts() {
 	o := &n.opts
 	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
 	n.files = snapshots.NewStore(snapshots.StoreOptions{
-		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
+		FS: n.opts.FS, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
 	var disk backups.Disk
@@ -324,7 +314,7 @@ func (n *Node) makeStorageParts() {
 		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
 	n.changeLog = changes.NewLog(changes.LogOptions{
-		FS: n.fs, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		FS: n.opts.FS, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
 		VersionOffset: n.VersionOffset, Logger: n.logger,
 	})
@@ -395,7 +385,7 @@ func (n *Node) openDataDir() error {
 	if err := n.opts.findCluster(&want); err != nil {
 		return err
 	}
-	dir, err := datadir.Open(n.fs, n.opts.Dir, want)
+	dir, err := datadir.Open(n.opts.FS, n.opts.Dir, want)
 	if err != nil {
 		return err
 	}
@@ -539,13 +529,6 @@ func (n *Node) ChangeLog() *changes.Log { return n.changeLog }
 func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
 	self := n.network.Describe()
 	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
-}
-
-// disk is a node's storage.
-type disk struct {
-	fs  vfs.FS
-	dir *datadir.Dir // nil: nothing is stored on disk
-	log *wal.Log     // nil: nothing is stored on disk; set by Load
 }
 
 // DurabilityName returns the name of the fsync policy.

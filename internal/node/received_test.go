@@ -182,7 +182,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 			t.Fatalf("the newer one: %v; the older one: %v", between, err)
 		}
 		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
-		for _, path := range files(t, n.fs, "snapshots", "") {
+		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was left behind", path)
 			}
@@ -202,7 +202,7 @@ func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 		if err := s.to(t.Context(), n); err != nil {
 			t.Errorf("refused: %v", err)
 		}
-		for _, path := range files(t, n.fs, "snapshots", "") {
+		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
 				t.Errorf("%s was published", path)
 			}

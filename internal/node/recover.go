@@ -2,16 +2,12 @@ package node
 
 import (
 	"context"
-	"fmt"
-	"runtime"
 	"strings"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/members"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -54,17 +50,11 @@ func (n *Node) Load(ctx context.Context) error {
 		return err
 	}
 	defer close(ended)
-	if n.dir != nil {
-		if err := n.load(ctx); err != nil {
-			return err
-		}
-		if err := n.awaitClaims(ctx); err != nil {
-			return err
-		}
-	} else if n.opts.Import != "" {
-		if err := n.importData(ctx); err != nil {
-			return err
-		}
+	if err := n.load(ctx); err != nil {
+		return err
+	}
+	if err := n.awaitClaims(ctx); err != nil {
+		return err
 	}
 	return n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
@@ -83,49 +73,34 @@ func (n *Node) start() {
 		n.loop.Do(n.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
 	}
 	if n.dir != nil {
-		n.wg.Go(func() { n.snapshots.Run(n.ctx) })
-		n.wg.Go(func() { n.files.WriteSideloaded(n.ctx) })
+		n.spawn(n.snapshots.Run)
+		n.spawn(n.files.WriteSideloaded)
 	}
 }
 
-// load reads the data directory.
-func (n *Node) load(ctx context.Context) error {
-	n.progress.begin("snapshots")
-	loaded, err := n.restorer.loadSnapshots(ctx)
-	if err != nil {
-		return err
+// load restores the data, and starts the Raft groups. A node without a disk has only what it imports.
+func (n *Node) load(ctx context.Context) (err error) {
+	r := n.newRecovery()
+	if n.dir != nil {
+		if err := r.loadSnapshots(ctx); err != nil {
+			return err
+		}
 	}
 	if n.opts.Import != "" {
-		if err := n.importData(ctx); err != nil {
-			return err
-		}
-		if err := n.restorer.saveImported(ctx, loaded); err != nil {
-			return err
-		}
+		n.imported, err = r.importData(ctx, n.memory, n.Versions)
 	}
-	n.progress.begin("log")
-	if err := n.changeLog.Open(); err != nil {
+	if err != nil || n.dir == nil {
 		return err
 	}
-	if err := n.replayLog(ctx, loaded); err != nil {
+	if err := n.recoverLog(ctx, r); err != nil {
 		return err
-	}
-	err = n.changeLog.EndRecovery(n.log, func(group uint32) bool {
-		_, raft := n.recovered[group].Raft()
-		return raft
-	})
-	if err != nil {
-		return err
-	}
-	if r := n.changeLog.Recorder(); r != nil {
-		n.wg.Go(func() { r.Run(n.ctx) })
 	}
 	for _, p := range n.partitions {
-		if stamp := p.Group().State().Stamp; stamp != 0 { // most partitions do not exist
-			n.now.Reached(stamp)
+		if timestamp := p.Group().State().Stamp; timestamp != 0 { // most partitions do not exist
+			n.now.Reached(timestamp)
 		}
 	}
-	if err := n.addRecoveredSplits(); err != nil {
+	if err := r.addSplits(); err != nil {
 		return err
 	}
 	if err := n.dir.MarkInUse(); err != nil {
@@ -135,11 +110,11 @@ func (n *Node) load(ctx context.Context) error {
 		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
 			"err", err)
 	}
-	if err := n.setUpGroups(ctx); err != nil {
+	if err := n.setUpGroups(ctx, r); err != nil {
 		return err
 	}
 	if n.opts.Import != "" {
-		if err := n.endImport(ctx); err != nil {
+		if err := r.endImport(ctx, n.Versions); err != nil {
 			return err
 		}
 	}
@@ -149,21 +124,22 @@ func (n *Node) load(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
-	groups := n.restorer.recovering(loaded)
-	n.recovered = groups
-	r := newReplayer(groups, n.partitions, n.sideloaded, runtime.GOMAXPROCS(0))
-	var applied int64
-	log, err := wal.Open(wal.Options{
-		FS:             n.fs,
-		Dir:            n.dir.LogDir(),
+// recoverLog replays the log, and gives it to the parts that use it. The change log is opened first, because the
+// replay records entries again.
+func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
+	n.progress.begin("log")
+	if err := n.changeLog.Open(); err != nil {
+		return err
+	}
+	recorder := n.changeLog.Recorder()
+	n.log, err = r.replayLog(ctx, wal.Options{
 		SegmentBytes:   n.opts.LogSegmentBytes,
 		MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes:     n.opts.LogQueueBytes,
 		ReserveBytes:   raftgroup.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
 		SpareBytes:     n.files.ReservedBytesAt,
 		OnNoSpace:      n.files.RequestRound,
-		FreeDiskSpace:  n.changeLog.Recorder().FreeSpace,
+		FreeDiskSpace:  recorder.FreeSpace,
 		Policy:         n.opts.Durability,
 		Replicated:     n.Clustered,
 		Clock:          n.opts.Clock,
@@ -174,55 +150,21 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 			}
 		},
 		OnFatal: func(err error) { n.fatal("write the log", err) },
-	}, func(rec wal.Record) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		n.progress.done.Add(int64(len(rec.Payload)))
-		if rec.Index > 0 && int(rec.Group) < len(loaded) && rec.Index <= loaded[rec.Group].Meta.Index {
-			applied -= int64(len(rec.Payload)) + recordOverhead // this record is in a snapshot
-		}
-		applied += int64(len(rec.Payload)) + recordOverhead
-		return r.add(&rec)
 	})
-	replayErr := r.finish()
-	if err == nil {
-		if replayErr == nil {
-			replayErr = finishRecovery(groups, func(i int, err error) (quarantined bool, refusal string) {
-				return n.quarantine(groups[i], err, loaded[i].Problems)
-			})
-		}
-		if err = replayErr; err != nil {
-			log.Close()
-		}
-	}
 	if err != nil {
-		return fmt.Errorf("recover the log in %s: %w", n.dir.LogDir(), err)
+		return err
 	}
-	n.log, n.status.Log = log, log
-	n.Log.Attach(log)
-	n.files.Begin(log, n.changeLog.Recorder(), applied) // the part of the log that no snapshot includes counts as growth
-	return n.sideloaded.Clean()
-}
-
-// recordOverhead is the approximate size of a record without its payload.
-const recordOverhead = 32
-
-// addRecoveredSplits adds the partitions that recovery has found. On a single node that was
-// recovered from the last copy of a cluster, they start in solo mode like all others.
-func (n *Node) addRecoveredSplits() error {
-	self := n.dir.Node
-	for _, p := range n.partitions {
-		for _, split := range p.Group().Splits() {
-			if _, err := n.AddSplit(split); err != nil {
-				return err
-			}
-		}
-		if p.Number >= n.dir.Partitions && p.Group().Configuration().IsAlone(self) {
-			p.SetMode(partition.ModeStandalone)
-		}
+	n.Log.Attach(n.log)
+	n.status.Log = n.log
+	n.files.Begin(n.log, recorder, r.replayed)
+	if err := n.sideloaded.Clean(); err != nil {
+		return err
 	}
-	return nil
+	err = n.changeLog.EndRecovery(n.log, r.isRaft)
+	if err == nil && recorder != nil {
+		n.spawn(recorder.Run)
+	}
+	return err
 }
 
 // awaitClaims gives members of another cluster time to connect to a node with a new data directory: see
@@ -237,3 +179,7 @@ func (n *Node) awaitClaims(ctx context.Context) error {
 	timeutil.Sleep(ctx, members.ClaimWait)
 	return ctx.Err()
 }
+
+// ImportedLibraries returns the sources of the function libraries in the file of Options.Import.
+// Call it after Load.
+func (n *Node) ImportedLibraries() [][]byte { return n.imported }

@@ -14,7 +14,7 @@ import (
 // a group without any records would look like the group of a single node, and this node would serve
 // it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery
 // of each group finds gaps (raftgroup.Recovery.Finish). CheckGroups compares the groups with each
-// other, with the cluster's placement, and with the markers at the end of this file.
+// other, with the cluster's placement, and with the markers in the data directory.
 
 // recoveredNode contains the information about the whole node after the recovery of its groups.
 type recoveredNode struct {
@@ -89,9 +89,9 @@ type replicaStatus uint8
 
 // The states.
 const (
-	statusRaft   replicaStatus = iota // a replica of a group with peers
-	statusAbsent                      // this node has no replica; its remaining files are removed
-	statusSolo                        // the group of a single node
+	statusRaft       replicaStatus = iota // a replica of a group with peers
+	statusAbsent                          // this node has no replica; its remaining files are removed
+	statusStandalone                      // the group of a single node
 
 	// A damaged replica in quarantine: it does not change until its peers have replaced it.
 	statusDamaged
@@ -109,5 +109,5 @@ func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
 		n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID) {
 		return statusAbsent
 	}
-	return statusSolo
+	return statusStandalone
 }

@@ -7,43 +7,61 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// restoreGroups creates the replicas that the node had before it stopped. The loop is not running yet.
-func (n *Node) restoreGroups(ctx context.Context, recovered []*recoveringGroup) error {
-	state := &recoveredNode{
-		ID:            n.dir.Node,
-		Joined:        !n.dir.Joined.IsZero(),
-		Clustered:     n.dir.Clustered(),
-		View:          n.meta.View(),
-		Founding:      n.dir.Partitions,
-		Damaged:       n.lost.IsDamaged,
-		Configuration: func(group uint32) *raftgroup.Configuration { return n.partitions[group-1].Group().Configuration() },
+// describe returns what the directory and the recovered groups show about the whole node.
+func (r *recovery) describe() *recoveredNode {
+	return &recoveredNode{
+		ID:            r.dir.Node,
+		Joined:        !r.dir.Joined.IsZero(),
+		Clustered:     r.dir.Clustered(),
+		View:          r.meta.View(),
+		Founding:      r.dir.Partitions,
+		Damaged:       r.lost.IsDamaged,
+		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].Group().Configuration() },
 	}
-	if err := state.CheckGroups(recovered); err != nil {
+}
+
+// restoreGroups creates the replicas that the node had before it stopped. The Raft loop is not running yet. If the
+// node has neither a cluster nor one to join, it begins a cluster with the state that first returns.
+func (r *recovery) restoreGroups(ctx context.Context, first func() *meta.State) error {
+	state := r.describe()
+	if err := state.CheckGroups(r.groups); err != nil {
 		return err
 	}
-	for _, r := range recovered[1:] {
-		if err := n.setUpPartition(r, state.StatusOf(r)); err != nil {
+	for _, g := range r.groups[1:] {
+		if err := r.setUpPartition(g, state.StatusOf(g)); err != nil {
 			return err
 		}
 	}
-	n.splitter.Resume()
-	return n.setUpMeta(ctx, recovered[0], state.Joined)
+	r.splitter.Resume()
+
+	g := r.groups[0]
+	hard, raft := g.Raft()
+	if !raft {
+		if state.Joined {
+			return nil // members.Member.Join will create the replica of the meta group
+		}
+		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
+		if r.meta.View() == nil {
+			r.meta.Bootstrap(first(), raftgroup.Alone(r.dir.Node))
+			if err := r.files.WriteMeta(ctx); err != nil {
+				return fmt.Errorf("begin the cluster's state: %w", err)
+			}
+		}
+	}
+	return r.meta.Start(hard, g.Tail(), g.Diverged())
 }
 
 // refusePeers returns an error if a node without a peer address has groups with replicas on other nodes.
-func refusePeers(dir *datadir.Dir, groups []*recoveringGroup) error {
+func (r *recovery) refusePeers() error {
 	const why = "the data directory belongs to a cluster of several nodes: " +
 		"start it with --peer-addr, and the --cluster-secret-file or certificates of its cluster"
-	if dir.Clustered() {
+	if r.dir.Clustered() {
 		return errors.New(why)
 	}
-	for _, g := range groups[1:] {
+	for _, g := range r.groups[1:] {
 		if _, ok := g.Raft(); ok || g.Gone() > 0 {
 			return errors.New(why)
 		}
@@ -52,74 +70,41 @@ func refusePeers(dir *datadir.Dir, groups []*recoveringGroup) error {
 }
 
 // setUpPartition sets the mode of a recovered partition.
-func (n *Node) setUpPartition(r *recoveringGroup, f replicaStatus) error {
-	p := n.partitions[r.Group()-1]
-	hard, _ := r.Raft()
-	n.lost.SetGone(r.Group(), r.Gone())
-	switch f {
+func (r *recovery) setUpPartition(g *recoveringGroup, status replicaStatus) error {
+	p := r.partitions[g.Group()-1]
+	hard, _ := g.Raft()
+	r.lost.SetGone(g.Group(), g.Gone())
+	switch status {
 	case statusDamaged:
 		p.SetMode(partition.ModeAbsent)
-		n.SetClustered()
+		r.set.SetClustered()
 	case statusRaft:
-		return p.StartRaft(raftgroup.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()}, n.splitter.Begin)
+		return p.StartRaft(raftgroup.RaftConfig{Hard: hard, Entries: g.Tail(), Diverged: g.Diverged()}, r.splitter.Begin)
 	case statusAbsent:
-		if p.Number >= n.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
+		if p.Number >= r.dir.Partitions && g.Last() == 0 && g.Gone() == 0 {
 			return nil // the partition does not exist yet, at least on this node
 		}
-		if err := n.files.Drop(p); err != nil {
+		if err := r.files.Drop(p); err != nil {
 			return err
 		}
 		p.SetMode(partition.ModeAbsent)
-		n.SetClustered() // other nodes have the data, so the empty table here means nothing
-	}
-	return nil
-}
-
-// setUpMeta restores the meta group, or creates it.
-func (n *Node) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool) error {
-	hard, raft := r.Raft()
-	if !raft {
-		if joined {
-			return nil // join will create it
-		}
-		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
-		if n.meta.View() == nil {
-			if err := n.beginCluster(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	return n.meta.Start(hard, r.Tail(), r.Diverged())
-}
-
-// beginCluster writes the state of a new cluster with one member to disk.
-func (n *Node) beginCluster(ctx context.Context) error {
-	d := n.network.Describe()
-	self := meta.Member{JoinedMs: n.now.Now()}
-	d.CopyTo(&self)
-	state := meta.Bootstrap(n.dir.Cluster, self, n.dir.Partitions, n.opts.Cluster.Replicas)
-	state.UsersDoc, state.UsersRevision = n.opts.Cluster.FirstUsers, 1
-	if n.byDefault {
-		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
-	}
-	n.meta.Bootstrap(state, raftgroup.Alone(n.dir.Node))
-	if err := n.files.WriteMeta(ctx); err != nil {
-		return fmt.Errorf("begin the cluster's state: %w", err)
+		r.set.SetClustered() // other nodes have the data, so the empty table here means nothing
 	}
 	return nil
 }
 
 // quarantine reports whether other nodes will replace a replica that recovery cannot restore. If not, refusal is
 // the reason; it is "" if this kind of damage can never be repaired.
-func (n *Node) quarantine(g *recoveringGroup, why error, problems []snapshot.Problem) (damaged bool, refusal string) {
-	if n.remover == nil || !n.dir.Clustered() || g.Damage == nil {
+func (r *recovery) quarantine(group int, why error) (damaged bool, refusal string) {
+	g := r.groups[group]
+	if r.remover == nil || !r.dir.Clustered() || g.Damage == nil {
 		return false, ""
 	}
 	hard, only := g.Damage.Lost()
 	if !only {
 		return false, "" // the log lacks records, perhaps also votes of other groups
 	}
-	refusal = n.remover.Quarantine(g.Group(), hard, why, problems)
+	refusal = r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems)
 	if refusal != "" {
 		return false, refusal
 	}

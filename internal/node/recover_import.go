@@ -9,9 +9,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -21,39 +21,45 @@ import (
 // Nothing is on disk until the source was read to its end, and its checksum was right. The next start notices a
 // crash while the snapshots are written: see datadir.Dir.BeginImport.
 
-// importData fills the tables from the source of Options.Import.
-func (n *Node) importData(ctx context.Context) error {
-	n.progress.begin("import")
-	now := n.Now()
-	from, err := n.opts.OpenImport(ctx)
+// importData fills the tables from the source of Options.Import, and saves them if the node has a disk. It
+// returns the source code of the function libraries.
+func (r *recovery) importData(
+	ctx context.Context, memory *store.Memory, versions *catalog.Versions,
+) (libraries [][]byte, err error) {
+	r.progress.begin("import")
+	now := r.set.Now()
+	from, err := r.opts.OpenImport(ctx)
 	if err != nil {
-		return fmt.Errorf("import: %w", err)
+		return nil, fmt.Errorf("import: %w", err)
 	}
-	n.imported, err = importer.Run(ctx, &from, importer.Options{
-		Name:          n.opts.Import,
-		Commands:      n.opts.Commands,
-		Slots:         n.Slots().Load(),
-		Memory:        n.memory,
-		NewTable:      func(number, keys int) *store.Table { return n.partitions[number].ReplaceTable(keys) },
+	libraries, err = importer.Run(ctx, &from, importer.Options{
+		Name:          r.opts.Import,
+		Commands:      r.opts.Commands,
+		Slots:         r.set.Slots().Load(),
+		Memory:        memory,
+		NewTable:      func(number, keys int) *store.Table { return r.partitions[number].ReplaceTable(keys) },
 		Now:           now,
-		MaxValueBytes: n.opts.MaxValueBytes,
-		Progress:      n.progress.set,
-		Logger:        n.logger,
+		MaxValueBytes: r.opts.MaxValueBytes,
+		Progress:      r.progress.set,
+		Logger:        r.opts.Logger,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, p := range n.Present() {
+	for _, p := range r.set.Present() {
 		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Stamp: now}
-		p.SetGroup(statemachine.NewGroup(n.opts.Commands, partition.GroupID(p.Number), first))
+		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	n.Versions.Observe(uint64(from.VersionOffset))
-	return nil
+	versions.Observe(uint64(from.VersionOffset))
+	if r.dir != nil {
+		err = r.saveImported(ctx)
+	}
+	return libraries, err
 }
 
-// saveImported writes the first snapshot of each partition, and describes it in loaded as if it had been loaded.
-func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) error {
+// saveImported writes the first snapshot of each partition, and describes it in r.loaded as if it had been loaded.
+func (r *recovery) saveImported(ctx context.Context) error {
 	if err := r.dir.BeginImport(); err != nil {
 		return err
 	}
@@ -67,7 +73,7 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 		all.Go(func() {
 			defer func() { <-writers }()
 			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
-			errs[i] = r.files.WriteImported(ctx, p, &loaded[partition.GroupID(i)])
+			errs[i] = r.files.WriteImported(ctx, p, &r.loaded[partition.GroupID(i)])
 		})
 	}
 	all.Wait()
@@ -75,15 +81,11 @@ func (r *restorer) saveImported(ctx context.Context, loaded []snapshot.Loaded) e
 }
 
 // endImport makes an import durable. The meta group must run, because it stores the version offset.
-func (n *Node) endImport(ctx context.Context) error {
-	if offset := uint64(n.VersionOffset()); offset > 0 {
-		if err := n.Versions.Raise(ctx, offset); err != nil {
+func (r *recovery) endImport(ctx context.Context, versions *catalog.Versions) error {
+	if offset := uint64(versions.VersionOffset()); offset > 0 {
+		if err := versions.Raise(ctx, offset); err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
 	}
-	return n.dir.EndImport()
+	return r.dir.EndImport()
 }
-
-// ImportedLibraries returns the sources of the function libraries in the file of Options.Import.
-// Call it after Load.
-func (n *Node) ImportedLibraries() [][]byte { return n.imported }

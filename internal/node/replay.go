@@ -21,16 +21,16 @@ type recoveringGroup struct {
 	*raftgroup.Recovery
 	// Apply applies an entry of any type.
 	Apply func(e raftgroup.Entry) error
-	// Damage decides what to do if the history is incomplete. nil: no snapshot of the group is damaged.
+	// Damage decides what to do if the log cannot continue the snapshot. nil: no snapshot of the group is damaged.
 	Damage *raftgroup.Damage
 	// Reset empties the replica, because its data belonged to a replica that was removed.
 	Reset func()
 }
 
 // newRecoveringGroup starts the recovery of a group from its loaded snapshot. The log may have been
-// truncated up to floor. alone means that no other node has ever relied on this replica.
-func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoveringGroup {
-	reach := max(l.MustReach, floor, l.Meta.Index)
+// truncated up to lowWatermark. alone means that no other node has ever relied on this replica.
+func newRecoveringGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *recoveringGroup {
+	reach := max(l.MustReach, lowWatermark, l.Meta.Index)
 	g := &recoveringGroup{Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
 	})}
@@ -44,7 +44,7 @@ func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoverin
 func (g *recoveringGroup) Add(rec *wal.Record) error { return g.AddWith(rec, nil) }
 
 // AddWith is Add for an entry of a single node that needs data from outside the log. It calls fetch
-// if it is about to apply the entry. An error of fetch is a gap in the group's history.
+// if it is about to apply the entry. An error of fetch is a gap in the group's entries.
 func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Damage != nil {
 		g.Damage.Add(rec)
@@ -73,7 +73,7 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 	return nil
 }
 
-// finishRecovery returns an error that names all groups whose history is incomplete. If the meta
+// finishRecovery returns an error that names all groups that lack entries. If the meta
 // group is complete, finishRecovery calls quarantine for each incomplete partition. quarantine
 // reports whether the partition has peers that can replace this node's replica; if not, refusal may
 // contain the reason. A replica in quarantine is not part of the error. quarantine may be nil.

@@ -49,15 +49,15 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 		finds   string              // "": nothing
 		fate    replicaStatus
 	}{
-		{"a new node", recoveredNode{}, nil, nil, nil, "", statusSolo},
+		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},
 		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
 		{"a member", recoveredNode{Joined: true, Clustered: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", statusRaft},
 		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
 		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent},
 		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, statusRaft},
 		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{raftgroup.GoneRecord(1, 3)}, nil, lost, statusAbsent},
-		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, statusSolo},
-		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", statusSolo},
+		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, statusStandalone},
+		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", statusStandalone},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
 		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},

@@ -151,8 +151,8 @@ func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
 	snapshotNow(t, n)
 	after := n.files.ReservedBytesAt(int64(n.log.Stats().RecordBytes))
 	var all int64
-	for _, path := range files(t, n.fs, "snapshots", ".snap") {
-		all += int64(len(readFile(t, n.fs, path)))
+	for _, path := range files(t, n.opts.FS, "snapshots", ".snap") {
+		all += int64(len(readFile(t, n.opts.FS, path)))
 	}
 	if after > all/2+64<<10 || all == 0 {
 		t.Errorf("%d bytes are left free when snapshots of %d bytes are there already", after, all)

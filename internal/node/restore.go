@@ -1,58 +1,81 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// restorer restores the data of the partitions and of the meta group when a node starts: first from
-// snapshots, then from the records of the log.
-type restorer struct {
-	*disk
+// recovery restores the partitions and the meta group from a data directory: first from their snapshots, then from
+// the records of the log. Node.load calls its steps in order. It exists only during a start.
+type recovery struct {
 	opts       *Options
-	logger     *slog.Logger
-	partitions []*partition.Partition
+	dir        *datadir.Dir
+	set        *partition.Set
+	partitions []*partition.Partition // all of set
 	meta       *metagroup.Replica
-	progress   *loadProgress
 	files      *snapshots.Store
+	sideloaded *sideload.Files
+	progress   *loadProgress
+	lost       *replicas.Lost
+	// These are nil on a node that cannot have peers.
+	remover  *replicas.Remover
+	splitter *split.Splitter
+
+	// The results of the steps. The index of both slices is the group.
+	loaded   []snapshot.Loaded
+	groups   []*recoveringGroup
+	replayed int64 // approximate bytes of the log's records that no snapshot contains
+}
+
+func (n *Node) newRecovery() *recovery {
+	return &recovery{
+		opts: &n.opts, dir: n.dir, set: n.Set, partitions: n.Partitions(), meta: n.meta, files: n.files,
+		sideloaded: n.sideloaded, progress: &n.progress, lost: n.lost, remover: n.remover, splitter: n.splitter,
+	}
 }
 
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
-func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error) {
+func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
+	r.progress.begin("snapshots")
 	groups := make([]uint32, len(r.partitions)+1)
 	for i := range groups {
 		groups[i] = uint32(i)
 	}
-	if err := snapshot.Clean(r.fs, r.dir.SnapshotDir()); err != nil {
-		return nil, err
+	if err := snapshot.Clean(r.opts.FS, r.dir.SnapshotDir()); err != nil {
+		return err
 	}
-	loaded, err := snapshot.LoadAll(ctx, r.fs, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
+	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
 		Workers: runtime.GOMAXPROCS(0), ConcurrentSinks: true,
 		Cluster: r.dir.Cluster, Partitions: uint32(r.dir.Partitions),
 		Open:     r.openForLoad,
 		Progress: r.progress.set,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, l := range loaded {
+	for _, l := range r.loaded {
 		for _, problem := range l.Problems {
-			r.logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
+			r.opts.Logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
 		}
 		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Timestamp}
 		if l.Group == 0 {
 			if err := r.meta.Restore(state, l.Meta.State); err != nil {
-				return nil, fmt.Errorf("%s: %w", l.Path, err)
+				return fmt.Errorf("%s: %w", l.Path, err)
 			}
 			r.files.SetNewest(0, l.Meta.Index)
 			continue
@@ -64,7 +87,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		l.Meta.Group = l.Group // also if there is no snapshot
 		g, err := partition.RestoreGroup(r.opts.Commands, l.Meta)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", l.Path, err)
+			return fmt.Errorf("%s: %w", l.Path, err)
 		}
 		p.SetGroup(g)
 		if r.dir.Joined.IsZero() && len(p.Group().Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
@@ -72,13 +95,13 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		}
 		r.files.SetNewest(l.Group, l.Meta.Index)
 	}
-	return loaded, nil
+	return nil
 }
 
 // openForLoad empties the partition's table, sets its size for the snapshot, and returns a function that
 // stores entries. If a snapshot proves to be damaged during loading, it is called again, for an older
 // one or for none.
-func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
+func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	p := int(m.Group) - 1
 	if p < 0 { // the meta group has no entries, only a state
 		return func([]store.Entry) error { return nil }, nil
@@ -93,29 +116,85 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	return t.LoadAll, nil
 }
 
-// recovering returns the parameters for the recovery of each group.
-func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
-	floors := r.dir.LowWatermarks()
-	groups := make([]*recoveringGroup, len(loaded))
-	for i := range loaded {
-		group := loaded[i].Group
-		groups[i] = newRecoveringGroup(&loaded[i], floors[group], group == 0 && r.alone())
+// prepareGroups starts the recovery of each group from its loaded snapshot.
+func (r *recovery) prepareGroups() {
+	marks := r.dir.LowWatermarks()
+	for i := range r.loaded {
+		group := r.loaded[i].Group
+		g := newRecoveringGroup(&r.loaded[i], marks[group], group == 0 && r.alone())
+		r.groups = append(r.groups, g)
 		if group == 0 {
-			groups[i].Apply, groups[i].Reset = r.meta.Replay, r.meta.Reset
+			g.Apply, g.Reset = r.meta.Replay, r.meta.Reset
 			continue
 		}
 		p := r.partitions[group-1]
-		groups[i].Apply, groups[i].Reset = p.Replay, func() {
+		g.Apply = p.Replay
+		g.Reset = func() {
 			p.Reset()
 			r.files.SetNewest(group, 0)
 		}
 	}
-	return groups
 }
 
 // alone reports whether no other node has ever relied on this one, according to FLOORS and the newest
 // snapshot of the meta group.
-func (r *restorer) alone() bool {
+func (r *recovery) alone() bool {
 	view := r.meta.View()
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
+}
+
+// replayLog opens the log with these options, and applies its records on top of the snapshots. It fails unless
+// every group is complete or in quarantine. For a directory from datadir.OpenCopy, the log is nil.
+func (r *recovery) replayLog(ctx context.Context, o wal.Options) (*wal.Log, error) {
+	const recordOverhead = 32 // the approximate size of a record without its payload
+	r.prepareGroups()
+	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, runtime.GOMAXPROCS(0))
+	o.FS, o.Dir = r.opts.FS, r.dir.LogDir()
+	log, err := wal.Open(o, func(rec wal.Record) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		r.progress.done.Add(int64(len(rec.Payload)))
+		inSnapshot := rec.Index > 0 && int(rec.Group) < len(r.loaded) && rec.Index <= r.loaded[rec.Group].Meta.Index
+		if !inSnapshot {
+			r.replayed += int64(len(rec.Payload)) + recordOverhead
+		}
+		return replayer.add(&rec)
+	})
+	if datadir.IsReadOnly(err) { // the log was read to its end, and then could not be opened for appends
+		err = nil
+	}
+	err = cmp.Or(err, replayer.finish())
+	if err == nil {
+		err = finishRecovery(r.groups, r.quarantine)
+	}
+	if err == nil {
+		return log, nil
+	}
+	if log != nil {
+		log.Close()
+	}
+	return nil, fmt.Errorf("recover the log in %s: %w", o.Dir, err)
+}
+
+// isRaft reports whether the log has a Raft replica of a group.
+func (r *recovery) isRaft(group uint32) bool {
+	_, raft := r.groups[group].Raft()
+	return raft
+}
+
+// addSplits adds the partitions that splits have created to the table of slots. On a single node that was
+// recovered from the last copy of a cluster, they start in standalone mode like all others.
+func (r *recovery) addSplits() error {
+	for _, p := range r.partitions {
+		for _, split := range p.Group().Splits() {
+			if _, err := r.set.AddSplit(split); err != nil {
+				return err
+			}
+		}
+		if p.Number >= r.dir.Partitions && p.Group().Configuration().IsAlone(r.dir.Node) {
+			p.SetMode(partition.ModeStandalone)
+		}
+	}
+	return nil
 }

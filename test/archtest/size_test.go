@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_770,
 	"internal/command":   42_220,
 	"internal/engine":    92_150,
-	"internal/node":      121_600,
+	"internal/node":      121_390,
 	"internal/protocol":  42_120,
 	"internal/request":   12_810,
 	"internal/retry":     2_450,
