@@ -218,11 +218,6 @@ func Open(o Options) (*Node, error) {
 	if err := n.openCluster(); err != nil {
 		return nil, errors.Join(err, n.dir.Close())
 	}
-	rounds := snapshots.SchedulerOptions{LogBytes: n.opts.SnapshotLogBytes, History: n.opts.History}
-	if n.network != nil {
-		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
-	}
-	n.snapshots = snapshots.NewScheduler(n.files, rounds)
 	return n, nil
 }
 
@@ -304,6 +299,11 @@ func (n *Node) makeStorageParts() {
 		FS: n.opts.FS, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
+	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
+	if n.network != nil {
+		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
+	}
+	n.snapshots = snapshots.NewScheduler(n.files, rounds)
 	var disk backups.Disk
 	if n.dir != nil {
 		disk = n.files
