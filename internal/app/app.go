@@ -301,7 +301,7 @@ func (n *Node) Settings() *config.Server { return n.live.Current() }
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.
 func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Snapshot(ctx) }
 
-// ClusterStatus asks all nodes for their state; see node.Node.ClusterStatus.
+// ClusterStatus asks all nodes for their state; see status.Collector.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	return n.node.Status().ClusterStatus(ctx)
 }

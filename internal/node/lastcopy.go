@@ -176,7 +176,7 @@ func (r *recovery) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 	}
 	if view := r.meta.View(); view != nil {
 		for i := range view.Placements {
-			if pl := &view.Placements[i]; pl.From != nil && !pl.Splitting() {
+			if pl := &view.Placements[i]; pl.From != nil && !pl.AwaitsSplit() {
 				learn(i, *pl.From)
 			}
 		}

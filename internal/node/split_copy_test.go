@@ -235,7 +235,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		c.putMany(want, "last-", 30, "last")
 		expect("after FLUSHALL", want)
 
-		if !c.leader(0).partitions[0].Splits.Splitting() {
+		if !c.leader(0).partitions[0].Splits.HasMovedKeys() {
 			t.Fatal("the moved keys were deleted too early for this test")
 		}
 		close(mayDrop)

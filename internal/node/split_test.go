@@ -42,7 +42,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.Splitting() || n.partitions[into].Mode() != partition.ModeRaft) {
+			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.HasMovedKeys() || n.partitions[into].Mode() != partition.ModeRaft) {
 				return false
 			}
 		}

@@ -28,7 +28,7 @@ const messagesFile = "testdata/messages.txt"
 // functions that list them, by a pattern of their names.
 var messages = []struct{ dir, names string }{
 	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
-	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Strained|leadersAddrAt|leaderBytes)$`},
+	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrAt|leaderBytes)$`},
 	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
 	{"internal/node/replicas", `^(damagedBytes|transferRequest)$`},
 	{"internal/node", `^snapHeaderBytes`},

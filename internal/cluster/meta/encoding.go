@@ -103,7 +103,7 @@ func (s *State) check() error {
 
 func (p *Placement) check() error {
 	for _, list := range [][]Replica{p.Target, p.Actual} {
-		if p.Splitting() && len(list) == 0 {
+		if p.AwaitsSplit() && len(list) == 0 {
 			continue
 		}
 		if len(votersOf(list)) == 0 || len(list) > MaxMembers {

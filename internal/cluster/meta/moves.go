@@ -30,7 +30,7 @@ func Moves(s *State) []Move {
 	var moves []Move
 	for i := range s.Placements {
 		pl := &s.Placements[i]
-		if pl.Converged() || pl.Splitting() {
+		if pl.Converged() || pl.AwaitsSplit() {
 			continue
 		}
 		m := Move{Partition: i, Step: Removing}

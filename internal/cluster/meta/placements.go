@@ -55,7 +55,7 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	if pl == nil {
 		return refuse(Invalid, "there is no group %d", t.Group)
 	}
-	if t.Group > 0 && (pl.Splitting() || s.Splits(int(t.Group-1))) {
+	if t.Group > 0 && (pl.AwaitsSplit() || s.HasReservedSplit(int(t.Group-1))) {
 		return refuse(NotNow, "partition %d is being split", t.Group-1)
 	}
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {
@@ -184,10 +184,10 @@ func (c *Report) apply(s *State) (bool, Result) {
 
 func (s *State) report(g *GroupReport) bool {
 	pl := s.Group(g.Group)
-	if g.Index <= pl.ActualIndex && !pl.Splitting() {
+	if g.Index <= pl.ActualIndex && !pl.AwaitsSplit() {
 		return false
 	}
-	left, isNew := pl.Actual, pl.Splitting()
+	left, isNew := pl.Actual, pl.AwaitsSplit()
 	pl.Actual, pl.ActualIndex = slices.Clone(g.Replicas), g.Index
 	if isNew {
 		s.adoptIDs(pl)

@@ -34,10 +34,10 @@ type View struct {
 
 	MaxMoves int   // partitions that may move at the same time; 0: DefaultMaxMoves
 	GraceMs  int64 // how long a node may be down before its replicas are replaced; 0: DefaultGraceMs
-	// Splits has the settings of automatic splits, and Usage the measurements, by partition. A partition
+	// SplitRules has the settings of automatic splits, and Usage the measurements, by partition. A partition
 	// without Usage is not split.
-	Splits SplitRules
-	Usage  map[int]*Usage
+	SplitRules SplitRules
+	Usage      map[int]*Usage
 	// LeadersTogether prefers the node of partition 0's leader for all partitions with a replica there.
 	LeadersTogether bool
 }

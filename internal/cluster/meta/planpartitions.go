@@ -53,7 +53,7 @@ func (p *planner) planPartitions() {
 		present[i] = nodesOf(pl.Target)
 		switch {
 		case pl.Converged():
-		case pl.Splitting():
+		case pl.AwaitsSplit():
 			p.splitting[i], p.splitting[pl.From.Partition] = true, true
 		case p.targetObsolete(pl):
 			present[i] = nodesOf(votersOf(pl.Actual))
@@ -145,7 +145,7 @@ func (p *planner) notePartitions(moving, left, stuck, blocked int) {
 
 func (p *planner) withoutMajority() (count int) {
 	for i := range p.s.Placements {
-		if pl := &p.s.Placements[i]; !pl.Splitting() && !p.majority(pl.Actual) {
+		if pl := &p.s.Placements[i]; !pl.AwaitsSplit() && !p.majority(pl.Actual) {
 			count++
 		}
 	}

@@ -48,10 +48,10 @@ func (s *State) working() (count int) {
 // planSplit splits the partition with the most urgent reason, and of several the widest. Only one is split
 // at a time, because each split needs memory. It comes before the moves, which then copy smaller partitions.
 func (p *planner) planSplit() {
-	if p.s.Paused || slices.ContainsFunc(p.s.Placements, func(pl Placement) bool { return pl.Splitting() }) {
+	if p.s.Paused || slices.ContainsFunc(p.s.Placements, func(pl Placement) bool { return pl.AwaitsSplit() }) {
 		return
 	}
-	verdicts := JudgeSplits(p.s, p.v.Splits, p.v.Usage)
+	verdicts := JudgeSplits(p.s, p.v.SplitRules, p.v.Usage)
 	if len(verdicts) == 0 {
 		return
 	}

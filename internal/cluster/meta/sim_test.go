@@ -60,7 +60,7 @@ func (s *sim) live(list []Replica) bool {
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.moves}
 	v.LeadersTogether = s.together
-	v.Splits, v.Usage = s.rules, map[int]*Usage{}
+	v.SplitRules, v.Usage = s.rules, map[int]*Usage{}
 	for i := range s.Placements {
 		v.Usage[i] = &Usage{FreeBytes: math.MaxInt64}
 	}
@@ -76,7 +76,7 @@ func (s *sim) view() *View {
 // moving counts the partitions that are on the move and can get on. What only has to drop a learner is not moving.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; !pl.Splitting() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
+		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
 			count++
 		}
 	}

@@ -34,7 +34,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 		return refuse(Invalid, "there is no partition %d", c.Partition)
 	}
 	from := &s.Placements[c.Partition]
-	if !from.Converged() || s.Splits(c.Partition) {
+	if !from.Converged() || s.HasReservedSplit(c.Partition) {
 		return refuse(NotNow,
 			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
@@ -78,13 +78,13 @@ func (s *State) MaxPartitions() int { return ring.MaxPartitionsFor(s.initialPart
 // minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
 const minSplitReplicas = 2
 
-// Splitting reports whether the partition is reserved for a split that has not happened yet.
-func (p *Placement) Splitting() bool { return p.From != nil && len(p.Actual) == 0 }
+// AwaitsSplit reports whether this is the placement of a new partition whose split has not happened yet.
+func (p *Placement) AwaitsSplit() bool { return p.From != nil && len(p.Actual) == 0 }
 
-// Splits reports whether a partition is being split.
-func (s *State) Splits(partition int) bool {
+// HasReservedSplit reports whether a split of a partition is reserved, and has not happened yet.
+func (s *State) HasReservedSplit(partition int) bool {
 	return slices.ContainsFunc(s.Placements, func(p Placement) bool {
-		return p.Splitting() && p.From.Partition == partition
+		return p.AwaitsSplit() && p.From.Partition == partition
 	})
 }
 
@@ -103,7 +103,7 @@ func (s *State) slots(reserved bool) *ring.Table {
 	founding := s.initialPartitions()
 	firsts := ring.EvenFirsts(founding)
 	for p := founding; p < len(s.Placements); p++ {
-		if pl := &s.Placements[p]; reserved || !pl.Splitting() {
+		if pl := &s.Placements[p]; reserved || !pl.AwaitsSplit() {
 			firsts = append(firsts, slices.Repeat([]uint16{ring.NoSlots}, p-len(firsts))...)
 			firsts = append(firsts, pl.From.At)
 		}

@@ -24,7 +24,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	old := m.Slots()
 	first, last := old.Range(1)
 	m.must(t, &Split{1, first + 100})
-	if q := m.Placements[3]; !q.Splitting() || !slices.Equal(q.Target, m.Placements[1].Actual) || q.NextID != m.Placements[1].NextID {
+	if q := m.Placements[3]; !q.AwaitsSplit() || !slices.Equal(q.Target, m.Placements[1].Actual) || q.NextID != m.Placements[1].NextID {
 		t.Fatalf("the new placement is %+v", q)
 	}
 	if got := m.Slots(); got.Len() != 3 || got.OfSlot(last) != 1 {

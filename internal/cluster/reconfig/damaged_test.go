@@ -75,7 +75,7 @@ func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T)
 	silent := func(s *scene) *scene {
 		s.pl.Target, s.pl.Revision = target(1, 2, 4), 4
 		s.v.Heard = func(n ring.NodeID) bool { return n != node(4) }
-		s.v.Splitting = func(uint32) bool { return splitting }
+		s.v.HasReservedSplit = func(uint32) bool { return splitting }
 		return s
 	}
 	s := silent(newScene([]int{1, 2}, 4))

@@ -83,8 +83,8 @@ type View struct {
 	Damaged func(group uint32, r raftgroup.Replica) bool
 	// Empty reports whether a group is a partition without keys. nil: none is.
 	Empty func(group uint32) bool
-	// Splitting reports whether a group is a partition with a reserved split. nil: none is.
-	Splitting func(group uint32) bool
+	// HasReservedSplit reports whether a group is a partition with a reserved split. nil: none is.
+	HasReservedSplit func(group uint32) bool
 }
 
 // progress returns the state of a group's replicas by their id. The leader's own replica is only Active.
@@ -226,7 +226,7 @@ func (m *Mover) next(
 // A group with a learner does not split, and its target does not change before the split has ended.
 // Such a learner replaces a damaged replica.
 func blocksSplit(group uint32, node ring.NodeID, v *View) bool {
-	return v.Splitting != nil && !v.Heard(node) && v.Splitting(group)
+	return v.HasReservedSplit != nil && !v.Heard(node) && v.HasReservedSplit(group)
 }
 
 // isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and

@@ -71,7 +71,7 @@ const smallEntry = 16 << 10
 // and ErrLimit if it is refused. Otherwise the caller passes the result to Reserve.
 func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservation, err error) {
 	l := a.limiter
-	if l.peers.AnyHasFlag(peers.OverMemory|peers.Strained) && a.commands.Grows(entry) {
+	if l.peers.AnyHasFlag(peers.OverMemory|peers.Pressure) && a.commands.Grows(entry) {
 		if err := l.admitToFollowers(a.group.Replicas(), a.commands.IsCommit(entry)); err != nil {
 			return r, err
 		}

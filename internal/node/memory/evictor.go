@@ -37,7 +37,7 @@ type Source struct {
 	Index         uint64 // of the last applied entry, and so the newest version of any key
 	Configuration *raftgroup.Configuration
 	Leads         bool // only the leader evicts
-	Splitting     bool // the table still has keys that have moved to another partition
+	HasMovedKeys  bool // the table still has keys that have moved to another partition
 	// Protects reports whether a key must not be evicted now, for example because a transaction has locked it.
 	Protects func(key []byte) bool
 }
@@ -235,7 +235,7 @@ const lowerTargetAfterMs = 200
 // only after a while, and only if it has heard from the peer since. A dead node needs no memory.
 func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
 	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
-	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.Splitting }) {
+	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.HasMovedKeys }) {
 		clear(e.targets)
 		return nil, 0
 	}

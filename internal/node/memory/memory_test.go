@@ -210,7 +210,7 @@ func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 				t.Errorf("%s: %v, want %v", when, err, want)
 			}
 		}
-		n.followerReports(peers.Strained)
+		n.followerReports(peers.Pressure)
 		expect("the follower lags behind", wal.ErrBusy)
 		n.followerReports(peers.OverMemory)
 		expect("the follower is full", ErrLimit)

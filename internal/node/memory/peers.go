@@ -26,7 +26,7 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 // Flags returns the state of this node's memory, which the node broadcasts to its peers.
 func (l *Limiter) Flags() (flags uint16) {
 	if l.Usage.UnderPressure() || farOver(l.Usage) && l.Evictor.enabled() {
-		flags = peers.Strained
+		flags = peers.Pressure
 	}
 	if l.Clients.full() {
 		flags |= peers.RepliesFull
@@ -105,7 +105,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 			return ErrLimit
 		case silent:
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
-		case flags&peers.Strained != 0, evicts && stepOf(flags) >= laggingStep:
+		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:
 			err = wal.ErrBusy
 		}
 	}

@@ -21,9 +21,9 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 			continue
 		}
 		locks := p.Locks()
-		source := memory.Source{Number: p.Number, Table: p.Table, Leads: p.Leads(), Splitting: p.Splits.Splitting()}
+		source := memory.Source{Number: p.Number, Table: p.Table, Leads: p.Leads(), HasMovedKeys: p.Splits.HasMovedKeys()}
 		source.Protects = func(key []byte) bool {
-			moved := source.Leads && p.Splits.Splitting() && s.Partition(key) != p // the new partition has it, too
+			moved := source.Leads && p.Splits.HasMovedKeys() && s.Partition(key) != p // the new partition has it, too
 			return moved || locks != nil && locks.HasKey(key)
 		}
 		p.mu.Lock()

@@ -29,7 +29,7 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	defer p.mu.Unlock()
 	m := p.position()
 	logNeeded := known != NoSnapshot && p.Splits.LogNeeded() && !mutant.On(mutant.EarlyParentSnapshot)
-	if p.replacing || p.Splits.Splitting() || logNeeded || m.Index == known {
+	if p.replacing || p.Splits.HasMovedKeys() || logNeeded || m.Index == known {
 		return m, nil
 	}
 	if known != NoSnapshot {

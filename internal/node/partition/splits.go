@@ -20,7 +20,7 @@ func (p *Partition) Databases() [database.Count]store.Count { return p.Splits.Da
 
 // SweepTable is store.Table.SweepUntil that keeps the count of moved keys right.
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {
-	if !p.Splits.Splitting() {
+	if !p.Splits.HasMovedKeys() {
 		return p.Table.SweepUntil(limit, now, most)
 	}
 	p.mu.Lock()

@@ -34,12 +34,12 @@ const (
 	Declining     = 1 // it should lead no group
 	DiskFull      = 2
 	OverMemory    = 4 // it has reached its memory limit
-	Strained      = 8 // writes should wait until it has freed memory
+	Pressure      = 8 // writes should wait until it has freed memory
 	StepShift     = 4 // the position of the four bits that say how far it is above its memory limit
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // it has no memory for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
 
 	// MemoryFlags are the flags that describe the memory.
-	MemoryFlags = OverMemory | Strained | MemoryStep | RepliesFull
+	MemoryFlags = OverMemory | Pressure | MemoryStep | RepliesFull
 )

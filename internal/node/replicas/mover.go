@@ -75,10 +75,10 @@ func (s *schedule) begin(now time.Time, partitions int) bool {
 func (m *Mover) peerView() *reconfig.View {
 	return &reconfig.View{
 		Progress: m.Loop.Host().Progress, Declines: m.Own.DeclinesLeadership(), PeerDeclines: m.peerDeclinesLeadership,
-		Heard:     func(node ring.NodeID) bool { return !m.Peers.Silent(node) },
-		Damaged:   m.Peers.IsDamaged,
-		Empty:     m.isEmpty,
-		Splitting: func(group uint32) bool { return group > 0 && m.Meta.View().Splits(int(group)-1) },
+		Heard:            func(node ring.NodeID) bool { return !m.Peers.Silent(node) },
+		Damaged:          m.Peers.IsDamaged,
+		Empty:            m.isEmpty,
+		HasReservedSplit: func(group uint32) bool { return group > 0 && m.Meta.View().HasReservedSplit(int(group)-1) },
 	}
 }
 

@@ -208,7 +208,7 @@ func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) (err 
 // On the loop.
 func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (removed bool) {
 	p := r.Partitions.OfGroup(st.Group)
-	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.Splitting() || p.Splits.LogNeeded() {
+	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.HasMovedKeys() || p.Splits.LogNeeded() {
 		return false
 	}
 	err := r.Loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))

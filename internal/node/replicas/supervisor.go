@@ -143,7 +143,7 @@ func (s *Supervisor) Maintain() {
 func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 	if view != s.view {
 		s.view = view
-		s.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.Splitting() })
+		s.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.AwaitsSplit() })
 	}
 	all := s.Partitions.Partitions()
 	s.onlyRaft = s.onlyRaft || !slices.ContainsFunc(all, (*partition.Partition).IsStandalone)

@@ -47,7 +47,7 @@ func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 		if c := s.copies[int(child)]; c != nil {
 			ready = c.ready.Load() || !c.ownsChild
 		} else if pl := s.c.View().Group(child + 1); pl != nil {
-			ready = !pl.Splitting() || !s.mayCopy(s.all[pl.From.Partition], int(child))
+			ready = !pl.AwaitsSplit() || !s.mayCopy(s.all[pl.From.Partition], int(child))
 		}
 	})
 	if ready {

@@ -129,7 +129,7 @@ func (f *fixture) putAll(route func(key []byte) *partition.Partition, bytes int)
 // expectDivided checks that each key is only in the table of its slot, with a value of this size.
 func (f *fixture) expectDivided(bytes int) {
 	f.t.Helper()
-	if f.parent.Splits.Splitting() || f.child.Table.Len() == 0 || f.parent.Table.Len()+f.child.Table.Len() != keys {
+	if f.parent.Splits.HasMovedKeys() || f.child.Table.Len() == 0 || f.parent.Table.Len()+f.child.Table.Len() != keys {
 		f.t.Fatalf("the parent has %d keys, and the child %d", f.parent.Table.Len(), f.child.Table.Len())
 	}
 	for i := range keys {

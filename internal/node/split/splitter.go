@@ -105,7 +105,7 @@ func (s *Splitter) AddSplitsFrom(view *meta.State) {
 		return
 	}
 	for i := range view.Placements {
-		if pl := &view.Placements[i]; pl.From != nil && !pl.Splitting() {
+		if pl := &view.Placements[i]; pl.From != nil && !pl.AwaitsSplit() {
 			s.AddSplit(command.Split{At: pl.From.At, Into: i})
 		}
 	}
@@ -113,7 +113,7 @@ func (s *Splitter) AddSplitsFrom(view *meta.State) {
 
 // Maintain does the next step of phases 1 and 2 for a child, whose placement has From set. On the loop.
 func (s *Splitter) Maintain(child int, pl *meta.Placement, now time.Time) {
-	if !pl.Splitting() {
+	if !pl.AwaitsSplit() {
 		s.expireCopy(child, now)
 		return
 	}
@@ -172,5 +172,5 @@ func (s *Splitter) Misses(group uint32, id uint64) bool {
 	pl := view.Group(uint64(group))
 	mine := func(r meta.Replica) bool { return r.Node == s.c.Network.Self() && r.ID == id }
 	return pl != nil && pl.From != nil && s.mayCreate(int(group)-1, id) &&
-		(pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
+		(pl.AwaitsSplit() || slices.ContainsFunc(pl.Actual, mine))
 }

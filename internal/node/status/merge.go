@@ -98,7 +98,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		}
 	}
 	for child, pl := range o.view.Placements {
-		if pl.Splitting() && pl.From.Partition < len(parts) {
+		if pl.AwaitsSplit() && pl.From.Partition < len(parts) {
 			parts[pl.From.Partition].Splitting = child
 		}
 	}

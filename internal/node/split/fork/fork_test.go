@@ -198,7 +198,7 @@ func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	f := apply(command.AppendSplit(command.Begin(nil), split))
 	defer f.View.Close()
 	p.AbortMirror(m) // too late to have an effect
-	if !f.Filled || !p.Splitting() || f.DuplicateBytes() == 0 {
+	if !f.Filled || !p.HasMovedKeys() || f.DuplicateBytes() == 0 {
 		t.Fatalf("%+v", f)
 	}
 	for i := range keys {

@@ -9,7 +9,7 @@ import (
 
 // Databases is t.Databases without the moved keys, if CountIsExact.
 func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
-	if !p.Splitting() {
+	if !p.HasMovedKeys() {
 		return t.Databases()
 	}
 	p.mu.Lock()
@@ -33,7 +33,7 @@ func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 func (p *Parent) CountIsExact() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.Splitting() || p.uncounted == 0
+	return !p.HasMovedKeys() || p.uncounted == 0
 }
 
 // CountMoved records the number of keys that a split has moved. The child's table has all of them, and has not

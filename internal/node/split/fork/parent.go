@@ -95,8 +95,8 @@ func (p *Parent) begin() {
 	p.uncounted++
 }
 
-// Splitting reports whether the table still has keys that a split has moved to a child.
-func (p *Parent) Splitting() bool { return p.splitting.Load() > 0 }
+// HasMovedKeys reports whether the table still has keys that a split has moved to a child.
+func (p *Parent) HasMovedKeys() bool { return p.splitting.Load() > 0 }
 
 // EndSplit records that the moved keys of one split are deleted.
 func (p *Parent) EndSplit() { p.splitting.Add(-1) }
