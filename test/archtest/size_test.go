@@ -25,7 +25,7 @@ var ceilings = map[string]int{
 	"internal/auth":      17_370,
 	"internal/base":      32_790,
 	"internal/changelog": 7_450,
-	"internal/cluster":   105_770,
+	"internal/cluster":   105_610,
 	"internal/command":   42_220,
 	"internal/engine":    92_150,
 	"internal/node":      121_390,

@@ -111,6 +111,21 @@ func (c *Configuration) Has(id uint64) bool {
 	return c.votes(id) || slices.Contains(c.Learners, id)
 }
 
+// isQuorum reports whether the replicas for which agrees is true are a majority of the voters. During a joint
+// change, they must also be a majority of the old voters.
+func (c *Configuration) isQuorum(agrees func(id uint64) bool) bool {
+	isMajority := func(voters []uint64) bool {
+		yes := 0
+		for _, id := range voters {
+			if agrees(id) {
+				yes++
+			}
+		}
+		return yes > len(voters)/2
+	}
+	return isMajority(c.Voters) && (!c.Joint() || isMajority(c.Outgoing))
+}
+
 // Replicas returns the replicas with their roles, sorted by id. In a joint configuration, the voters of the
 // old and of the new configuration are all listed as voters.
 func (c *Configuration) Replicas() []Replica {
@@ -145,12 +160,12 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		LearnersNext: slices.Clone(cs.GetLearnersNext()),
 		AutoLeave:    cs.GetAutoLeave(),
 		Revision:     c.Revision,
+		nodes:        slices.Clone(c.nodes),
 	}
 	d := &varint.Reader{Unread: context}
 	if len(context) > 0 { // an entry that leaves a joint configuration has no context
 		next.Revision = max(next.Revision, d.Number())
 	}
-	next.nodes = slices.Clone(c.nodes)
 	for _, added := range decodeReplicaNodes(d) {
 		next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return p.id == added.id })
 		next.nodes = append(next.nodes, added)

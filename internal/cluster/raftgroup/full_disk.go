@@ -104,7 +104,10 @@ type Disks struct {
 // Refusal returns the error for a write to a group if disks are full. It returns wal.ErrBusy while a node
 // with space may take over the group, and then wal.ErrNoSpace.
 func (k *Disks) Refusal(conf *Configuration) error {
-	most := k.majorityHasSpace(conf, conf.Voters) && (!conf.Joint() || k.majorityHasSpace(conf, conf.Outgoing))
+	most := conf.isQuorum(func(id uint64) (hasSpace bool) {
+		node, _ := conf.Node(id)
+		return node == k.Self && !k.Full || node != k.Self && !k.PeerFull(node)
+	})
 	switch {
 	case most && !k.Full:
 		return nil
@@ -112,18 +115,6 @@ func (k *Disks) Refusal(conf *Configuration) error {
 		return wal.ErrBusy
 	}
 	return wal.ErrNoSpace
-}
-
-// majorityHasSpace reports whether a majority of the voters' nodes have space on their disks.
-func (k *Disks) majorityHasSpace(conf *Configuration, voters []uint64) bool {
-	have := 0
-	for _, id := range voters {
-		node, _ := conf.Node(id)
-		if node == k.Self && !k.Full || node != k.Self && !k.PeerFull(node) {
-			have++
-		}
-	}
-	return have > len(voters)/2
 }
 
 // admit refuses a proposal for which this node's log has no space.

@@ -138,7 +138,6 @@ func (h *Host) Remove(group uint32) {
 	r.close()
 	delete(h.replicas, group)
 	h.order = slices.DeleteFunc(h.order, func(o *replica) bool { return o == r })
-	h.dirty = slices.DeleteFunc(h.dirty, func(o *replica) bool { return o == r })
 	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
 	h.early = slices.DeleteFunc(h.early, func(e earlyWait) bool {
 		if e.r == r {

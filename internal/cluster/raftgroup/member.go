@@ -49,7 +49,8 @@ func Open(c MemberConfig) (*Member, error) {
 		voters = append(voters, Replica{uint64(i + 1), node, Voter})
 	}
 	conf := Among(voters...)
-	if conf.ReplicaOn(c.Self) == 0 {
+	self := conf.ReplicaOn(c.Self)
+	if self == 0 {
 		return nil, errors.New("this node is not one of the group's members")
 	}
 	o := c.Options
@@ -73,7 +74,7 @@ func Open(c MemberConfig) (*Member, error) {
 		return nil, err
 	}
 	hard, _ := recovery.Raft()
-	hard.Replica = conf.ReplicaOn(c.Self)
+	hard.Replica = self
 	err = cmp.Or(recovery.Finish(), loop.host.Add(RaftConfig{
 		Group: memberGroup, Hard: hard, Conf: conf, Machine: applyFunc(c.Apply), Entries: recovery.Tail(),
 	}))

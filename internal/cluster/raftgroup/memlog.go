@@ -109,10 +109,9 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	}
 	// Use a new slice when entries are replaced: Raft may still hold the old one.
 	if keep < len(l.entries) {
-		l.entries = append(l.entries[:keep:keep], entries...)
-	} else {
-		l.entries = append(l.entries, entries...)
+		l.entries = l.entries[:keep:keep]
 	}
+	l.entries = append(l.entries, entries...)
 	for _, e := range entries {
 		l.bytes += entryBytes(e)
 		if term := e.GetTerm(); term != l.newest {

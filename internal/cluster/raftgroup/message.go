@@ -273,10 +273,7 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 // reads. Such messages are small, and do not wait behind entries. Answers to appends are not
 // urgent, because each iteration under load would then send two frames to a node.
 func isUrgent(b []byte) bool {
-	if isRound(b) {
-		return true
-	}
-	_, n := binary.Uvarint(b) // the group
+	_, n := binary.Uvarint(b) // the group; a round has 0 here, and then its own type
 	switch raftpb.MessageType(b[n]) {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgProp:
 		return false
@@ -298,9 +295,6 @@ func onlyHeartbeats(frame []byte) bool {
 }
 
 func isHeartbeat(b []byte) bool {
-	if isRound(b) {
-		return false
-	}
 	_, n := binary.Uvarint(b)                  // the group
 	if n <= 0 || len(b) < n+2 || b[n+1] != 0 { // flags
 		return false

@@ -62,7 +62,7 @@ func (h *Host) Work(fx *Effects) error {
 		h.dirty = nil
 		for _, r := range groups {
 			if h.replicas[r.c.Group] != r {
-				continue
+				continue // it was removed
 			}
 			for _, m := range r.outgoing {
 				r.send(m, fx)
@@ -84,7 +84,8 @@ func (h *Host) Work(fx *Effects) error {
 	return nil
 }
 
-// work processes all events of the group.
+// work passes the group's proposals and reads to Raft, and sorts out what Raft wants done (its Ready), until
+// nothing is left. Raft words every request as a message, also those for this replica's own log and Machine.
 func (r *replica) work(fx *Effects) error {
 	r.dirty, r.mayEndAt = false, math.MaxUint64
 	if !r.recorded {
@@ -109,9 +110,9 @@ func (r *replica) work(fx *Effects) error {
 		for i, m := range rd.Messages {
 			var err error
 			switch to := m.GetTo(); {
-			case to == raft.LocalAppendThread:
+			case to == raft.LocalAppendThread: // "store this"
 				r.append(m, fx)
-			case to == raft.LocalApplyThread:
+			case to == raft.LocalApplyThread: // "these entries are committed": see apply.go
 				r.unapplied.messages.Push(m)
 				err = r.applyCommitted(fx)
 			case m.GetType() == raftpb.MsgVote:
@@ -211,8 +212,7 @@ func (h *Host) respond(r *replica, msgs []*raftpb.Message, fx *Effects) {
 	if len(fx.Records) > 0 {
 		batch++ // the batch that this Work will return
 	}
-	if batch <= h.durable || mutant.On(mutant.EarlyAck) {
-		// wrong on purpose: acknowledge before the records are durable
+	if batch <= h.durable || mutant.On(mutant.EarlyAck) { // the mutant acknowledges before the records are durable
 		h.deliver(r, msgs)
 		return
 	}

@@ -80,13 +80,14 @@ func (r *replica) leads() bool {
 func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
 	var cc raftpb.ConfChangeV2
-	if err := proto.Unmarshal(e.Data, &cc); err != nil {
+	var next *Configuration
+	err := proto.Unmarshal(e.Data, &cc)
+	if err == nil {
+		next, err = r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
+	}
+	if err != nil {
 		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
 			r.c.Group, e.GetIndex(), err)
-	}
-	next, err := r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
-	if err != nil {
-		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
 	}
 	r.conf = next
 	r.sealAt = r.log.last()

@@ -66,8 +66,7 @@ const hardStateBytes = 24
 
 // StateRecord returns the record of a hard state.
 func StateRecord(group uint32, h HardState) wal.Record {
-	b := make([]byte, 0, hardStateBytes)
-	b = le.AppendUint64(b, h.Replica)
+	b := le.AppendUint64(make([]byte, 0, hardStateBytes), h.Replica)
 	b = le.AppendUint64(b, h.Vote)
 	b = le.AppendUint64(b, h.Commit)
 	return wal.Record{Group: group, Type: RecordState, Term: h.Term, Payload: b}

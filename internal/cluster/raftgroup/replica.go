@@ -148,15 +148,13 @@ func newReplica(h *Host, c RaftConfig) (*replica, error) {
 			c.Group, hard.Commit, r.log.last())
 	}
 	rn, err := raft.NewRawNode(h.raftConfig(r))
+	if err == nil && c.Campaign {
+		err = rn.Campaign()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", c.Group, err)
 	}
 	r.rn, r.term = rn, hard.Term
-	if c.Campaign {
-		if err := rn.Campaign(); err != nil {
-			return nil, fmt.Errorf("group %d: %w", c.Group, err)
-		}
-	}
 	r.markDirty()
 	return r, nil
 }

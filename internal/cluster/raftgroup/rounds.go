@@ -374,8 +374,11 @@ func (q *readQueue) answer(id, seq uint64) {
 func (r *replica) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
-		self, seq := r.c.Hard.Replica, q.asked[n-1].seq
-		if !q.majority(r.conf.Voters, self, seq) || r.conf.Joint() && !q.majority(r.conf.Outgoing, self, seq) {
+		confirms := func(id uint64) bool { // the answer to a later round counts, too
+			return id == r.c.Hard.Replica ||
+				slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= q.asked[n-1].seq })
+		}
+		if !r.conf.isQuorum(confirms) {
 			continue
 		}
 		for i := range q.asked[:n] {
@@ -386,19 +389,6 @@ func (r *replica) completeRounds() {
 		q.asked = slices.Delete(q.asked, 0, n)
 		return
 	}
-}
-
-// majority reports whether a majority of voters has confirmed round seq or a later one. The leader counts
-// as a yes.
-func (q *readQueue) majority(voters []uint64, leader, seq uint64) bool {
-	yes := 0
-	for _, id := range voters {
-		if id == leader ||
-			slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= seq }) {
-			yes++
-		}
-	}
-	return yes > len(voters)/2
 }
 
 // keepReaders limits the slice that recycle keeps for reuse.

@@ -82,13 +82,11 @@ func (l *Loop) send() {
 			l.to = append(l.to, node)
 		}
 	}
-	for i := range l.fx.Large {
-		if node := l.fx.Large[i].Node; !slices.Contains(l.to, node) {
-			l.to = append(l.to, node)
-		}
+	for _, large := range l.fx.Large {
+		l.to = append(l.to, large.Node)
 	}
 	slices.SortFunc(l.to, func(a, b ring.NodeID) int { return bytes.Compare(a[:], b[:]) })
-	for _, node := range l.to {
+	for _, node := range slices.Compact(l.to) {
 		if !l.sendTo(node) {
 			l.lost = append(l.lost, node)
 		}
@@ -98,8 +96,8 @@ func (l *Loop) send() {
 // sendTo sends the messages of one node in their order. It returns false at the first that cannot be sent.
 func (l *Loop) sendTo(node ring.NodeID) bool {
 	messages, at := l.fx.Out[node], 0
-	for i := range l.fx.Large {
-		if large := &l.fx.Large[i]; large.Node == node {
+	for _, large := range l.fx.Large {
+		if large.Node == node {
 			if !l.sendFrames(node, messages[at:large.After]) || !l.env.Transport.SendLarge(node, slices.Concat(l.env.FramePrefix, large.Head), large.Data) {
 				return false
 			}
@@ -114,12 +112,11 @@ func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
 		n, urgent := CutMessages(messages, SendBytes)
 		witnessSend(node, messages[:n])
 		l.frame = append(l.frame[:0], l.env.FramePrefix, messages[:n])
-		var sent bool
+		send := l.env.Transport.SendParts
 		if urgent {
-			sent = l.env.Transport.SendUrgent(node, l.frame...)
-		} else {
-			sent = l.env.Transport.SendParts(node, l.frame...)
+			send = l.env.Transport.SendUrgent
 		}
+		sent := send(node, l.frame...)
 		clear(l.frame)
 		if !sent {
 			return false

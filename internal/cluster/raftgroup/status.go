@@ -70,9 +70,9 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Sealed:       r.role == raft.StateLeader && r.applied > r.sealAt && r.appliedTerm == r.term,
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
+		Applying:     r.applying(),
 		Conf:         r.conf,
 	}
-	s.Applying = r.applying()
 	q := &r.proposals
 	s.Queued = len(q.queue)+q.stepped.Len() > 0 || q.gate != nil && q.gate.HasReleased()
 	if s.Leads {
