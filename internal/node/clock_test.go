@@ -1,8 +1,6 @@
 package node
 
 import (
-	"bytes"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -68,10 +66,10 @@ func expiry(n *Node, key string) (at int64, there bool) {
 }
 
 func sweepAll(n *Node) {
-	at := make([]sweepState, len(n.Present()))
+	s := n.newSweeper() // the node's own is running
 	for range 20 {
-		for i, p := range n.Present() {
-			n.sweeper.sweep(p, &at[i], n.opts.Clock())
+		for _, p := range n.Present() {
+			s.Sweep(p, n.opts.Clock())
 		}
 	}
 }
@@ -211,101 +209,6 @@ func (n *Node) mustSync(t *testing.T) {
 	t.Helper()
 	if err := n.Sync(t.Context()); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// TestSweeper_MovesLogTimeOnWhenNobodyWrites: an expired entry of a partition
-// that is not written to goes by an entry without effect, and after a second at the
-// earliest by another.
-func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
-	clock := newFakeClock()
-	n := open(t, clockedOptions(clock, vfs.NewMem(), wal.EverySec))
-	defer n.Close()
-	p := n.Partition([]byte("key"))
-	if err := write(t, n, put(n, "key", "1", command.PutOp{ExpireAt: n.Now() + 100})); err != nil {
-		t.Fatal(err)
-	}
-	var at sweepState
-	sweep := func() (entries uint64) {
-		last := p.Group().Last()
-		n.sweeper.sweep(p, &at, n.opts.Clock())
-		return p.Group().Last() - last
-	}
-	if sweep() != 0 || p.Table.Len() != 1 {
-		t.Error("an entry whose time has not come was swept, or log time moved on")
-	}
-	clock.pass(200 * time.Millisecond)
-	if got := sweep(); got != 1 || p.Table.Len() != 1 {
-		t.Errorf("%d entries move log time on, %d keys; want 1 and 1: only the log's time expires", got, p.Table.Len())
-	}
-	if sweep() != 0 || p.Table.Len() != 0 || n.sweeper.expired.Load() != 1 {
-		t.Errorf("the entry is not swept: %d keys, %d expired", p.Table.Len(), n.sweeper.expired.Load())
-	}
-	for range 3 {
-		clock.pass(time.Minute)
-		if sweep() != 0 {
-			t.Error("log time is moved on although nothing expires")
-		}
-	}
-}
-
-// Expired fields of a hash are removed although nobody writes to it, and the hash with its last field.
-func TestSweeper_RemovesExpiredFields(t *testing.T) {
-	clock := newFakeClock()
-	n := open(t, clockedOptions(clock, vfs.NewMem(), wal.EverySec))
-	defer n.Close()
-	p := n.Partition([]byte("key"))
-	args := [][]byte{[]byte("hsetex"), []byte("key"), []byte("px"), []byte("100"), []byte("fields"), []byte("1"), []byte("field"), []byte("value")}
-	if _, err := n.Submit(p, n.Now(), command.AppendCall(command.Begin(nil), args), nil); err != nil {
-		t.Fatal(err)
-	}
-	var at sweepState
-	n.sweeper.sweep(p, &at, n.opts.Clock())
-	if p.Table.Len() != 1 {
-		t.Fatal("a field has gone before its time")
-	}
-	clock.pass(200 * time.Millisecond)
-	n.sweeper.sweep(p, &at, n.opts.Clock())
-	if p.Table.Len() != 0 {
-		t.Fatal("the hash is still there")
-	}
-	last := p.Group().Last()
-	for range 3 {
-		clock.pass(time.Minute)
-		n.sweeper.sweep(p, &at, n.opts.Clock())
-	}
-	if got := p.Group().Last(); got != last {
-		t.Errorf("%d writes although no field is left", got-last)
-	}
-}
-
-// Without reads, a round finds only one hash.
-func TestSweeper_RemovesAnExpiredFieldThatWasRead(t *testing.T) {
-	clock := newFakeClock()
-	o := clockedOptions(clock, vfs.NewMem(), wal.EverySec)
-	o.Partitions = 1
-	n := open(t, o)
-	defer n.Close()
-	p := n.Partition(nil)
-	const hashes = 50
-	submit := func(format string, i int) {
-		t.Helper()
-		args := bytes.Fields(fmt.Appendf(nil, format, i))
-		if _, err := n.Submit(p, n.Now(), command.AppendCall(command.Begin(nil), args), make(waiter, 1)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for i := range hashes {
-		submit("hsetex %d px 100 fields 1 field value", i)
-	}
-	clock.pass(200 * time.Millisecond)
-	for i := range hashes {
-		submit("hget %d field", i)
-	}
-	var at sweepState
-	n.sweeper.sweep(p, &at, n.opts.Clock())
-	if left := p.Table.Len(); left != 0 {
-		t.Errorf("%d of %d hashes are left after one round", left, hashes)
 	}
 }
 

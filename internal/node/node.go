@@ -142,7 +142,7 @@ type Node struct {
 	partitions []*partition.Partition
 	memory     *store.Memory
 	limit      *memory.Limiter
-	sweeper    sweeper
+	sweeper    *Sweeper
 	standby    standby.State
 
 	meta      *metagroup.Replica
@@ -282,11 +282,11 @@ func (n *Node) makeParts() {
 	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
 	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = &admin.Executor{Versions: n.Versions}
-	n.sweeper.init(n)
 	n.makeStorageParts()
+	n.sweeper = n.newSweeper()
 	n.status = status.Collector{
 		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.DurabilityName()},
-		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: &n.sweeper, Snapshots: n.snapshots,
+		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: n.sweeper, Snapshots: n.snapshots,
 		ChangeLog: n.changeLog, Standby: &n.standby,
 	}
 }
@@ -541,3 +541,11 @@ func (n *Node) DurabilityName() string {
 
 // Status returns the part that describes the node and its cluster.
 func (n *Node) Status() *status.Collector { return &n.status }
+
+// newSweeper returns a sweeper that also closes the backups which no client reads.
+func (n *Node) newSweeper() *Sweeper {
+	return New(n.Set, Config{
+		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
+		EachRound: n.backups.Expire,
+	})
+}

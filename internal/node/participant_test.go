@@ -212,7 +212,7 @@ func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 }
 
 // A write of a locked key would wait in the leader, and take effect after FINISH.
-func TestParticipant_SweeperAndEvictionSkipLockedKeys(t *testing.T) {
+func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
@@ -221,15 +221,6 @@ func TestParticipant_SweeperAndEvictionSkipLockedKeys(t *testing.T) {
 		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
 		c.mustParticipate(1, setting(1, locked, 0, 1))
 		n := c.leader(1)
-		n.sweeper.removeWatched(n.partitions[1], n.Now()+7_200_000, [][]byte{[]byte(locked)})
-		c.mustParticipate(1, &txn.Finish{Epoch: 1, ID: txn.ID{Epoch: 1, Counter: 1}})
-		c.put(free, "1") // behind all writes that FINISH has released
-		if got := c.get(locked); got != "old" {
-			t.Fatalf("the sweeper has written a locked key: it has %q", got)
-		}
-
-		c.mustParticipate(1, setting(2, locked, 0, 1))
-		n = c.leader(1)
 		suite.Eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
 		sources, _ := n.EvictionSources()
 		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {

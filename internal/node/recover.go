@@ -66,7 +66,7 @@ func (n *Node) Load(ctx context.Context) error {
 
 // start starts the node's goroutines.
 func (n *Node) start() {
-	n.wg.Go(n.sweeper.run)
+	n.wg.Go(func() { n.sweeper.Run(n.stop) })
 	n.wg.Go(func() { n.limit.Evictor.Run(n.stop) })
 	n.wg.Go(func() { n.limit.Maintain(n.stop) })
 	if n.network != nil {

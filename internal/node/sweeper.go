@@ -2,14 +2,18 @@ package node
 
 import (
 	"bytes"
+	"log/slog"
 	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -26,13 +30,25 @@ const (
 	restAfter = 600
 )
 
-// sweeper deletes expired entries in small steps, on a goroutine of its own.
-type sweeper struct {
-	n          *Node
-	list       sweepList
-	states     []sweepState  // index: partition
-	expired    atomic.Uint64 // deleted entries
-	clockJumps atomic.Uint64 // jumps of the system clock; see monoclock.Clock.Jumped
+// Config has what a Sweeper depends on, beside the partitions.
+type Config struct {
+	Clock   *monoclock.Clock
+	Ticks   timeutil.AlignedClock // begins the rounds
+	Standby *standby.State        // a standby keeps expired keys for longer
+	Budget  time.Duration         // a round visits no further partition after this time
+	Logger  *slog.Logger
+	// EachRound is called at the start of each round. Other periodic work uses it to save a goroutine's wake-ups.
+	EachRound func(now time.Time)
+}
+
+// Sweeper deletes expired keys in small steps.
+type Sweeper struct {
+	c      Config
+	set    *partition.Set
+	list   sweepList
+	states []sweepState // index: partition
+
+	expired, clockJumps atomic.Uint64
 }
 
 // sweepState is what the sweeper remembers of one partition.
@@ -41,52 +57,60 @@ type sweepState struct {
 	clockEntryAt time.Time // of the last entry without effect
 }
 
-func (s *sweeper) init(n *Node) {
-	s.n, s.states = n, make([]sweepState, len(n.partitions))
-	s.list.until = make([]int, len(n.partitions))
+// New returns a Sweeper for the partitions of a node. It does nothing until Run or Sweep is called.
+func New(set *partition.Set, c Config) *Sweeper {
+	count := len(set.Partitions())
+	return &Sweeper{c: c, set: set, list: sweepList{until: make([]int, count)}, states: make([]sweepState, count)}
 }
 
-func (s *sweeper) run() {
-	n := s.n
+// Expired returns the number of keys that were deleted.
+func (s *Sweeper) Expired() uint64 { return s.expired.Load() }
+
+// ClockJumps returns how often the system clock has jumped: see monoclock.Clock.Jumped.
+func (s *Sweeper) ClockJumps() uint64 { return s.clockJumps.Load() }
+
+// Run sweeps in rounds until stop is closed.
+func (s *Sweeper) Run(stop <-chan struct{}) {
+	limiter := s.set.Limiter
 	next, full := 0, false
 	for round := 0; ; round++ {
 		select {
-		case <-n.stop:
+		case <-stop:
 			return
-		case <-n.clock.Next(sweepEvery):
+		case <-s.c.Ticks.Next(sweepEvery):
 		}
-		began := n.opts.Clock()
-		if by := n.now.Jumped(); by != 0 {
+		began := s.c.Clock.Wall()
+		if by := s.c.Clock.Jumped(); by != 0 {
 			s.clockJumps.Add(1)
-			n.logger.Warn("the system clock has jumped: keys expire by the new time",
+			s.c.Logger.Warn("the system clock has jumped: keys expire by the new time",
 				"by", time.Duration(by)*time.Millisecond)
 		}
-		n.backups.Expire(began)
-		if n.limit.Evictor.Needed() { // no write may follow the one that has exceeded the limit
-			n.limit.Evictor.Wake()
+		s.c.EachRound(began)
+		if limiter.Evictor.Needed() { // no write may follow the one that has exceeded the limit
+			limiter.Evictor.Wake()
 		}
-		all := n.Present()
-		list := s.list.update(all, round, n.TakeModeChange())
-		n.limit.Clients.Tick(s.list.replicas, len(all))
+		all := s.set.Present()
+		list := s.list.update(all, round, s.set.TakeModeChange())
+		limiter.Clients.Tick(s.list.replicas, len(all))
 		s.forwardAcks(list)
 		// A very large table may still have memory to free after restAfter rounds.
 		if p := all[round%len(all)]; s.list.until[p.Number] <= round && !p.Stalled() {
-			s.sweep(p, &s.states[p.Number], began)
+			s.Sweep(p, began)
 		}
 		for range list {
 			next %= len(list)                 // it may have become shorter
 			if p := list[next]; p.Stalled() { // the other partitions must not wait for it
-				full = full || n.limit.TableFull()
+				full = full || limiter.TableFull()
 			} else {
-				s.sweep(p, &s.states[p.Number], began)
+				s.Sweep(p, began)
 				full = full || p.Table.Full()
 			}
 			next++
 			if next == len(list) {
-				n.limit.SetTableFull(full)
+				limiter.SetTableFull(full)
 				next, full = 0, false
 			}
-			if n.opts.Clock().Sub(began) > n.opts.SweepBudget {
+			if s.c.Clock.Wall().Sub(began) > s.c.Budget {
 				break
 			}
 		}
@@ -123,20 +147,22 @@ func (l *sweepList) update(all []*partition.Partition, round int, modeChanged bo
 	return l.partitions
 }
 
-// sweep deletes expired entries of p and frees unused memory of its table. It deletes only entries that are
-// expired by the log's time. Otherwise a later write with an earlier time stamp could find the entry on
+// Sweep deletes expired entries of p and frees unused memory of its table. It deletes only entries that are
+// expired by the log's time. Otherwise a later write with an earlier timestamp could find the entry on
 // some replicas but not on others. If entries are expired only by the node's clock, and no write advances
-// the log's time, sweep proposes an entry without effect. The same entry sets the log's time back after a
+// the log's time, Sweep proposes an entry without effect. The same entry sets the log's time back after a
 // wrong clock has moved it far ahead, and frees the replies of expired sessions, and
-// old ones for which the node has no room.
-func (s *sweeper) sweep(p *partition.Partition, state *sweepState, began time.Time) {
-	n := s.n
-	now := n.Now()
-	due := n.standby.ExpiryTime(now)
+// old ones for which the node has no memory.
+//
+// began is the start of the round, on the wall clock. Sweep must not be called while Run is running.
+func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) {
+	state := &s.states[p.Number]
+	now := s.set.Now()
+	due := s.c.Standby.ExpiryTime(now)
 	var limit store.SweepLimit
 	var stale bool
 	p.Locked(func(g *statemachine.Group) {
-		limit = state.limit(n, p, g)
+		limit = state.limit(s.set.Log, p, g)
 		stale = g.LogTime().Ahead(now) && p.Locks() == nil || g.NeedsPurge(due)
 	})
 	p.UpdateMemory()
@@ -146,7 +172,7 @@ func (s *sweeper) sweep(p *partition.Partition, state *sweepState, began time.Ti
 	s.sweepFields(p, now)
 	since := began.Sub(state.clockEntryAt)
 	reclaims := since >= reclaimEvery && p.Clients().MustReclaim()
-	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !n.Leads(p) {
+	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !p.Leads() {
 		return
 	}
 	state.clockEntryAt = began
@@ -154,20 +180,19 @@ func (s *sweeper) sweep(p *partition.Partition, state *sweepState, began time.Ti
 	if reclaims {
 		command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
 	}
-	pos, err := n.Submit(p, now, entry, nil)
+	pos, err := s.set.Writer.Submit(p, now, entry, nil)
 	if err != nil {
-		n.logger.Debug("log time not moved on", "partition", p.Number, "err", err)
+		s.c.Logger.Debug("log time not moved on", "partition", p.Number, "err", err)
 		return
 	}
-	n.FlushLog(pos) // after an error, the process ends
+	s.set.Log.FlushLog(pos) // after an error, the process ends
 }
 
 // removeWatched removes expired keys that clients watch. The partition's leader does it with a
 // write, so that all replicas record the change at the same index.
-func (s *sweeper) removeWatched(p *partition.Partition, now int64, keys [][]byte) {
-	n := s.n
+func (s *Sweeper) removeWatched(p *partition.Partition, now int64, keys [][]byte) {
 	keys = withoutLocked(p, keys)
-	if len(keys) == 0 || !n.Leads(p) {
+	if len(keys) == 0 || !p.Leads() {
 		return
 	}
 	entry := command.Begin(nil)
@@ -175,13 +200,13 @@ func (s *sweeper) removeWatched(p *partition.Partition, now int64, keys [][]byte
 		entry = command.AppendDelete(entry, key, command.DeleteOp{Flags: command.IfVersion})
 	}
 	command.SetCount(entry, len(keys))
-	pos, err := n.Submit(p, now, entry, nil)
+	pos, err := s.set.Writer.Submit(p, now, entry, nil)
 	if err != nil {
-		n.logger.Debug("watched keys that have expired are not removed yet", "partition", p.Number, "err", err)
+		s.c.Logger.Debug("watched keys that have expired are not removed yet", "partition", p.Number, "err", err)
 		return
 	}
 	s.expired.Add(uint64(len(keys)))
-	n.FlushLog(pos) // after an error, the process ends
+	s.set.Log.FlushLog(pos) // after an error, the process ends
 }
 
 // withoutLocked removes the keys that a pending batch has locked. Their writes would pile up.
@@ -198,27 +223,26 @@ const fieldWrites = 16
 // sweepFields removes expired fields of hashes, so that their memory is free even if no client
 // writes to the hash any more. The partition's leader does it with writes, because the fields of a
 // hash must be the same on all replicas.
-func (s *sweeper) sweepFields(p *partition.Partition, now int64) {
-	n := s.n
+func (s *Sweeper) sweepFields(p *partition.Partition, now int64) {
 	keys := p.Table.SeenExpired() // one write for each
-	if !n.Leads(p) {
+	if !p.Leads() {
 		return
 	}
-	found, fields := p.Table.ExpiredFields(n.standby.ExpiryTime(now), sweepBatch)
+	found, fields := p.Table.ExpiredFields(s.c.Standby.ExpiryTime(now), sweepBatch)
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return fields > 0 && bytes.Equal(key, found) })
 	for range min((fields+command.ExpiredAtOnce-1)/command.ExpiredAtOnce, fieldWrites) {
 		keys = append(keys, found)
 	}
 	var until uint64
 	for _, key := range withoutLocked(p, keys) {
-		pos, err := n.Submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key), nil)
+		pos, err := s.set.Writer.Submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key), nil)
 		if err != nil {
-			n.logger.Debug("expired fields not removed", "partition", p.Number, "err", err)
+			s.c.Logger.Debug("expired fields not removed", "partition", p.Number, "err", err)
 			break
 		}
 		until = max(until, pos)
 	}
-	n.FlushLog(until) // after an error, the process ends
+	s.set.Log.FlushLog(until) // after an error, the process ends
 }
 
 // sweepable tracks which entries of a partition the sweeper may remove: those that are safe in the
@@ -231,23 +255,23 @@ type sweepable struct {
 
 // limit returns the limit for a round of the sweeper. While the newest entries are not safe, these
 // are the entries before an earlier round. The partition is locked.
-func (s *sweepable) limit(n *Node, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
-	limit := s.safeLimit(n, p, g)
+func (s *sweepable) limit(log *partition.Log, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
+	limit := s.safeLimit(log, p, g)
 	limit.Keep = g.Watched()
 	// A watch that begins during the sweep must not miss a key that expires later.
 	limit.Time = min(limit.Time, g.State().Stamp)
 	return limit
 }
 
-func (s *sweepable) safeLimit(n *Node, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
+func (s *sweepable) safeLimit(log *partition.Log, p *partition.Partition, g *statemachine.Group) store.SweepLimit {
 	if p.Mode() == partition.ModeRaft { // applied entries are committed
 		return store.SweepLimit{Version: math.MaxUint64, Time: math.MaxInt64}
 	}
-	if n.Safe(s.pos) {
+	if log.Safe(s.pos) {
 		s.safe = s.later
 		state := g.State()
 		s.later, s.pos = store.SweepLimit{Version: state.Index, Time: state.Stamp}, p.Latest()
-		if n.Safe(s.pos) {
+		if log.Safe(s.pos) {
 			s.safe = s.later
 		}
 	}
@@ -255,32 +279,25 @@ func (s *sweepable) safeLimit(n *Node, p *partition.Partition, g *statemachine.G
 }
 
 // forwardAcks writes the recent acknowledgements to the partitions in which they free large replies.
-func (s *sweeper) forwardAcks(all []*partition.Partition) {
-	n := s.n
-	acks := n.limit.Clients.TakeAcks()
+func (s *Sweeper) forwardAcks(all []*partition.Partition) {
+	acks := s.set.Limiter.Clients.TakeAcks()
 	if len(acks) == 0 {
 		return
 	}
 	var until uint64
 	for _, p := range all {
-		if !p.Clients().Keeps(statemachine.KeptLarge) || !n.Leads(p) || p.Stalled() {
+		if !p.Clients().Keeps(statemachine.KeptLarge) || !p.Leads() || p.Stalled() {
 			continue
 		}
 		var useful []command.Session
 		p.Locked(func(g *statemachine.Group) { useful = g.Acknowledgements(acks) })
 		for _, id := range useful {
-			pos, err := n.Submit(p, n.Now(), command.AppendClock(command.BeginSession(nil, id)), nil)
+			pos, err := s.set.Writer.Submit(p, s.set.Now(), command.AppendClock(command.BeginSession(nil, id)), nil)
 			if err != nil {
 				break // the replies are dropped later
 			}
 			until = max(until, pos)
 		}
 	}
-	n.FlushLog(until) // after an error, the process ends
+	s.set.Log.FlushLog(until) // after an error, the process ends
 }
-
-// Expired returns the number of deleted entries.
-func (s *sweeper) Expired() uint64 { return s.expired.Load() }
-
-// ClockJumps returns how often the system clock has jumped.
-func (s *sweeper) ClockJumps() uint64 { return s.clockJumps.Load() }

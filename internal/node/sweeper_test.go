@@ -1,0 +1,164 @@
+package node
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// sweepBench is one standalone partition in memory, with a clock that the test moves.
+type sweepBench struct {
+	*Sweeper
+	t   *testing.T
+	p   *partition.Partition
+	now time.Time
+}
+
+func newSweepBench(t *testing.T) *sweepBench {
+	b := &sweepBench{t: t, now: time.UnixMilli(1_700_000_000_000)}
+	clock, state := &monoclock.Clock{Wall: func() time.Time { return b.now }, Start: b.now}, new(standby.State)
+	set := partition.NewSet(partition.Config{
+		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: state, Own: new(peers.Own),
+		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+	})
+	set.SetReady(true)
+	t.Cleanup(set.CloseTables)
+	b.Sweeper = New(set, Config{Clock: clock, Standby: state, Logger: slog.New(slog.DiscardHandler)})
+	b.p = set.Partitions()[0]
+	return b
+}
+
+// discard is a partition.Waiter that ignores the outcome.
+type discard struct{}
+
+func (discard) Result(int, *command.Result) {}
+func (discard) Later() bool                 { return false }
+func (discard) Done()                       {}
+func (discard) Failed(error)                {}
+
+// call executes a command such as "set key 1".
+func (b *sweepBench) call(format string, args ...any) {
+	b.t.Helper()
+	entry := command.AppendCall(command.Begin(nil), bytes.Fields(fmt.Appendf(nil, format, args...)))
+	if _, err := b.set.Writer.Submit(b.p, b.set.Now(), entry, discard{}); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// sweepAfter lets time pass and sweeps once. It returns the number of entries that the sweeper has written.
+func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
+	b.now = b.now.Add(d)
+	before := b.p.State().Index
+	b.Sweep(b.p, b.now)
+	return b.p.State().Index - before
+}
+
+func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
+	b := newSweepBench(t)
+	b.call("set key 1 px 100")
+	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 1 {
+		t.Error("a key was swept before its time, or log time has moved on")
+	}
+	if got := b.sweepAfter(200 * time.Millisecond); got != 1 || b.p.Table.Len() != 1 {
+		t.Errorf("%d entries move log time on, %d keys; want 1 and 1: only log time expires a key", got, b.p.Table.Len())
+	}
+	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 0 || b.Expired() != 1 {
+		t.Errorf("the key is not swept: %d keys, %d expired", b.p.Table.Len(), b.Expired())
+	}
+	for range 3 {
+		if b.sweepAfter(time.Minute) != 0 {
+			t.Error("log time is moved on although nothing expires")
+		}
+	}
+}
+
+// Expired fields of a hash are removed although nobody writes to it, and the hash with its last field.
+func TestSweeper_RemovesExpiredFields(t *testing.T) {
+	b := newSweepBench(t)
+	b.call("hsetex key px 100 fields 1 field value")
+	if b.sweepAfter(0); b.p.Table.Len() != 1 {
+		t.Fatal("a field has gone before its time")
+	}
+	if b.sweepAfter(200 * time.Millisecond); b.p.Table.Len() != 0 {
+		t.Fatal("the hash is still there")
+	}
+	for range 3 {
+		if got := b.sweepAfter(time.Minute); got != 0 {
+			t.Errorf("%d writes although no field is left", got)
+		}
+	}
+}
+
+// Without reads, a round finds only one hash.
+func TestSweeper_RemovesAnExpiredFieldThatWasRead(t *testing.T) {
+	b := newSweepBench(t)
+	const hashes = 50
+	for i := range hashes {
+		b.call("hsetex %d px 100 fields 1 field value", i)
+	}
+	b.now = b.now.Add(200 * time.Millisecond)
+	for i := range hashes {
+		b.call("hget %d field", i)
+	}
+	if b.sweepAfter(0); b.p.Table.Len() != 0 {
+		t.Errorf("%d of %d hashes are left after one round", b.p.Table.Len(), hashes)
+	}
+}
+
+func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
+	b := newSweepBench(t)
+	b.call("set key 1 px 100")
+	lockAll := &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: 1}, Participants: []int{0, 1}, AllKeys: true}
+	entry := command.AppendTransaction(command.Begin(nil), lockAll.Append(nil))
+	err := b.p.Replay(raftgroup.Entry{Type: raftgroup.RecordEntry, Index: 2, Term: 1, Payload: entry})
+	if err != nil || b.p.Locks() == nil {
+		t.Fatalf("the key is not locked: %v", err)
+	}
+	if b.removeWatched(b.p, b.set.Now()+200, [][]byte{[]byte("key")}); b.p.State().Index != 2 {
+		t.Error("the sweeper has written a locked key")
+	}
+}
+
+func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
+	set := partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
+	set.Partitions()[0].SetMode(partition.ModeAbsent)
+	round := 0
+	list := sweepList{until: make([]int, 900)}
+	all := set.Partitions()[:899]
+	expect := func(when string, rounds, visits, replicas int) {
+		t.Helper()
+		got := 0
+		for range rounds {
+			got += len(list.update(all, round, set.TakeModeChange()))
+			round++
+		}
+		if got != visits || list.replicas != replicas {
+			t.Errorf("%s: %d visits and %d replicas, want %d and %d", when, got, list.replicas, visits, replicas)
+		}
+	}
+	expect("without a replica", 3, 0, 0)
+	all[517].SetMode(partition.ModeRaft)
+	expect("after an arrival", 2*restAfter, 2*restAfter, 1)
+	all[517].SetMode(partition.ModeAbsent)
+	expect("after it has left", restAfter, restAfter, 0)
+	round = 4 * restAfter
+	expect("much later", 3, 0, 0)
+	set.Partitions()[899].SetMode(partition.ModeForming)
+	expect("during a split", 1, 0, 0)
+	all = set.Partitions()
+	expect("after the split", 1, 1, 1)
+	clear(all) // a look at any of them would panic
+	expect("at rest", 10, 10, 1)
+}
