@@ -42,6 +42,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/status"
+	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -142,7 +143,7 @@ type Node struct {
 	partitions []*partition.Partition
 	memory     *store.Memory
 	limit      *memory.Limiter
-	sweeper    *Sweeper
+	sweeper    *sweeper.Sweeper
 	standby    standby.State
 
 	meta      *metagroup.Replica
@@ -543,8 +544,8 @@ func (n *Node) DurabilityName() string {
 func (n *Node) Status() *status.Collector { return &n.status }
 
 // newSweeper returns a sweeper that also closes the backups which no client reads.
-func (n *Node) newSweeper() *Sweeper {
-	return New(n.Set, Config{
+func (n *Node) newSweeper() *sweeper.Sweeper {
+	return sweeper.New(n.Set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
 		EachRound: n.backups.Expire,
 	})

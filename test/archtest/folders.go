@@ -65,7 +65,8 @@ var mayImport = map[string]string{
 	"command/...": "command/... storage/store",
 
 	// Replication and storage.
-	"node": "node/... cluster/... command changelog/... storage/...",
+	"node":         "node/... cluster/... command changelog/... storage/...",
+	"node/sweeper": "cluster/statemachine command node/monoclock node/partition node/standby storage/store",
 	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
 		"cluster/statemachine cluster/txn changelog command node/memory node/traffic node/monoclock node/peers node/recorder " +
 		"node/sideload node/split/fork node/standby storage/...",

@@ -1,0 +1,26 @@
+// Package sweeper deletes expired keys that no client touches (active expiry), and does the other periodic upkeep
+// of the partitions.
+//
+//	s := sweeper.New(set, config)
+//	go s.Run(stop)
+//
+// Ten times a second, a round visits the replicas on this node, until its time budget is used up. The next round
+// goes on where it has ended. A visit frees the memory of expired keys on any replica. What must be the same on
+// all replicas is done by the leader, with ordinary writes:
+//
+//   - it advances the log time if keys wait for that, because no client writes
+//   - it deletes expired keys that clients watch, and expired fields of hashes
+//   - it lets the group drop stored replies that are old or acknowledged
+//
+// # Goroutines and locks
+//
+// Run is one goroutine, and all state except the two counters belongs to it. The package has no lock. It takes
+// that of a partition through Partition.Locked, and skips a partition that is applying a long entry.
+//
+// # Invariants
+//
+//   - A key is removed without an entry only if it has expired by the log time, not just by this node's clock.
+//     So no later write finds it on some replicas but not on others.
+//   - A key is removed only when the entries that it depends on are safe in the log. So a read that misses it
+//     depends on nothing that a power cut could undo.
+package sweeper
