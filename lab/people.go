@@ -221,7 +221,7 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	refuses := text == notMe
 	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
 	if refuses && !a.Lost && t.bulk == 0 {
-		t.once(t.person(a.To), a, "node.RaftState.Begin",
+		t.once(t.person(a.To), a, "partition.RaftState.Begin",
 			"%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
 	}
 	if !a.Lost || t.bulk > 0 {

@@ -141,13 +141,13 @@ func (n *Node) open() (err error) {
 		n.users.Attach(n.node.Users())
 	}
 	n.archived = archivedNode{n.node, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
-	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
+	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
-	n.node.Limiter().Evictor.SetEviction(n.cfg.Eviction)
+	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
-		Local:           local.New(n.node),
+		Local:           local.New(n.node, n.node.PartitionSet().Reader),
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
 		UserManager:     n.users,

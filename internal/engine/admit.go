@@ -100,12 +100,12 @@ func (c *Conn) admit(r *request.Request) error {
 
 // checkMemory refuses a request that adds data while the memory is full.
 func (c *Conn) checkMemory(r *request.Request) error {
-	n := c.engine.Node
+	writer := c.engine.Set.Writer
 	whole := r.Clustered && (r.Form == request.Transaction || r.Form == request.AllOrNothing)
 	switch {
 	case !whole && !c.engine.Limiter.Refuses():
 		return nil // the node checks the memory of the followers when it gets the entry
-	case whole && !n.OverMemoryLimitIn(c.plan.Partition):
+	case whole && !writer.OverMemoryLimitIn(c.plan.Partition):
 		return nil
 	case !r.Native || r.Form == request.AllOrNothing:
 		return request.ErrOutOfMemory
@@ -120,7 +120,7 @@ func (c *Conn) admitOptions(r *request.Request) error {
 	e := c.engine
 	if e.wantsSync(&r.Options) {
 		switch {
-		case !e.Node.Persistent():
+		case !e.Set.Log.Persistent():
 			return errNotDurable
 		case r.Clustered:
 			return errClusterDurability
@@ -155,7 +155,7 @@ func (c *Conn) admitToStream(r *request.Request) error {
 	case r.Clustered || key.After == 0:
 		return nil
 	}
-	if result, isNew := e.Node.Outcome(e.Partitions[partition], key); !isNew && result.Status == wire.Busy {
+	if result, isNew := e.Set.Writer.Outcome(e.Partitions[partition], key); !isNew && result.Status == wire.Busy {
 		return errPredecessorMissing
 	}
 	return nil
@@ -167,7 +167,7 @@ func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partitio
 		return request.ErrKeyDenied
 	}
 	if r.Clustered {
-		if err := c.engine.Node.Leader(p); err != nil {
+		if err := c.engine.Leadership.Leader(p); err != nil {
 			return err
 		}
 	}
@@ -201,11 +201,11 @@ func (c *Conn) locateAnywhere(r *request.Request) error {
 	case !forCoordinator && r.OnlyReads():
 		c.plan.Scope = optimistic.TwoStep
 		return nil
-	case !forCoordinator && (!r.Native || !e.Node.Leads(e.Partitions[0])):
+	case !forCoordinator && (!r.Native || !e.Leadership.Leads(e.Partitions[0])):
 		return request.ErrNeedsCoordinator
 	}
 	c.plan.Scope = optimistic.Coordinated
-	return e.Node.Leader(e.Partitions[0])
+	return e.Leadership.Leader(e.Partitions[0])
 }
 
 // isJob reports whether a workspace can execute a request.
@@ -238,10 +238,10 @@ func (c *Conn) locate(r *request.Request) error {
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
 		return nil
 	}
-	if n := c.engine.Node; isRead && n.Holds(c.plan.Partition) && !n.Leads(c.plan.Partition) && !r.AtLeader {
+	if leadership := c.engine.Leadership; isRead && leadership.Holds(c.plan.Partition) && !leadership.Leads(c.plan.Partition) && !r.AtLeader {
 		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
 	}
-	if err := c.engine.Node.Leader(c.plan.Partition); err != partition.ErrTransferring {
+	if err := c.engine.Leadership.Leader(c.plan.Partition); err != partition.ErrTransferring {
 		return err
 	}
 	// During a leader transfer, the write waits for the next leader. It is not refused, because clients of Redis

@@ -84,7 +84,7 @@ func (w *blockedCommand) Next(now int64) (args [][]byte, refusal []byte) {
 
 func (w *blockedCommand) observe() {
 	w.observes = true
-	w.conn.engine.Node.Observation().Interest(1)
+	w.conn.engine.Set.Observation().Interest(1)
 }
 
 // look returns the command that would find an element now. If there is none, the command joins the queues of its
@@ -95,7 +95,7 @@ func (w *blockedCommand) look(now int64) (args [][]byte, refusal []byte) {
 	spec := w.cmd.Spec
 	// A standby refuses the command at once. So a worker that waits for tasks leaves the old site after a
 	// switchover.
-	if spec.Kind == command.KindWrite && e.Node.IsStandby() {
+	if spec.Kind == command.KindWrite && e.Set.IsStandby() {
 		return nil, errorReply(dataset.ClientError(standby.ErrReadOnly, request.NoSlot))
 	}
 	rd.out = &rd.unused
@@ -156,7 +156,7 @@ func (w *blockedCommand) stopObserving() {
 	w.stopTimer()
 	if w.observes {
 		w.observes = false
-		w.conn.engine.Node.Observation().Interest(-1)
+		w.conn.engine.Set.Observation().Interest(-1)
 	}
 }
 
@@ -327,7 +327,7 @@ func (a *await) check() error {
 	if e.Node.Clustered() {
 		keys := a.cmd.Spec.KeysOf(a.cmd.Args)
 		partition := e.Partition(keys.At(0))
-		if err := e.Node.Leader(partition); err != nil {
+		if err := e.Leadership.Leader(partition); err != nil {
 			return err
 		}
 		for i := 1; i < keys.Len(); i++ {
@@ -386,9 +386,9 @@ func (e *Engine) Swapped() {
 // LeadersChanged wakes the blocking commands whose partitions this node no longer leads, so that they are
 // redirected. On a standby it wakes all of them.
 func (e *Engine) LeadersChanged() {
-	if e.Node.IsStandby() {
+	if e.Set.IsStandby() {
 		e.Cleared()
 	} else if e.Node.Clustered() {
-		e.queues.WakeIf(func(key string) bool { return !e.Node.Leads(e.Partition([]byte(key))) })
+		e.queues.WakeIf(func(key string) bool { return !e.Leadership.Leads(e.Partition([]byte(key))) })
 	}
 }

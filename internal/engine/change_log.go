@@ -181,7 +181,7 @@ func (h *changeLogReader) await(news <-chan struct{}) error {
 	defer end.Stop()
 	leaderCheck := time.NewTicker(feedLeaderCheck)
 	defer leaderCheck.Stop()
-	for !e.Node.Clustered() || e.Node.Leads(h.partition) {
+	for !e.Node.Clustered() || e.Leadership.Leads(h.partition) {
 		select {
 		case <-news:
 			return nil

@@ -51,7 +51,7 @@ func New(n dataset.Node, env request.Environment) *Engine {
 	find := env.Commands.Find
 	e := &Engine{
 		Dataset:    dataset.New(ctx, n, env),
-		durability: durabilityOf(n.DurabilityName()),
+		durability: durabilityOf(n.PartitionSet().Log.DurabilityName()),
 		specs: knownSpecs{
 			get:     find("get"),
 			migrate: find("migrate"),
@@ -62,7 +62,7 @@ func New(n dataset.Node, env request.Environment) *Engine {
 		longStepSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
 		cancel:            cancel,
 	}
-	e.absences.init(n.Observation())
+	e.absences.init(e.Set.Observation())
 	e.runner = optimistic.New(e.Dataset, e.absences.resolve)
 	e.draining, e.drain = context.WithCancel(ctx)
 	return e

@@ -78,7 +78,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		}
 	}
 	if r.Clustered {
-		if err := e.Node.Leader(f.partition); err != nil {
+		if err := e.Leadership.Leader(f.partition); err != nil {
 			return false, err
 		}
 	}
@@ -156,7 +156,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 		case <-e.draining.Done():
 			over = true
 		case <-leaderCheck.C:
-			over = !e.Node.Leads(f.partition) // the next request goes to the leader
+			over = !e.Leadership.Leads(f.partition) // the next request goes to the leader
 		}
 	}
 }
@@ -230,11 +230,11 @@ func (f *feedReader) checkTimeline() error {
 func (f *feedReader) renew(until int64) {
 	e := f.engine
 	now := e.Node.Now()
-	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.Node.Leads(f.partition) {
+	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.Leadership.Leads(f.partition) {
 		return
 	}
 	part := partition.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
 	if position, err := e.Commit(&dataset.Submission{Now: now, Parts: []partition.Part{part}}); err == nil {
-		_ = e.Node.FlushLog(position) // after an error of the log, the process ends
+		_ = e.Set.Log.FlushLog(position) // after an error of the log, the process ends
 	}
 }

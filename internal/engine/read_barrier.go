@@ -126,7 +126,7 @@ func (c *Conn) barrierFor(r *request.Request, replica *partition.Partition) *rea
 	p.arrived.Store(false)
 	err := partition.ErrNotHere
 	if !c.plan.forProxy || c.Leads(replica.Number) || c.Follows(replica.Number) {
-		p.grant, err = c.engine.Node.BeginRead(replica, level, arg, p)
+		p.grant, err = c.engine.Leadership.BeginRead(replica, level, arg, p)
 	}
 	c.waitedInput = key.input
 	if err != nil || !p.grant.Wait {
@@ -155,7 +155,7 @@ func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.C
 		return wire.Linearizable, 0
 	case r.AtLeader: // Admit has checked the leader, and an old version can only make EXEC fail
 		return wire.Local, 0
-	case c.plan.forProxy && level <= wire.Lease && !c.engine.Node.Leads(p):
+	case c.plan.forProxy && level <= wire.Lease && !c.engine.Leadership.Leads(p):
 		return wire.Linearizable, wire.AtFollower
 	case level != wire.ConsistencyDefault:
 	case r.FromReplicas && !c.plan.forProxy:
@@ -184,7 +184,7 @@ func (c *Conn) seenIndex(p *partition.Partition) uint64 {
 	// The connection has used only this node so far, so it has seen no more than this node has applied.
 	e := c.engine
 	for count := max(len(e.Present()), p.Number+1); len(c.seen) < count; {
-		c.seen = append(c.seen, e.Node.Applied(e.Partitions[len(c.seen)]))
+		c.seen = append(c.seen, e.Set.Reader.Applied(e.Partitions[len(c.seen)]))
 	}
 	return c.seen[p.Number]
 }
@@ -192,7 +192,7 @@ func (c *Conn) seenIndex(p *partition.Partition) uint64 {
 // noteSeen records that the connection may have seen everything that p has applied.
 func (c *Conn) noteSeen(p *partition.Partition) {
 	if p != nil && p.Number < len(c.seen) {
-		c.seen[p.Number] = max(c.seen[p.Number], c.engine.Node.Applied(p))
+		c.seen[p.Number] = max(c.seen[p.Number], c.engine.Set.Reader.Applied(p))
 	}
 }
 
@@ -201,7 +201,7 @@ func (c *Conn) noteSeen(p *partition.Partition) {
 // begins a local read, whose end will notice that.
 func (c *Conn) renew(p *readBarrier, r *request.Request) error {
 	if p.err == nil && p.grant.Wait && !p.used {
-		p.renewed, p.err = c.engine.Node.BeginRead(p.partition, wire.Local, 0, nil)
+		p.renewed, p.err = c.engine.Leadership.BeginRead(p.partition, wire.Local, 0, nil)
 	}
 	if p.grant.AtFollower {
 		r.Now = p.partition.LeaderTime()
@@ -230,7 +230,7 @@ func (e *Engine) endRead(p *readBarrier, slots *ring.Table) error {
 	if !grant.Recheck {
 		return nil
 	}
-	err := e.Node.EndRead(p.partition, grant)
+	err := e.Leadership.EndRead(p.partition, grant)
 	if err == nil {
 		return nil
 	}

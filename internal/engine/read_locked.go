@@ -109,7 +109,7 @@ func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingB
 		return nil
 	}
 	for _, p := range e.Present() {
-		if l := p.Locks(); l != nil && l.WritesAny() && e.Node.Leads(p) {
+		if l := p.Locks(); l != nil && l.WritesAny() && e.Leadership.Leads(p) {
 			batches = append(batches, p.Pending())
 		}
 	}

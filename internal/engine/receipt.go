@@ -63,8 +63,8 @@ func (e *Engine) addReceipt(o *request.Options, out *request.Reply, r receipt) {
 	}
 	head.Flags |= wire.ReplyIndex
 	if p := r.partition; p != nil {
-		head.Term = e.Node.Term(p)
-		head.Index = max(offset.Version(e.Node.Applied(p)), head.Version)
+		head.Term = e.Set.Reader.Term(p)
+		head.Index = max(offset.Version(e.Set.Reader.Applied(p)), head.Version)
 		// The reply waits until that index is durable. After a power cut, it could otherwise name another write.
 		out.Position = max(out.Position, p.Latest())
 	}

@@ -17,7 +17,7 @@ func (c *testCluster) backUp() map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
 	var token uint64
-	for p := range c.leader(0).Present() {
+	for p := range c.leader(0).set.Present() {
 		var n *Node
 		var info nodeapi.BackupInfo
 		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {

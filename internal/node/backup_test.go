@@ -77,13 +77,13 @@ func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.
 func backUp(t testing.TB, n *Node) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, p := range n.Present() {
+	for _, p := range n.set.Present() {
 		info, err := beginBackupOf(t, n, p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		meta, entries := entriesOf(t, readAll(t, n, info))
-		if meta.Group != partition.GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.Present()) {
+		if meta.Group != partition.GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.set.Present()) {
 			t.Errorf("%+v of %+v", meta, info)
 		}
 		for k, v := range entries {
@@ -120,7 +120,7 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
-	p := n.Partition([]byte("{t}a"))
+	p := n.set.Partition([]byte("{t}a"))
 	acknowledged, stop := make(chan int, 1), make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -185,7 +185,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 	if err := write(t, n, put(n, "k", "old", command.PutOp{})); err != nil {
 		t.Fatal(err)
 	}
-	p := n.Partition([]byte("k"))
+	p := n.set.Partition([]byte("k"))
 	info, err := beginBackupOf(t, n, p)
 	if err != nil {
 		t.Fatal(err)
@@ -234,7 +234,7 @@ func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, wantGone := range []bool{false, true} {
-		_, _, err := n.backups.Read(t.Context(), token, n.Partition([]byte("key")).Number, 0, nil)
+		_, _, err := n.backups.Read(t.Context(), token, n.set.Partition([]byte("key")).Number, 0, nil)
 		if err == nil || errors.Is(err, nodeapi.ErrBackupGone) != wantGone {
 			t.Fatalf("%v, want that the backup is gone: %v", err, wantGone)
 		}

@@ -68,8 +68,8 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 			if n.clusterID != nodes[0].clusterID {
 				t.Errorf("node %d is in cluster %s, the first one in %s", i, n.clusterID, nodes[0].clusterID)
 			}
-			if len(n.Present()) != 1 {
-				t.Errorf("node %d has %d partitions", i, len(n.Present()))
+			if len(n.set.Present()) != 1 {
+				t.Errorf("node %d has %d partitions", i, len(n.set.Present()))
 			}
 		}
 	})
@@ -89,7 +89,7 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 		if why := n.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
 			t.Errorf("it is ready, or says %q", why)
 		}
-		if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
+		if _, err := n.set.Writer.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
 		c.nodes[1].Close()

@@ -50,12 +50,12 @@ func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 		n := c.add(wal.Never)
 		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
 			spans := changelog.NewestSpans(n.changeLog.Recorder().Inventory().Spans)
-			for _, p := range n.Present() {
+			for _, p := range n.set.Present() {
 				if _, listed := spans[p.Number]; listed != (p.Mode() == partition.ModeRaft) {
 					return false
 				}
 			}
-			return len(spans) > 0 && len(spans) < len(n.Present())
+			return len(spans) > 0 && len(spans) < len(n.set.Present())
 		})
 	})
 }

@@ -32,7 +32,7 @@ func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader answers", func() bool {
 		n, o := c.leader(c.partitionOf(key)), newOutcome()
 		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)
-		_, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o)
+		_, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o)
 		if err == nil {
 			err = <-o.done
 		}
@@ -93,8 +93,8 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	}
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
-	p := n.Partition([]byte("k"))
-	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.Clients().MustReclaim() {
+	p := n.set.Partition([]byte("k"))
+	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients().MustReclaim() {
 		t.Fatalf("%v, or the reply has no room", err)
 	}
 	if !n.limit.Clients.FreeReplies() || !p.Clients().MustReclaim() {
@@ -131,12 +131,12 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	b := budget.New(func() int64 { return 1 << 20 })
 	n.limit.Clients.ChargeTo(b)
 	submit := func(p *partition.Partition, entry []byte) {
-		if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
+		if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	mustPut(t, n, "k", strings.Repeat("j", 150<<10)) // too small to be dropped for its age
-	id, p := sessionAt(n.Now(), 1), n.Partition([]byte("k"))
+	id, p := sessionAt(n.Now(), 1), n.set.Partition([]byte("k"))
 	submit(p, command.AppendDelete(command.BeginSession(nil, id), []byte("k"), returnOld))
 	if b.Used() < 150<<10 {
 		t.Fatalf("%d bytes are charged", b.Used())

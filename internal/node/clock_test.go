@@ -68,7 +68,7 @@ func expiry(n *Node, key string) (at int64, there bool) {
 func sweepAll(n *Node) {
 	s := n.newSweeper() // the node's own is running
 	for range 20 {
-		for _, p := range n.Present() {
+		for _, p := range n.set.Present() {
 			s.Sweep(p, n.opts.Clock())
 		}
 	}
@@ -89,10 +89,10 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 			}
 		}
 		expiring("before", time.Minute)
-		stamp := n.Partition([]byte("before")).Group().State().Stamp
+		stamp := n.set.Partition([]byte("before")).Group().State().Stamp
 		clock.set(-5 * time.Second)
 		expiring("after", time.Minute)
-		for _, p := range n.Present() {
+		for _, p := range n.set.Present() {
 			if s := p.Group().State().Stamp; s != 0 && s < stamp {
 				t.Errorf("%v: a stamp went back by %d ms", policy, stamp-s)
 			}
@@ -194,7 +194,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			is("after a restart", "after", true)
 			clock.pass(2 * time.Minute)
 			is("eleven minutes later", "after", false)
-			for _, p := range n.Present() {
+			for _, p := range n.set.Present() {
 				if p.Group().LogTime().Ahead(n.Now()) {
 					t.Errorf("%v: log time of partition %d is still ahead", policy, p.Number)
 				}

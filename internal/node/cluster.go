@@ -133,7 +133,7 @@ func (n *Node) openCluster() error {
 // makeClusterParts creates the parts that deal with other nodes, from the lowest to the highest.
 func (n *Node) makeClusterParts() {
 	o := n.opts.Cluster
-	n.SetLoop(n.loop)
+	n.set.SetLoop(n.loop)
 	n.supervisor = new(replicas.Supervisor) // filled last, but earlier parts report to it
 	n.gossip = peers.NewGossip(peers.GossipConfig{
 		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
@@ -150,7 +150,7 @@ func (n *Node) makeClusterParts() {
 		Seeds: o.Join, Clustered: n.Clustered, SyncLog: n.syncLog,
 	})
 	n.splitter = split.New(split.Config{
-		Partitions: n.Set, Loop: n.loop, View: n.meta.View, Network: n.network, Peers: n.peers,
+		Partitions: n.set, Loop: n.loop, View: n.meta.View, Network: n.network, Peers: n.peers,
 		Replicas: n.lost, Snapshots: n.files,
 		SlotsChanged: n.TopologyCache.Invalidate, MaintainSoon: n.supervisor.Wake, BeforeDrop: o.BeforeDrop,
 		Context: n.ctx, Group: &n.wg, Logger: n.logger, Fatal: n.fatal,
@@ -162,12 +162,12 @@ func (n *Node) makeClusterParts() {
 		Loop: n.loop, Splitter: n.splitter, Clock: &n.now, Installed: n.supervisor.Changed,
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
-	n.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.Set, Network: n.network}
-	meters := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
+	n.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.set, Network: n.network}
+	meters := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
 	n.splitMeter = traffic.NewSplitMeter(meters, o.SplitPeriod)
 	n.controller = members.NewController(members.ControllerConfig{
 		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,
-		Partitions: n.Set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
+		Partitions: n.set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
 	n.makeReplicaParts()
 	n.status.Cluster = &status.Cluster{
@@ -188,14 +188,14 @@ func (n *Node) makeReplicaParts() {
 	steps.KeepLeaders = n.opts.Cluster.KeepLeaders
 	n.mover = replicas.NewMover(replicas.MoverConfig{
 		Steps: steps, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
-		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.Set, Logger: n.logger, Go: n.spawn,
+		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.set, Logger: n.logger, Go: n.spawn,
 	})
 	n.remover = &replicas.Remover{
-		FS: n.opts.FS, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.Set, Lost: n.lost,
+		FS: n.opts.FS, Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Partitions: n.set, Lost: n.lost,
 		Logger: n.logger, DropFiles: n.files.Drop, SyncLog: n.syncLog, Go: n.spawn,
 	}
 	*n.supervisor = replicas.Supervisor{
-		Self: n.dir.Node, Loop: n.loop, Meta: n.meta, Gossip: n.gossip, Peers: n.peers, Partitions: n.Set,
+		Self: n.dir.Node, Loop: n.loop, Meta: n.meta, Gossip: n.gossip, Peers: n.peers, Partitions: n.set,
 		Sideloads: n.sideloaded, Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
 		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
 	}
@@ -299,7 +299,7 @@ func (n *Node) metaChanged(view *meta.State) {
 		n.applySettings(view)
 		n.splitter.AddSplitsFrom(view)
 		if len(view.Members) > 1 {
-			n.SetClustered()
+			n.set.SetClustered()
 			n.splitMeter.BeginCounting()
 		}
 	}

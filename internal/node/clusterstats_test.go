@@ -22,7 +22,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		partitions := len(c.nodes[0].Present())
+		partitions := len(c.nodes[0].set.Present())
 		for i := range 30 {
 			c.put(fmt.Sprint("k", i), "v")
 			c.get(fmt.Sprint("k", i))
@@ -85,7 +85,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		}
 		suite.Eventually(t, "two of three nodes are missed", func() bool {
 			s := left.status.Stats().Cluster
-			return s.Partitions.WithoutMajority == len(left.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
+			return s.Partitions.WithoutMajority == len(left.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)
@@ -116,8 +116,8 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 			return err == nil
 		})
 		suite.Eventually(t, "the node is empty", func() bool {
-			for _, p := range n.Present() {
-				if n.Holds(p) || p.Mode() != partition.ModeAbsent {
+			for _, p := range n.set.Present() {
+				if n.set.Reader.Holds(p) || p.Mode() != partition.ModeAbsent {
 					return false
 				}
 			}
@@ -133,8 +133,8 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		if !n.Clustered() {
 			t.Error("it takes itself for a lone node")
 		}
-		for _, p := range n.Present() {
-			if _, err := n.BeginRead(p, wire.Local, 0, nil); err == nil || n.Leads(p) || n.Holds(p) {
+		for _, p := range n.set.Present() {
+			if _, err := n.set.Reader.BeginRead(p, wire.Local, 0, nil); err == nil || n.set.Reader.Leads(p) || n.set.Reader.Holds(p) {
 				t.Fatalf("partition %d can be read: %v", p.Number, err)
 			}
 		}

@@ -318,8 +318,8 @@ func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		index := n.Partition([]byte("key")).Group().Last() + 1
-		rec := wal.Record{Group: partition.GroupID(n.Partition([]byte("key")).Number), Type: 1, Term: 1, Index: index, Payload: []byte(payload)}
+		index := n.set.Partition([]byte("key")).Group().Last() + 1
+		rec := wal.Record{Group: partition.GroupID(n.set.Partition([]byte("key")).Number), Type: 1, Term: 1, Index: index, Payload: []byte(payload)}
 		if _, err := l.Append(&rec); err != nil {
 			t.Fatal(err)
 		}

@@ -45,9 +45,9 @@ func (s *switchable) on(fs vfs.FS) vfs.FS {
 // submit hands one put to the node without waiting.
 func submit(n *Node, key, value string) (pos uint64, err error) {
 	m := put(n, key, value, command.PutOp{})
-	p := n.Partition([]byte(key))
-	if pos, err = n.Submit(p, n.Now(), m.ops[p.Number], nil); err == nil {
-		err = n.FlushLog(pos)
+	p := n.set.Partition([]byte(key))
+	if pos, err = n.set.Writer.Submit(p, n.Now(), m.ops[p.Number], nil); err == nil {
+		err = n.set.Log.FlushLog(pos)
 	}
 	return pos, err
 }
@@ -97,8 +97,8 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	if err := n.Close(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("close: %v", err)
 	}
-	if policy == wal.Always && n.Safe(pos) || len(fatal) > 0 {
-		t.Errorf("acknowledged: %v, %d further reports", n.Safe(pos), len(fatal))
+	if policy == wal.Always && n.set.Log.Safe(pos) || len(fatal) > 0 {
+		t.Errorf("acknowledged: %v, %d further reports", n.set.Log.Safe(pos), len(fatal))
 	}
 	holds(t, disk.CrashClone(nil), policy, want)
 }
@@ -289,13 +289,13 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
 		t.Errorf("%d bytes wait for the disk, the bound is %d", waits, n.opts.LogQueueBytes)
 	}
-	if n.Safe(first) || n.Safe(dependsOn(n, "key")) || !n.Safe(dependsOn(n, "other")) {
+	if n.set.Log.Safe(first) || n.set.Log.Safe(dependsOn(n, "key")) || !n.set.Log.Safe(dependsOn(n, "other")) {
 		t.Error("a write is acknowledged or seen while its fsync hangs, or another key is not")
 	}
 	holds(t, disk.CrashClone(nil), wal.Always, before)
 	s.clear()
 	close(release)
-	suite.Eventually(t, "the last write is safe", func() bool { return n.Safe(last) })
+	suite.Eventually(t, "the last write is safe", func() bool { return n.set.Log.Safe(last) })
 	mustPut(t, n, "key", "after")
 	closeNode(t, n)
 	holds(t, disk, wal.Always, "key=after\nother=old\n")
@@ -303,7 +303,7 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 
 // dependsOn returns the log position that the reply to a read of key depends on.
 func dependsOn(n *Node, key string) uint64 {
-	p := n.Partition([]byte(key))
+	p := n.set.Partition([]byte(key))
 	h := p.Table.Hash([]byte(key))
 	s := p.Table.Stripe(h)
 	s.Lock()
@@ -343,13 +343,13 @@ func TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
 		close(hanging)
 		hanging = <-syncs
 		synctest.Wait()
-		if !n.Safe(first) || n.Safe(second) || n.Safe(dependsOn(n, "key")) {
-			t.Errorf("acknowledged: first %v, second %v, a read of it %v", n.Safe(first), n.Safe(second), n.Safe(dependsOn(n, "key")))
+		if !n.set.Log.Safe(first) || n.set.Log.Safe(second) || n.set.Log.Safe(dependsOn(n, "key")) {
+			t.Errorf("acknowledged: first %v, second %v, a read of it %v", n.set.Log.Safe(first), n.set.Log.Safe(second), n.set.Log.Safe(dependsOn(n, "key")))
 		}
 		s.clear()
 		close(hanging)
 		synctest.Wait()
-		if !n.Safe(second) {
+		if !n.set.Log.Safe(second) {
 			t.Error("the second write is never acknowledged")
 		}
 		closeNode(t, n)
@@ -415,7 +415,7 @@ func TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, smallOptions(disk, policy))
 		mustPut(t, n, "key", "value")
-		p := n.Partition([]byte("key"))
+		p := n.set.Partition([]byte("key"))
 		last := p.Group().Last()
 		if _, err := submit(n, "key", strings.Repeat("x", 9<<10)); !errors.Is(err, wal.ErrTooLarge) {
 			t.Errorf("%v: a record above the limit: %v", policy, err)

@@ -67,7 +67,7 @@ func (c *cacheNodes) try(key string, entry []byte) error {
 	if n.limit.Refuses() {
 		return memory.ErrLimit
 	}
-	if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
+	if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
 		return err
 	}
 	return <-o.done
@@ -102,7 +102,7 @@ func (c *cacheNodes) fill(kind, key string) {
 }
 
 func (c *cacheNodes) has(key string) bool {
-	return c.leader(key).Partition([]byte(key)).Table.ValueBytes([]byte(key)) > 0
+	return c.leader(key).set.Partition([]byte(key)).Table.ValueBytes([]byte(key)) > 0
 }
 
 // churn writes keys, and fails if a node that has been full falls below 90 % or far exceeds its limit.
@@ -200,7 +200,7 @@ func TestEviction_TakesTheKeysThatWereNotUsedForLongest(t *testing.T) {
 			c.write(string(key), fmt.Sprintf("hset %s f0 %01000d", key, 7))
 			continue
 		}
-		table := n.Partition(key).Table
+		table := n.set.Partition(key).Table
 		s := table.Stripe(table.Hash(key))
 		s.Lock()
 		s.Find(table.Hash(key), key, new(store.Entry))
@@ -248,7 +248,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 			var outcomes []*outcome
 			for i := 0; i < 100 && !n.limit.Refuses(); i++ {
 				o := newOutcome()
-				if _, err := n.Submit(n.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
+				if _, err := n.set.Writer.Submit(n.set.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
 					outcomes = append(outcomes, o)
 				}
 			}
@@ -262,11 +262,11 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 				suite.Eventually(t, "a copy is deleted", func() bool {
 					o := newOutcome()
 					entry := command.AppendDelete(command.Begin(nil), fmt.Appendf(nil, "{a}%d", i), command.DeleteOp{})
-					_, err := c.leader("a").Submit(c.leader("a").Partition([]byte("a")), n.Now(), entry, o)
+					_, err := c.leader("a").set.Writer.Submit(c.leader("a").set.Partition([]byte("a")), n.Now(), entry, o)
 					return err == nil && <-o.done == nil
 				})
 			}
-			suite.Eventually(t, "the reservations end", func() bool { return !n.Partition([]byte("a")).HasReservations() })
+			suite.Eventually(t, "the reservations end", func() bool { return !n.set.Partition([]byte("a")).HasReservations() })
 		}
 	})
 }

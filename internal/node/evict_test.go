@@ -20,7 +20,7 @@ import (
 // putPatiently writes a value, and waits like a session while the node is busy.
 func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 	suite.Eventually(t, "the node takes a write", func() bool {
-		_, err = n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
+		_, err = n.set.Writer.Submit(n.set.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
 		return !errors.Is(err, wal.ErrBusy)
 	})
 	return err
@@ -40,7 +40,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 		}
 	}
 	read := func(key string) bool {
-		table := n.Partition([]byte(key)).Table
+		table := n.set.Partition([]byte(key)).Table
 		h := table.Hash([]byte(key))
 		s := table.Stripe(h)
 		s.Lock()
@@ -131,8 +131,8 @@ func (e *evictions) KeyChanged(c *store.Change) {
 func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 1, MemoryLimit: 1 << 20})
 	seen := &evictions{events: map[string]int{}}
-	n.Observation().Begin(seen)
-	n.Observation().Interest(1)
+	n.set.Observation().Begin(seen)
+	n.set.Observation().Interest(1)
 	n.limit.Evictor.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {

@@ -54,7 +54,7 @@ type mutation struct {
 
 // add appends one op on key to the mutation's entry of the key's partition.
 func (m *mutation) add(n *Node, key string, encode func(dst []byte) []byte) {
-	p := n.Partition([]byte(key)).Number
+	p := n.set.Partition([]byte(key)).Number
 	if m.ops[p] == nil {
 		m.ops[p] = command.Begin(nil)
 	}
@@ -121,19 +121,19 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	for _, p := range slices.Sorted(maps.Keys(m.ops)) {
 		parts = append(parts, partition.Part{Partition: n.partitions[p], Entry: m.ops[p], Sink: w})
 	}
-	pos, err := n.SubmitAll(now, parts)
+	pos, err := n.set.Writer.SubmitAll(now, parts)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, wal.ErrBusy) && time.Now().Before(deadline); {
-		if err := n.FlushLog(n.log.AppendedPos()); err != nil {
+		if err := n.set.Log.FlushLog(n.log.AppendedPos()); err != nil {
 			return err
 		}
 		runtime.Gosched()
-		pos, err = n.SubmitAll(now, parts)
+		pos, err = n.set.Writer.SubmitAll(now, parts)
 	}
 	if err != nil {
 		return err
 	}
 	if pos != 0 || !n.Clustered() {
-		return n.AwaitSafe(t.Context(), pos)
+		return n.set.Log.AwaitSafe(t.Context(), pos)
 	}
 	for range parts {
 		select {
@@ -154,7 +154,7 @@ func contents(n *Node) string {
 
 // visit calls f with every entry, expired ones included, at least once.
 func visit(n *Node, f func(*store.Entry)) {
-	for _, p := range n.Present() {
+	for _, p := range n.set.Present() {
 		for cursor := p.Table.Scan(0, 100, f); cursor != 0; {
 			cursor = p.Table.Scan(cursor, 100, f)
 		}
@@ -300,7 +300,7 @@ func (n *Node) Keys() (keys int64) {
 	if !n.Ready() {
 		return 0
 	}
-	for _, p := range n.Present() {
+	for _, p := range n.set.Present() {
 		keys += int64(p.Table.Len())
 	}
 	return keys

@@ -59,10 +59,10 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 	n := newNode(o)
 	n.dir = dir
 	n.makeParts()
-	for _, p := range n.Partitions() {
+	for _, p := range n.set.Partitions() {
 		p.Open()
 	}
-	defer n.CloseTables()
+	defer n.set.CloseTables()
 	defer n.sideloaded.Close()
 	r := n.newRecovery()
 	report, err := r.readLastCopy(ctx)

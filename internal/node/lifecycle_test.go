@@ -187,7 +187,7 @@ func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 		o := smallOptions(disk, wal.Always)
 		o.Dir, o.Partitions, o.CPUs = tc.dir, tc.want, 64
 		n := open(t, o)
-		if got := len(n.Present()); got != tc.have {
+		if got := len(n.set.Present()); got != tc.have {
 			t.Errorf("%q with %d: %d partitions, want %d", tc.dir, tc.want, got, tc.have)
 		}
 		mustPut(t, n, "key", "value")

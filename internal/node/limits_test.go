@@ -24,8 +24,8 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		n := c.nodes[0]
 		var p *partition.Partition
 		suite.Eventually(t, "the restarted node leads something for good", func() bool {
-			for _, p = range n.Present() {
-				if n.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.dir.Node {
+			for _, p = range n.set.Present() {
+				if n.set.Reader.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.dir.Node {
 					return true
 				}
 			}

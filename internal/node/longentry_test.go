@@ -32,7 +32,7 @@ func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, re
 	entry = command.AppendLimits(entry, command.Limits{})
 	suite.Eventually(c.t, "a long entry begins", func() bool {
 		n, w.outcome = c.leader(c.partitionOf(key)), newOutcome()
-		if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, w); err != nil {
+		if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, w); err != nil {
 			return false
 		}
 		select {
@@ -61,7 +61,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		case <-time.After(30 * time.Second):
 			t.Fatal("the worker waits for the entry")
 		}
-		for partition := 1; partition < len(n.Present()); partition++ {
+		for partition := 1; partition < len(n.set.Present()); partition++ {
 			other := c.keyOf(partition)
 			c.put(other, "short")
 			suite.Eventually(t, "the busy node applies another partition", func() bool {
@@ -71,11 +71,11 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 
 		// Neither a write nor a read of the partition blocks its caller, which may be an event loop.
 		write, read := newOutcome(), newOutcome()
-		_, refusal := n.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
-		if grant, err := n.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
+		_, refusal := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
+		if grant, err := n.set.Reader.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
 			t.Fatalf("a read would block on a stripe: %+v, %v", grant, err)
 		}
-		n.Applied(p)
+		n.set.Reader.Applied(p)
 
 		release()
 		if err := <-long.done; err != nil {

@@ -56,7 +56,7 @@ func (n *Node) runLoop() {
 		*replicas.Supervisor
 		*partition.Reader // names the leader in a refusal
 		*partition.Writer // refuses writes while disks are full
-	}{n.supervisor, n.Reader, n.Writer}
+	}{n.supervisor, n.set.Reader, n.set.Writer}
 	n.loop.Run(n.stop, raftgroup.Environment{
 		Log:         n.log,
 		Transport:   n.network.Transport,

@@ -104,7 +104,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	if err := n.Load(t.Context()); err != nil {
 		return nil, err
 	}
-	for group := range len(n.Present()) + 1 {
+	for group := range len(n.set.Present()) + 1 {
 		var st raftgroup.Status
 		here := false
 		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })

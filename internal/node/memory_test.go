@@ -26,7 +26,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 		submit := func(key string, entry []byte) error {
 			n := c.leader(c.partitionOf(key))
 			o := newOutcome()
-			if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil {
+			if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o); err != nil {
 				return err
 			}
 			return <-o.done
@@ -36,7 +36,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 		}
 		for i := 0; len(refused) < 100; i++ {
 			key := fmt.Sprint(i)
-			if c.nodes[1].Leads(c.nodes[1].Partition([]byte(key))) {
+			if c.nodes[1].set.Reader.Leads(c.nodes[1].set.Partition([]byte(key))) {
 				continue // its own limit is the server's business
 			}
 			switch err := put(key); {

@@ -136,10 +136,7 @@ type Node struct {
 	startedAt time.Time
 	now       monoclock.Clock
 
-	*partition.Set
-	*partition.Writer
-	*partition.Reader
-	*partition.Log
+	set        *partition.Set
 	partitions []*partition.Partition
 	memory     *store.Memory
 	limit      *memory.Limiter
@@ -249,10 +246,10 @@ func (n *Node) makeParts() {
 	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
 	n.meta = metagroup.New(n.loop, n.opts.Rand, n.now.Now)
 	n.sideloaded = sideload.New()
-	n.Set = partition.NewSet(partition.Config{
+	n.set = partition.NewSet(partition.Config{
 		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
 		Founding: n.opts.Partitions, MaxPartitions: room,
-		Timeline: n.timeline, Restarted: n.dir != nil && !n.dir.Created,
+		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
 		Policy: n.opts.Durability, MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes: n.opts.LogQueueBytes, KeepBytes: n.opts.keepTotal(), SharedBytes: n.opts.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
@@ -261,8 +258,7 @@ func (n *Node) makeParts() {
 		CheckSpace: func(ctx context.Context, values []*sideload.Value) error { return n.files.CheckSpace(ctx, values) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
 	})
-	n.Writer, n.Reader, n.Log = n.Set.Writer, n.Set.Reader, n.Set.Log
-	n.partitions, n.limit = n.Partitions(), n.Set.Limiter
+	n.partitions, n.limit = n.set.Partitions(), n.set.Limiter
 	if c := n.opts.Cluster; n.loop != nil {
 		n.network = peers.NewNetwork(meta.Describe{
 			ID: self, Boot: n.boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
@@ -271,23 +267,23 @@ func (n *Node) makeParts() {
 	}
 	n.lost = replicas.NewLost()
 	n.jobs.Clustered = n.Clustered
-	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.Set)
+	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set)
 	if n.network != nil {
-		parts := traffic.Config{Partitions: n.Set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
+		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
 		n.transactions = transactions.NewManager(transactions.Config{
 			Config: parts, MaxRecordBytes: n.opts.MaxRecordBytes,
 		})
 		n.OnTopology(n.transactions.TopologyChanged)
 	}
-	n.keyspace = &transactions.Keyspace{Partitions: n.Set, Cluster: n.transactions, Rand: n.opts.Rand}
+	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: n.opts.Rand}
 	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
 	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = &admin.Executor{Versions: n.Versions}
 	n.makeStorageParts()
 	n.sweeper = n.newSweeper()
 	n.status = status.Collector{
-		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.DurabilityName()},
-		Commands: n.opts.Commands, Partitions: n.Set, Sweeper: n.sweeper, Snapshots: n.snapshots,
+		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.set.Log.DurabilityName()},
+		Commands: n.opts.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
 		ChangeLog: n.changeLog, Standby: &n.standby,
 	}
 }
@@ -297,7 +293,7 @@ func (n *Node) makeStorageParts() {
 	o := &n.opts
 	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
 	n.files = snapshots.NewStore(snapshots.StoreOptions{
-		FS: n.opts.FS, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
+		FS: n.opts.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
 	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
@@ -311,11 +307,11 @@ func (n *Node) makeStorageParts() {
 	}
 	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
 	n.backups = backups.NewManager(backups.ManagerOptions{
-		Partitions: n.Set, Barrier: n.transactions.CommitBarrier, Disk: disk, Pacer: pacer,
+		Partitions: n.set, Barrier: n.transactions.CommitBarrier, Disk: disk, Pacer: pacer,
 		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
 	n.changeLog = changes.NewLog(changes.LogOptions{
-		FS: n.opts.FS, Dir: n.dir, Partitions: n.Set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		FS: n.opts.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
 		VersionOffset: n.VersionOffset, Logger: n.logger,
 	})
@@ -422,7 +418,7 @@ func (n *Node) Close() error {
 
 func (n *Node) close() error {
 	n.lifecycle.close()
-	n.SetReady(false)
+	n.set.SetReady(false)
 	close(n.stop)
 	n.cancel()
 	n.backups.Close()
@@ -439,7 +435,7 @@ func (n *Node) close() error {
 	if r := n.changeLog.Recorder(); r != nil {
 		r.Close()
 	}
-	n.CloseTables()
+	n.set.CloseTables()
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())
 	}
@@ -486,16 +482,10 @@ func (n *Node) StandaloneJobs() *members.StandaloneJobs { return &n.jobs }
 // Joining reports whether Load is waiting to join a cluster.
 func (n *Node) Joining() bool { return n.joining.Load() }
 
-// Limiter returns the part that keeps the memory within its limits.
-func (n *Node) Limiter() *memory.Limiter { return n.limit }
-
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }
 
 var le = binary.LittleEndian
-
-// Persistent reports whether the node stores its data on disk.
-func (n *Node) Persistent() bool { return n.dir != nil }
 
 const (
 	// severalPartitions is the default for a node that needs several and cannot split.
@@ -532,21 +522,25 @@ func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint
 	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
 }
 
-// DurabilityName returns the name of the fsync policy.
-func (n *Node) DurabilityName() string {
-	if n.opts.Dir == "" {
-		return "in-memory"
-	}
-	return n.opts.Durability.String()
-}
-
 // Status returns the part that describes the node and its cluster.
 func (n *Node) Status() *status.Collector { return &n.status }
 
 // newSweeper returns a sweeper that also closes the backups which no client reads.
 func (n *Node) newSweeper() *sweeper.Sweeper {
-	return sweeper.New(n.Set, sweeper.Config{
+	return sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
 		EachRound: n.backups.Expire,
 	})
 }
+
+// PartitionSet returns the partitions, with the parts that write and read them.
+func (n *Node) PartitionSet() *partition.Set { return n.set }
+
+// Now returns the node's time in unix ms: see partition.Set.Now.
+func (n *Node) Now() int64 { return n.now.Now() }
+
+// Ready reports whether Load has ended and Close was not called.
+func (n *Node) Ready() bool { return n.set.Ready() }
+
+// Clustered reports whether the node has, or once had, peers.
+func (n *Node) Clustered() bool { return n.set.Clustered() }

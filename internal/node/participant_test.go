@@ -37,7 +37,7 @@ func (c *testCluster) nthKey(partition, n int) string {
 
 func participate(n *Node, partition int, m txn.Message) error {
 	done := make(chan error, 1)
-	err := n.Participate(n.partitions[partition], m, nil, func(a txn.Answer, err error) {
+	err := n.set.Writer.Participate(n.partitions[partition], m, nil, func(a txn.Answer, err error) {
 		if err == nil && a.Verdict != txn.Yes {
 			err = fmt.Errorf("the answer is %v", a.Verdict)
 		}
@@ -127,7 +127,7 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		suite.Eventually(t, "the disks are full", func() bool {
 			n, o := c.leader(1), newOutcome()
 			entry := command.AppendPut(command.Begin(nil), []byte(filler), []byte(strings.Repeat("x", 4<<10)), command.PutOp{})
-			_, err := n.Submit(n.partitions[1], n.Now(), entry, o)
+			_, err := n.set.Writer.Submit(n.partitions[1], n.Now(), entry, o)
 			return errors.Is(err, wal.ErrNoSpace)
 		})
 		for _, n := range c.nodes {
@@ -179,7 +179,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
 			t.Errorf("it has\n%s", got)
 		}
-		for _, p := range recovered.Present() {
+		for _, p := range recovered.set.Present() {
 			if p.Group().Locks() != nil {
 				t.Errorf("partition %d has a pending batch", p.Number)
 			}
@@ -222,7 +222,7 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 		c.mustParticipate(1, setting(1, locked, 0, 1))
 		n := c.leader(1)
 		suite.Eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
-		sources, _ := n.EvictionSources()
+		sources, _ := n.set.EvictionSources()
 		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {
 			t.Error("only the key without a lock may be evicted")
 		}

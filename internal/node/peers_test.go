@@ -150,7 +150,7 @@ func leadsItsShare(n *Node) bool {
 		if pl.Target[0].Node != n.dir.Node {
 			continue
 		}
-		if !n.Leads(n.partitions[i]) {
+		if !n.set.Reader.Leads(n.partitions[i]) {
 			return false
 		}
 		led++
@@ -163,7 +163,7 @@ func (c *testCluster) leader(partition int) (n *Node) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
 		for _, n = range c.nodes {
-			if n != nil && n.Leads(n.partitions[partition]) {
+			if n != nil && n.set.Reader.Leads(n.partitions[partition]) {
 				return true
 			}
 		}
@@ -189,15 +189,15 @@ func (c *testCluster) put(key, value string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "put "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
-		p := n.Partition([]byte(key))
+		p := n.set.Partition([]byte(key))
 		o := newOutcome()
 		e := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
-		pos, err := n.Submit(p, n.Now(), e, o)
+		pos, err := n.set.Writer.Submit(p, n.Now(), e, o)
 		if err != nil {
 			return false
 		}
 		if pos != 0 { // applied already
-			return n.AwaitSafe(c.t.Context(), pos) == nil
+			return n.set.Log.AwaitSafe(c.t.Context(), pos) == nil
 		}
 		select {
 		case err := <-o.done:
@@ -211,7 +211,7 @@ func (c *testCluster) put(key, value string) {
 func (c *testCluster) partitionOf(key string) int {
 	for _, n := range c.nodes {
 		if n != nil {
-			return n.Partition([]byte(key)).Number
+			return n.set.Partition([]byte(key)).Number
 		}
 	}
 	panic("no node runs")
@@ -222,9 +222,9 @@ func (c *testCluster) get(key string) (value string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "get "+key, func() bool {
 		n := c.leader(c.partitionOf(key))
-		p := n.Partition([]byte(key))
+		p := n.set.Partition([]byte(key))
 		o := newOutcome()
-		g, err := n.BeginRead(p, wire.Linearizable, 0, o)
+		g, err := n.set.Reader.BeginRead(p, wire.Linearizable, 0, o)
 		if err != nil {
 			return false
 		}
@@ -237,7 +237,7 @@ func (c *testCluster) get(key string) (value string) {
 		if l := p.Locks(); l != nil && l.Writes([]byte(key)) || value != lookUp(p, key) {
 			return false
 		}
-		return n.Partition([]byte(key)) == p
+		return n.set.Partition([]byte(key)) == p
 	})
 	return value
 }
@@ -264,8 +264,8 @@ func (c *testCluster) holdEverywhere(want map[string]string) {
 				continue
 			}
 			for key, value := range want {
-				p := n.Partition([]byte(key))
-				if n.Holds(p) && lookUp(p, key) != value {
+				p := n.set.Partition([]byte(key))
+				if n.set.Reader.Holds(p) && lookUp(p, key) != value {
 					why = fmt.Sprintf("%s on %s", key, n.nodeID)
 					return false
 				}
@@ -344,7 +344,7 @@ func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 			}
 			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
 				var to *partition.NotLeaderError
-				_, err := n.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
+				_, err := n.set.Writer.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
 				return errors.As(err, &to) && to.Leader == leader.dir.Node && strings.HasPrefix(to.Addr, "client-")
 			})
 		}

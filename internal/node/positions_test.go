@@ -63,21 +63,21 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
-		p := n.Partition([]byte("key"))
+		p := n.set.Partition([]byte("key"))
 		release := c.hooks[0].hangLog()
 		pos, err := submit(n, "key", "new")
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.SetClustered()
+		n.set.SetClustered()
 		suite.Eventually(t, "the conversion begins", func() bool { return p.Mode() != partition.ModeStandalone })
 		time.Sleep(time.Second) // on the simulated clock
-		if mode := p.Mode(); mode != partition.ModeConverting || n.Safe(pos) {
+		if mode := p.Mode(); mode != partition.ModeConverting || n.set.Log.Safe(pos) {
 			t.Errorf("mode %d while the log hangs", mode)
 		}
 		release()
 		suite.Eventually(t, "it becomes a Raft group", func() bool { return p.Mode() == partition.ModeRaft })
-		if !n.Safe(pos) {
+		if !n.set.Log.Safe(pos) {
 			t.Error("its last entry is not durable")
 		}
 	})
@@ -92,14 +92,14 @@ func TestPositions_SweeperLeavesWhatIsNotDurable(t *testing.T) {
 	mustPut(t, n, "key", "old")
 	release := s.hangLog()
 	m := put(n, "key", "short", command.PutOp{ExpireAt: n.Now() + 10})
-	p := n.Partition([]byte("key"))
-	pos, err := n.Submit(p, n.Now(), m.ops[p.Number], nil)
+	p := n.set.Partition([]byte("key"))
+	pos, err := n.set.Writer.Submit(p, n.Now(), m.ops[p.Number], nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	clock.pass(1e9)
 	sweepAll(n)
-	if p.Table.Len() != 1 || n.Safe(dependsOn(n, "key")) {
+	if p.Table.Len() != 1 || n.set.Log.Safe(dependsOn(n, "key")) {
 		t.Errorf("%d entries; a read depends on position %d, the write has %d", p.Table.Len(), dependsOn(n, "key"), pos)
 	}
 	release()

@@ -41,7 +41,7 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
 		Group: partition.GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
-		Partitions: uint32(len(n.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
+		Partitions: uint32(len(n.set.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 	c.t.Helper()
 	leader := c.leader(number)
 	for i, n := range c.nodes {
-		if p := n.partitions[number]; n != leader && n.Holds(p) {
+		if p := n.partitions[number]; n != leader && n.set.Reader.Holds(p) {
 			return n, p, c.hooks[i]
 		}
 	}
@@ -91,7 +91,7 @@ func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testin
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
-		for partition := range c.nodes[0].Present() {
+		for partition := range c.nodes[0].set.Present() {
 			n, p, hook := c.follower(partition)
 			all := []sending{makeSending(t, n, p, 100), makeSending(t, n, p, 200)}
 			var published atomic.Int32

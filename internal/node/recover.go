@@ -58,7 +58,7 @@ func (n *Node) Load(ctx context.Context) error {
 	}
 	return n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
-		n.SetReady(true)
+		n.set.SetReady(true)
 		n.joining.Store(false)
 		n.start()
 	})
@@ -154,7 +154,7 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 	if err != nil {
 		return err
 	}
-	n.Log.Attach(n.log)
+	n.set.Log.Attach(n.log)
 	n.status.Log = n.log
 	n.files.Begin(n.log, recorder, r.replayed)
 	if err := n.sideloaded.Clean(); err != nil {

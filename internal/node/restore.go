@@ -44,7 +44,7 @@ type recovery struct {
 
 func (n *Node) newRecovery() *recovery {
 	return &recovery{
-		opts: &n.opts, dir: n.dir, set: n.Set, partitions: n.Partitions(), meta: n.meta, files: n.files,
+		opts: &n.opts, dir: n.dir, set: n.set, partitions: n.set.Partitions(), meta: n.meta, files: n.files,
 		sideloaded: n.sideloaded, progress: &n.progress, lost: n.lost, remover: n.remover, splitter: n.splitter,
 	}
 }

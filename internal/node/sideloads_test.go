@@ -26,7 +26,7 @@ import (
 // keyIn returns a key of a partition.
 func keyIn(n *Node, partition int) []byte {
 	for i := 0; ; i++ {
-		if key := fmt.Append(nil, "list", i); n.Partition(key).Number == partition {
+		if key := fmt.Append(nil, "list", i); n.set.Partition(key).Number == partition {
 			return key
 		}
 	}
@@ -56,7 +56,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 		s.Unlock()
 		return nil
 	}
-	load := n.NewSideload(q, &e)
+	load := n.set.Writer.NewSideload(q, &e)
 	s.Unlock()
 	defer load.Close()
 	if lent {
@@ -69,11 +69,11 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	if from > to {
 		slices.Reverse(parts)
 	}
-	pos, err := n.SubmitAlone(t.Context(), parts, []*partition.Sideload{load})
+	pos, err := n.set.Writer.SubmitAlone(t.Context(), parts, []*partition.Sideload{load})
 	if err != nil {
 		return err
 	}
-	return n.AwaitSafe(t.Context(), pos)
+	return n.set.Log.AwaitSafe(t.Context(), pos)
 }
 
 // lists returns the length and the checksum of each list.

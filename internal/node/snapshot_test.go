@@ -92,8 +92,8 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		if st := n.log.Stats(); st.LiveBytes > 2*o.LogSegmentBytes {
 			t.Errorf("keeping %d: %d bytes of log are left of %d", keep, st.LiveBytes, before.LiveBytes)
 		}
-		if got := len(files(t, disk, "snapshots", ".snap")); got != keep*len(n.Present()) {
-			t.Errorf("keeping %d: %d snapshot files of %d partitions", keep, got, len(n.Present()))
+		if got := len(files(t, disk, "snapshots", ".snap")); got != keep*len(n.set.Present()) {
+			t.Errorf("keeping %d: %d snapshot files of %d partitions", keep, got, len(n.set.Present()))
 		}
 		closeNode(t, n)
 		o.FS = disk

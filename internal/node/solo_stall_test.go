@@ -22,16 +22,16 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o.Dir = ""
 	n := open(t, o)
 	defer closeNode(t, n)
-	all, free := n.Present(), -1
-	sink := resultHook{f: func() { free = len(n.Tables()) }}
+	all, free := n.set.Present(), -1
+	sink := resultHook{f: func() { free = len(n.set.Tables()) }}
 	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},
 	}
-	if _, err := n.SubmitAll(n.Now(), parts); err != nil {
+	if _, err := n.set.Writer.SubmitAll(n.Now(), parts); err != nil {
 		t.Fatal(err)
 	}
-	if free != len(all)-2 || len(n.Tables()) != len(all) {
-		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.Tables()))
+	if free != len(all)-2 || len(n.set.Tables()) != len(all) {
+		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.set.Tables()))
 	}
 }

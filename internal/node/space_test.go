@@ -39,10 +39,10 @@ func (c *testCluster) tryPut(key, value string) error {
 
 func (c *testCluster) putOnce(key, value string) error {
 	n := c.leader(c.partitionOf(key))
-	p := n.Partition([]byte(key))
+	p := n.set.Partition([]byte(key))
 	o := newOutcome()
 	e := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
-	if _, err := n.Submit(p, n.Now(), e, o); err != nil {
+	if _, err := n.set.Writer.Submit(p, n.Now(), e, o); err != nil {
 		return err
 	}
 	select {
@@ -61,7 +61,7 @@ func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 func (c *testCluster) fillLogs(want map[string]string) {
 	c.t.Helper()
 	refused := map[int]bool{}
-	for i := 0; len(refused) < len(c.nodes[0].Present()); i++ {
+	for i := 0; len(refused) < len(c.nodes[0].set.Present()); i++ {
 		key := fmt.Sprint("fill-", i)
 		value := strings.Repeat("x", 1000)
 		switch err := c.tryPut(key, value); {
@@ -96,13 +96,13 @@ func (c *testCluster) readAll(want map[string]string) {
 
 func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	n := c.leader(c.partitionOf(key))
-	p := n.Partition([]byte(key))
+	p := n.set.Partition([]byte(key))
 	arg := uint64(0)
 	if level == wire.Bounded {
 		arg = 1000 // ms
 	}
 	o := newOutcome()
-	g, err := n.BeginRead(p, level, arg, o)
+	g, err := n.set.Reader.BeginRead(p, level, arg, o)
 	if err == nil && g.Wait {
 		select {
 		case err = <-o.done:
@@ -114,7 +114,7 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 		return "", err
 	}
 	got := lookUp(p, key)
-	return got, n.EndRead(p, g)
+	return got, n.set.Reader.EndRead(p, g)
 }
 
 // TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites: writes are refused at once, reads of all levels go on, also after a leader
@@ -305,7 +305,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			c.put(key, want[key])
 		}
 		suite.Eventually(t, "it leads nothing", func() bool {
-			return !slices.ContainsFunc(full.Present(), full.Leads)
+			return !slices.ContainsFunc(full.set.Present(), full.set.Reader.Leads)
 		})
 		for round := range 300 { // more than its reserve
 			key := fmt.Sprint("on-", round)

@@ -78,7 +78,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.settled(3)
 		want := map[string]string{}
 		c.putMany(want, "before-", 60, "old")
-		c.failSnapshotsOf(c.nodes[0].Slots().Load().Len())
+		c.failSnapshotsOf(c.nodes[0].set.Slots().Load().Len())
 		child := c.reserveSplit(0)
 		c.divided(0, child)
 		c.settled(3)
@@ -117,7 +117,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		want := map[string]string{}
-		middle := c.nodes[0].Slots().Load().Middle(0)
+		middle := c.nodes[0].set.Slots().Load().Middle(0)
 		for i := 0; len(want) < 200; i++ {
 			if key := fmt.Sprint("key-", i); c.partitionOf(key) == 0 && ring.Slot([]byte(key)) >= middle {
 				want[key] = strings.Repeat("x", 6<<10)
@@ -134,7 +134,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			c.put(key, want[key])
 		}
 		for i, n := range c.nodes {
-			if n.Slots().Load().Len() > into || n.splitter.ReservedBytes() > 0 {
+			if n.set.Slots().Load().Len() > into || n.splitter.ReservedBytes() > 0 {
 				t.Fatalf("the split has not waited on node %d", i)
 			}
 		}
@@ -207,7 +207,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 			for i, n := range c.nodes {
 				suite.Eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
 					keys := 0
-					for _, p := range n.Present() {
+					for _, p := range n.set.Present() {
 						keys += p.Len()
 					}
 					return keys == len(want)

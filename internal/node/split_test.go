@@ -22,15 +22,15 @@ import (
 // split orders a partition to give its upper half to a new one, until its leader has done it.
 func (c *testCluster) split(parent, into int) {
 	c.t.Helper()
-	first, last := c.leader(parent).Slots().Load().Range(parent)
+	first, last := c.leader(parent).set.Slots().Load().Range(parent)
 	at := first + (last-first)/2 + 1
 	suite.Eventually(c.t, "the partition is split", func() bool {
 		n := c.leader(parent)
-		if n.Slots().Load().Len() > into {
+		if n.set.Slots().Load().Len() > into {
 			return true
 		}
 		o := newOutcome()
-		if _, err := n.Submit(n.partitions[parent], n.Now(), command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into}), o); err == nil {
+		if _, err := n.set.Writer.Submit(n.partitions[parent], n.Now(), command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into}), o); err == nil {
 			<-o.done
 		}
 		return false
@@ -42,7 +42,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.Slots().Load().Len() <= into || n.partitions[parent].Splits.HasMovedKeys() || n.partitions[into].Mode() != partition.ModeRaft) {
+			if n != nil && (n.set.Slots().Load().Len() <= into || n.partitions[parent].Splits.HasMovedKeys() || n.partitions[into].Mode() != partition.ModeRaft) {
 				return false
 			}
 		}
@@ -55,7 +55,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		into := c.nodes[0].Slots().Load().Len()
+		into := c.nodes[0].set.Slots().Load().Len()
 		want, stop := map[string]string{}, make(chan struct{})
 		for i := range 500 {
 			want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
@@ -118,7 +118,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 		bubble.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
-			into := c.nodes[0].Slots().Load().Len()
+			into := c.nodes[0].set.Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
 				want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
@@ -173,8 +173,8 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		n := c.nodes[0]
-		into := n.Slots().Load().Len()
-		first, last := n.Slots().Load().Range(1)
+		into := n.set.Slots().Load().Len()
+		first, last := n.set.Slots().Load().Range(1)
 		want := map[string]string{}
 		for i := range 300 {
 			want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
@@ -211,7 +211,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		into := c.nodes[0].Slots().Load().Len()
+		into := c.nodes[0].set.Slots().Load().Len()
 		c.put("key", "value")
 		parent := c.partitionOf("key")
 		c.split(parent, into)
@@ -232,7 +232,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 		for _, complete := range []bool{true, false} {
 			c := startPeers(t, 3, wal.Always)
 			c.settled(3)
-			into := c.nodes[0].Slots().Load().Len()
+			into := c.nodes[0].set.Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
 				want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
@@ -255,7 +255,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 				t.Errorf("complete %v: %+v:\n%s", complete, report, got)
 			}
 			for key, value := range want {
-				if got := lookUp(n.Partition([]byte(key)), key); got != value {
+				if got := lookUp(n.set.Partition([]byte(key)), key); got != value {
 					t.Errorf("complete %v: %s is %q", complete, key, got)
 				}
 			}
@@ -277,8 +277,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		for _, n := range c.nodes { // the split is reserved, but no node applies it
 			n.loop.DoAndWait(func() { n.splitter.Postpone(parent, time.Hour) })
 		}
-		into := n.Slots().Load().Len()
-		first, last := n.Slots().Load().Range(parent)
+		into := n.set.Slots().Load().Len()
+		first, last := n.set.Slots().Load().Range(parent)
 		suite.Eventually(t, "the split is reserved", func() bool {
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into

@@ -21,7 +21,7 @@ type asking struct {
 
 func (a *asking) Result(int, *command.Result) {}
 func (a *asking) Later() bool                 { return true }
-func (a *asking) Done()                       { a.told <- a.n.Applied(a.p) }
+func (a *asking) Done()                       { a.told <- a.n.set.Reader.Applied(a.p) }
 func (a *asking) Failed(error)                { a.told <- 0 }
 
 // TestNotification_WaitersAreToldWithoutLocks: of a partition that has no peers yet, on a node that has,
@@ -38,16 +38,16 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 			<-t.Context().Done()
 		})
 		<-blocked
-		n.SetClustered()
+		n.set.SetClustered()
 		for what, submit := range map[string]func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error){
 			"one": func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error) {
-				return n.Submit(p, n.Now(), entry, w)
+				return n.set.Writer.Submit(p, n.Now(), entry, w)
 			},
 			"several": func(p *partition.Partition, entry []byte, w partition.Waiter) (uint64, error) {
-				return n.SubmitAll(n.Now(), []partition.Part{{Partition: p, Entry: entry, Sink: w}})
+				return n.set.Writer.SubmitAll(n.Now(), []partition.Part{{Partition: p, Entry: entry, Sink: w}})
 			},
 		} {
-			p := n.Partition([]byte("k"))
+			p := n.set.Partition([]byte("k"))
 			a := &asking{n, p, make(chan uint64, 1)}
 			go func() {
 				entry := command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})

@@ -51,11 +51,11 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 		answered := make(chan string)
 		go func() {
 			defer close(answered)
-			if _, err := n.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome()); !errors.Is(err, wal.ErrClosed) {
+			if _, err := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome()); !errors.Is(err, wal.ErrClosed) {
 				t.Errorf("a write: %v", err)
 			}
 			for _, level := range []wire.Consistency{wire.Linearizable, wire.Bounded, wire.SessionReads} {
-				if _, err := n.BeginRead(p, level, map[bool]uint64{true: 1 << 60}[level == wire.SessionReads], newOutcome()); !errors.Is(err, wal.ErrClosed) {
+				if _, err := n.set.Reader.BeginRead(p, level, map[bool]uint64{true: 1 << 60}[level == wire.SessionReads], newOutcome()); !errors.Is(err, wal.ErrClosed) {
 					t.Errorf("a read, %v: %v", level, err)
 				}
 			}

@@ -321,7 +321,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("%q", got)
 	}
-	p.Node.Submit(h.engine().partition([]byte("a")), h.srv.shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
+	p.Node.PartitionSet().Writer.Submit(h.engine().partition([]byte("a")), h.srv.shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
 	wait()
 	p.elsewhere("10.0.0.2:8342", h.engine().partition([]byte("a")).Number)
@@ -365,6 +365,7 @@ func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 // busyNode refuses a number of writes, as a node with a full queue does.
 type busyNode struct {
 	dataset.Node
+	dataset.Submitter
 	refusals atomic.Int32
 	after    atomic.Int32 // the number of writes that it accepts first
 }
@@ -373,7 +374,7 @@ func (n *busyNode) Submit(p *partition.Partition, now int64, entry []byte, sink 
 	if n.after.Add(-1) < 0 && n.refusals.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}
-	return n.Node.Submit(p, now, entry, sink)
+	return n.Submitter.Submit(p, now, entry, sink)
 }
 
 // listenOnBusyNode starts a server whose node refuses writes on request.
@@ -384,7 +385,7 @@ func listenOnBusyNode(t *testing.T) (*harness, *busyNode) {
 		o.NewEngine = func(env request.Environment) request.Engine {
 			first := plain(env).(testEngine)
 			first.Close()
-			busy.Node = first.node
+			busy.Node, busy.Submitter = first.node, first.Submitter
 			return engineOn(busy)(env)
 		}
 	}})

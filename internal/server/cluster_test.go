@@ -471,7 +471,7 @@ func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	key := h.keyIn(3)
-	part := h.engine().node.Partitions()[3]
+	part := h.engine().node.PartitionSet().Partitions()[3]
 	write := func(n int) {
 		for i := range n {
 			c.input(fmt.Sprintf("SET %s %d\r\n", key, i))

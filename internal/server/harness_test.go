@@ -87,10 +87,10 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		t.Fatal(err)
 	}
 	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }}
-	options.NewEngine, options.Local = engineOn(n), local.New(n)
+	options.NewEngine, options.Local = engineOn(n), local.New(n, n.PartitionSet().Reader)
 	if o.peer != nil {
 		o.peer.Node = n
-		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer)
+		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer, o.peer)
 	}
 	if o.server != nil {
 		o.server(&options)
@@ -114,7 +114,7 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.shared.Local = local.New(n)
+	h.srv.shared.Local = local.New(n, n.PartitionSet().Reader)
 	return n
 }
 
@@ -266,7 +266,16 @@ type testEngine struct {
 
 // engineOn returns an Options.NewEngine.
 func engineOn(n dataset.Node) func(request.Environment) request.Engine {
-	return func(env request.Environment) request.Engine { return testEngine{engine.New(n, env), n} }
+	return func(env request.Environment) request.Engine {
+		e := engine.New(n, env)
+		if fake, ok := n.(dataset.Submitter); ok {
+			e.Submitter = fake
+		}
+		if fake, ok := n.(dataset.Leadership); ok {
+			e.Leadership = fake
+		}
+		return testEngine{e, n}
+	}
 }
 
 func engineOf(s *Server) testEngine { return s.shared.Engine.(testEngine) }
@@ -275,11 +284,11 @@ func (h *harness) engine() testEngine { return engineOf(h.srv) }
 
 // present returns the partitions that exist now.
 func (e testEngine) present() []*partition.Partition {
-	return e.node.Partitions()[:e.node.Slots().Load().Len()]
+	return e.node.PartitionSet().Partitions()[:e.node.PartitionSet().Slots().Load().Len()]
 }
 
 func (e testEngine) partition(key []byte) *partition.Partition {
-	return e.node.Partitions()[e.node.Slots().Load().Of(key)]
+	return e.node.PartitionSet().Partitions()[e.node.PartitionSet().Slots().Load().Of(key)]
 }
 
 // fieldOf returns a private field of a backend. A counter that leaks shows in no reply until much later.

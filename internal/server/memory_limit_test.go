@@ -49,7 +49,7 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 				t.Fatalf("RENAME needs no memory: %q", reply)
 			}
 			options.fs = disk.CrashClone(nil)
-			before, after := h.engine().node.Limiter().Usage.Data(), newHarness(t, options).engine().node.Limiter().Usage.Data()
+			before, after := h.engine().node.PartitionSet().Limiter.Usage.Data(), newHarness(t, options).engine().node.PartitionSet().Limiter.Usage.Data()
 			if after > before+before/8 || after > limit+limit/4 {
 				t.Errorf("%d bytes before a restart, %d after it", before, after)
 			}

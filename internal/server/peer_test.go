@@ -155,14 +155,14 @@ func (p *peer) Submit(q *partition.Partition, now int64, entry []byte, sink part
 	if p.Clustered() {
 		return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
 	}
-	return p.Node.Submit(q, now, entry, sink)
+	return p.Node.PartitionSet().Writer.Submit(q, now, entry, sink)
 }
 
 func (p *peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
 	if p.lone {
 		p.mu.Unlock()
-		return p.Node.SubmitAll(now, parts)
+		return p.Node.PartitionSet().Writer.SubmitAll(now, parts)
 	}
 	defer p.mu.Unlock()
 	own := make([]partition.Part, len(parts))
@@ -188,7 +188,7 @@ func (p *peer) SubmitAlone(ctx context.Context, parts []partition.Part, loads []
 		}
 		return p.SubmitAll(p.Now(), parts)
 	}
-	return p.Node.SubmitAlone(ctx, parts, loads)
+	return p.Node.PartitionSet().Writer.SubmitAlone(ctx, parts, loads)
 }
 
 // atOnce is a Waiter that the inner node, which is alone, takes.
@@ -204,7 +204,7 @@ func (p *peer) commit(n int) {
 		p.writes = p.writes[1:]
 		p.mu.Unlock()
 		for _, part := range w.parts {
-			if _, err := p.Node.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
+			if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
 				part.Sink.Failed(err)
 			} else {
 				part.Sink.Done()
@@ -228,7 +228,7 @@ func (p *peer) fail(err error, partitions ...int) {
 			part.Sink.Failed(err)
 			continue
 		}
-		if _, err := p.Node.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
+		if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
 			panic(err)
 		}
 		part.Sink.Done()

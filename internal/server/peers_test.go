@@ -53,7 +53,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }})
+		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n, n.PartitionSet().Reader), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -191,7 +191,7 @@ func (p *pipe) check(n int64) bool {
 // terms is a number that grows with every change of a leader.
 func terms(servers [3]*Server) (sum uint64) {
 	for _, p := range engineOf(servers[0]).present() {
-		sum += engineOf(servers[0]).node.Term(p)
+		sum += engineOf(servers[0]).node.PartitionSet().Reader.Term(p)
 	}
 	return sum
 }

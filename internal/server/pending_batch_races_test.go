@@ -184,13 +184,13 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		var other *node.Node
 		for _, s := range realCluster(t, wal.EverySec) {
 			n := engineOf(s).node.(*node.Node)
-			if first == nil && n.Leads(n.Partitions()[0]) {
+			if first == nil && n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
 				first = s
 			} else {
 				other = n
 			}
 		}
-		partition := slices.IndexFunc(other.Partitions(), other.Leads)
+		partition := slices.IndexFunc(other.PartitionSet().Partitions(), other.PartitionSet().Reader.Leads)
 		if first == nil || partition < 1 {
 			t.Fatal("the leaders are not in their places")
 		}
@@ -199,13 +199,13 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		defer view.End()
 		began := time.Now()
 		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
-		if !other.Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
+		if !other.PartitionSet().Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
 			t.Fatal("the partition is not reserved")
 		}
 
 		engineOf(first).node.(*node.Node).HandOver(t.Context())
 		inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
-		h.await("the reservation ends", func() bool { return !other.Partitions()[partition].Held() })
+		h.await("the reservation ends", func() bool { return !other.PartitionSet().Partitions()[partition].Held() })
 		if inTime && time.Since(began) >= reserve.Longest {
 			t.Error("the reservation has lasted until it expired")
 		}
@@ -215,7 +215,7 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 // coordinatorOf starts a cluster, and returns the leader of partition 0.
 func coordinatorOf(t *testing.T) (*Server, *node.Node) {
 	for _, s := range realCluster(t, wal.EverySec) {
-		if n := engineOf(s).node.(*node.Node); n.Leads(n.Partitions()[0]) {
+		if n := engineOf(s).node.(*node.Node); n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
 			return s, n
 		}
 	}
@@ -232,7 +232,7 @@ func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 		defer view.End()
 		(&harness{t: t}).await("the partition votes no", func() bool {
 			view.Begin()
-			err := view.Commit([]partition.Part{{Partition: n.Partitions()[1]}}, true, nil)
+			err := view.Commit([]partition.Part{{Partition: n.PartitionSet().Partitions()[1]}}, true, nil)
 			if err == nil {
 				t.Fatal("the batch is committed")
 			}

@@ -29,11 +29,11 @@ func newLockedPartition(t *testing.T) *lockedPartition {
 	servers := realCluster(t, wal.EverySec)
 	l := &lockedPartition{harness: &harness{t: t}, id: txn.ID{Epoch: 1}}
 	for _, s := range servers {
-		if n := engineOf(s).node.(*node.Node); n.Leads(n.Partitions()[1]) { // the real coordinator looks only at partition 0
-			l.srv, l.node, l.partition = s, n, n.Partitions()[1]
+		if n := engineOf(s).node.(*node.Node); n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[1]) { // the real coordinator looks only at partition 0
+			l.srv, l.node, l.partition = s, n, n.PartitionSet().Partitions()[1]
 		}
 	}
-	for i := 0; l.tag == "" || l.node.Partition([]byte(l.tag)) != l.partition; i++ {
+	for i := 0; l.tag == "" || l.node.PartitionSet().Partition([]byte(l.tag)) != l.partition; i++ {
 		l.tag = fmt.Sprintf("{%d}", i)
 	}
 	return l
@@ -42,7 +42,7 @@ func newLockedPartition(t *testing.T) *lockedPartition {
 func (l *lockedPartition) participate(m txn.Message) {
 	l.t.Helper()
 	done := make(chan error, 1)
-	err := l.node.Participate(l.partition, m, nil, func(a txn.Answer, err error) {
+	err := l.node.PartitionSet().Writer.Participate(l.partition, m, nil, func(a txn.Answer, err error) {
 		if err == nil && a.Verdict != txn.Yes {
 			err = fmt.Errorf("the answer is %v", a.Verdict)
 		}

@@ -76,7 +76,7 @@ func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	fillLarge(c, "RPUSH l %0100d", 4000)
-	memory := h.engine().node.(*node.Node).Limiter().Usage
+	memory := h.engine().node.(*node.Node).PartitionSet().Limiter.Usage
 	before := memory.Used()
 	for range 1000 {
 		c.send(fmt.Sprintf("EVAL \"redis.call('LSET', KEYS[1], %d, 'x')\" 1 l\r\n", rng.IntN(4000)))

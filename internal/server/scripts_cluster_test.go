@@ -21,7 +21,7 @@ import (
 func ledKey(t *testing.T, s *Server) (key string, partition int) {
 	for i := range 1000 {
 		key = fmt.Sprint("k", i)
-		if p := engineOf(s).partition([]byte(key)); engineOf(s).node.Leads(p) {
+		if p := engineOf(s).partition([]byte(key)); engineOf(s).node.PartitionSet().Reader.Leads(p) {
 			return key, p.Number
 		}
 	}

@@ -184,7 +184,7 @@ func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 			}
 		}
 	}
-	first, last := keyIn(0), keyIn(len(h.engine().node.Partitions())-1)
+	first, last := keyIn(0), keyIn(len(h.engine().node.PartitionSet().Partitions())-1)
 	for _, command := range []string{"MSET " + last + " 1 " + first + " 1\r\n", "MGET " + last + " " + first + "\r\n", "DEL " + last + " " + first + "\r\n"} {
 		c, done := h.connect(), make(chan string)
 		stripe(last).Lock()

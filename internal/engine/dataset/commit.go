@@ -44,19 +44,19 @@ func SortParts(parts []partition.Part) {
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 	const tries = 8 // other connections fill the queue, too
 	if s.Applied {  // the caller holds locks, so it must not wait for the log
-		return d.Node.SubmitApplied(s.Now, s.Parts)
+		return d.Set.Writer.SubmitApplied(s.Now, s.Parts)
 	}
 	for try := 0; ; try++ {
 		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.Hold == nil {
-			position, err = d.Node.Submit(part.Partition, s.Now, part.Entry, part.Sink)
+			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)
 		} else {
-			position, err = d.Node.SubmitAlone(d.Ctx, s.Parts, s.Sideloads)
+			position, err = d.Submitter.SubmitAlone(d.Ctx, s.Parts, s.Sideloads)
 		}
 		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Node.Clustered() {
 			return position, err
 		}
 		// Unless every write is synced, the log empties its queue only on request. The error can be ignored,
 		// because the process ends after an error of the log.
-		_ = d.Node.FlushLog(d.LatestPosition())
+		_ = d.Set.Log.FlushLog(d.LatestPosition())
 	}
 }

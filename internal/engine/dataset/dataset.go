@@ -19,9 +19,12 @@ import (
 // concurrent use.
 type Dataset struct {
 	request.Environment
-	Node Node
+	Node       Node
+	Set        *partition.Set
+	Submitter  Submitter  // Set.Writer
+	Leadership Leadership // Set.Reader
 
-	// These are copied from the node, because calling it for each request would cost time.
+	// These are parts of Set that most requests use.
 	Partitions []*partition.Partition // includes those that future splits may create
 	Slots      *atomic.Pointer[ring.Table]
 	Memory     *store.Memory
@@ -36,13 +39,17 @@ type Dataset struct {
 
 // New returns the Dataset of a node.
 func New(ctx context.Context, n Node, env request.Environment) *Dataset {
+	set := n.PartitionSet()
 	return &Dataset{
 		Environment: env,
 		Node:        n,
-		Partitions:  n.Partitions(),
-		Slots:       n.Slots(),
-		Memory:      n.Limiter().Usage,
-		Limiter:     n.Limiter(),
+		Set:         set,
+		Submitter:   set.Writer,
+		Leadership:  set.Reader,
+		Partitions:  set.Partitions(),
+		Slots:       set.Slots(),
+		Memory:      set.Limiter.Usage,
+		Limiter:     set.Limiter,
 		Ctx:         ctx,
 	}
 }
@@ -95,7 +102,7 @@ func (d *Dataset) MaxNativeReplyBytes() int64 {
 // AwaitReadBarrier blocks until this node's replica of p is new enough for a linearizable read.
 func (d *Dataset) AwaitReadBarrier(p *partition.Partition) (partition.ReadGrant, error) {
 	answer := make(readWaiter, 1)
-	grant, err := d.Node.BeginRead(p, wire.Linearizable, 0, answer)
+	grant, err := d.Leadership.BeginRead(p, wire.Linearizable, 0, answer)
 	if err == nil && grant.Wait {
 		err = <-answer // the node always answers, even when it stops
 	}
@@ -121,7 +128,7 @@ func (d *Dataset) AwaitBatches(batches ...partition.PendingBatch) error {
 // AwaitIndex blocks until this node's replica of p has applied an index, or until ctx ends.
 func (d *Dataset) AwaitIndex(ctx context.Context, p *partition.Partition, index uint64) error {
 	answer := make(readWaiter, 1)
-	grant, err := d.Node.BeginRead(p, wire.SessionReads, index, answer)
+	grant, err := d.Leadership.BeginRead(p, wire.SessionReads, index, answer)
 	if err != nil || !grant.Wait {
 		return err
 	}

@@ -38,16 +38,16 @@ func (d *Dataset) NewListing(clustered, fromReplicas, strict bool) *Listing {
 
 // Includes reports whether the keys of p belong to the listing.
 func (l *Listing) Includes(p *partition.Partition) bool {
-	n := l.data.Node
+	leadership := l.data.Leadership
 	switch {
 	case !l.clustered:
 		return true
 	case l.fromReplicas:
-		return n.Holds(p)
-	case n.Leads(p):
+		return leadership.Holds(p)
+	case leadership.Leads(p):
 		return true
 	}
-	l.gap = l.gap || l.strict && errors.Is(n.Leader(p), partition.ErrNoLeader)
+	l.gap = l.gap || l.strict && errors.Is(leadership.Leader(p), partition.ErrNoLeader)
 	return false
 }
 
@@ -65,7 +65,7 @@ func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(
 		next = l.data.ScanPartition(only, cursor, limit, visit)
 	}
 	if !included || !l.Includes(p) { // a replica that was removed during the scan may have lost keys
-		l.moved = cmp.Or(l.data.Node.Leader(p), partition.NoLeaderError(p.Number))
+		l.moved = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
 }

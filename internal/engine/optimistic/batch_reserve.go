@@ -62,7 +62,7 @@ func (b *batch) awaitEarlierWrites() error {
 	if b.keys.Partition == nil {
 		return nil
 	}
-	return b.runner.Node.AwaitProposed(b.runner.Ctx, b.keys.Partition)
+	return b.runner.Set.Writer.AwaitProposed(b.runner.Ctx, b.keys.Partition)
 }
 
 func (b *batch) releaseKeys() {

@@ -161,7 +161,7 @@ func (c *localCommitter) refuseOverReplyBudget() (refused bool) {
 		if !j.storesReply() || j.readOnly {
 			continue
 		}
-		if !c.runner.Node.HasRoom(j.sessionPartition, *j.session, len(j.replyToStore())) && j.exceedReplyBudget() {
+		if !c.runner.Set.Writer.HasRoom(j.sessionPartition, *j.session, len(j.replyToStore())) && j.exceedReplyBudget() {
 			refused = true
 		}
 	}
@@ -242,7 +242,7 @@ func (c *localCommitter) confirmReads() error {
 		if err := c.runner.awaitSession(j.sessionPartition, *j.session); err != nil {
 			return err
 		}
-		if _, isNew := c.runner.Node.Outcome(j.sessionPartition, j.sessionBehind(c.jobs[:i])); !isNew {
+		if _, isNew := c.runner.Set.Writer.Outcome(j.sessionPartition, j.sessionBehind(c.jobs[:i])); !isNew {
 			return errConflict
 		}
 	}
@@ -267,7 +267,7 @@ func (c *localCommitter) confirmCopies() (err error) {
 		return errConflict
 	}
 	if grant.Recheck {
-		return c.runner.Node.EndRead(c.partition, grant)
+		return c.runner.Leadership.EndRead(c.partition, grant)
 	}
 	return nil
 }

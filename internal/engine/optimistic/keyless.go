@@ -54,7 +54,7 @@ func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
 // before. Otherwise it returns notFound.
 func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 	for _, p := range e.Present() {
-		if !e.Node.Leads(p) {
+		if !e.Leadership.Leads(p) {
 			continue
 		}
 		grant, err := e.AwaitReadBarrier(p)
@@ -65,7 +65,7 @@ func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 			return nil
 		}
 		if err == nil && grant.Recheck {
-			err = e.Node.EndRead(p, grant)
+			err = e.Leadership.EndRead(p, grant)
 		}
 		if _, moved := errors.AsType[*partition.NotLeaderError](err); err != nil && !moved {
 			return err

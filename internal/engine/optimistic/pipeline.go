@@ -223,7 +223,7 @@ func (p *pipeline) propose(c *localCommitter) bool {
 		b.checkGuardKey(before.guardKey, before.index.Load())
 	}
 	if mutant.On(mutant.PredictedIndex) { // bug: the entries of other lanes may get an index first
-		f.index.Store(p.runner.Node.Applied(c.partition) + 1 + p.proposed - p.ended)
+		f.index.Store(p.runner.Set.Reader.Applied(c.partition) + 1 + p.proposed - p.ended)
 	}
 	s := c.submission()
 	s.Parts[0].Sink = f

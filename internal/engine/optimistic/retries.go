@@ -23,7 +23,7 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 // answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
 // also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
 func (e *Runner) answerFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
-	r, isNew := e.Node.Outcome(p, j.sessionBehind(earlier))
+	r, isNew := e.Set.Writer.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
 		return false
 	}

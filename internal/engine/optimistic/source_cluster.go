@@ -27,13 +27,13 @@ func (s *clusterSource) admit(request.Command) error { return nil }
 // overMemoryLimit implements source. It cannot know the memory of a partition without a replica on this node.
 // The leader of that partition refuses the PREPARE instead.
 func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
-	n, j := s.runner.Node, s.ws.job
+	runner, j := s.runner, s.ws.job
 	if keys.Len() == 0 {
-		return n.OverMemoryLimitIn(nil)
+		return runner.Set.Writer.OverMemoryLimitIn(nil)
 	}
 	p := s.runner.Partition(keys.At(0))
 	j.sessionPartition = cmp.Or(j.sessionPartition, p) // even a refused key counts as the first one
-	return n.Leads(p) && n.OverMemoryLimitIn(p) || n.Holds(p) && s.runner.Limiter.Refuses()
+	return runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p) || runner.Leadership.Holds(p) && s.runner.Limiter.Refuses()
 }
 
 // sessionPartition implements source.

@@ -38,12 +38,12 @@ func (s *localSource) needsCoordinator() error { return s.ws.endAttempt(request.
 // overMemoryLimit implements source. If another node leads the partition, that node decides after the
 // redirection.
 func (s *localSource) overMemoryLimit(keys command.KeyList) bool {
-	n := s.runner.Node
-	if s.partition != nil || keys.Len() == 0 || !n.Clustered() {
-		return n.OverMemoryLimitIn(s.partition)
+	runner := s.runner
+	if s.partition != nil || keys.Len() == 0 || !runner.Node.Clustered() {
+		return runner.Set.Writer.OverMemoryLimitIn(s.partition)
 	}
 	p := s.runner.Partition(keys.At(0))
-	over := n.Leads(p) && n.OverMemoryLimitIn(p)
+	over := runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)
 	if over {
 		s.partition = p // the refused key counts as the first one, so that every attempt has the same partition
 	}
@@ -62,7 +62,7 @@ func (s *localSource) pinPartition(p *partition.Partition, slot uint16) error {
 	case s.partition != nil:
 		return s.needsCoordinator()
 	}
-	if err := s.runner.Node.Leader(p); err != nil {
+	if err := s.runner.Leadership.Leader(p); err != nil {
 		s.ws.abortErr = dataset.ClientError(err, slot)
 		return err
 	}
@@ -170,7 +170,7 @@ func (s *localSource) sideload(key []byte, e *store.Entry) *partition.Sideload {
 	if original == nil && !e.Exceeds(resultElements, resultBytes) {
 		return nil
 	}
-	load := s.runner.Node.NewSideload(s.runner.Partition(key), e)
+	load := s.runner.Set.Writer.NewSideload(s.runner.Partition(key), e)
 	if original != nil {
 		load.CopyOf(original.Partition, []byte(original.key))
 	}

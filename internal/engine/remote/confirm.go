@@ -124,7 +124,7 @@ func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *excha
 	moved := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return slots.Of(c.Key) != p.Number })
 	_, last := slots.Range(p.Number)
 	out.Number(p.Complete())
-	changedSinceListing := s.data.Node.Applied(p) != head.index || int(last) != head.lastSlot
+	changedSinceListing := s.data.Set.Reader.Applied(p) != head.index || int(last) != head.lastSlot
 	out.Bool(moved || head.unchanged && changedSinceListing)
 	*out = append(*out, changed...)
 	return nil

@@ -201,7 +201,7 @@ func (s *Service) reserve(p *partition.Partition, from ring.NodeID, in *exchange
 	for in.More() {
 		r.keys[string(in.Bytes())] = struct{}{}
 	}
-	if err := cmp.Or(in.Err(), s.data.Node.Leader(p)); err != nil {
+	if err := cmp.Or(in.Err(), s.data.Leadership.Leader(p)); err != nil {
 		answer(nil, transactions.WireError(err))
 		return
 	}
@@ -283,7 +283,7 @@ func (s *Service) acquire(
 		})
 		s.reservations.Add(l.keys)
 	}
-	return refused, false, s.data.Node.AwaitProposed(ctx, p)
+	return refused, false, s.data.Set.Writer.AwaitProposed(ctx, p)
 }
 
 // awaitKeys waits until a reservation is granted, or returns the keys that others have.

@@ -103,18 +103,18 @@ func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer excha
 
 // whileReadable calls read if this node leads p, and fails if a snapshot has replaced the table meanwhile.
 func (s *Service) whileReadable(p *partition.Partition, read func() error) error {
-	n := s.data.Node
-	if err := n.Leader(p); err != nil {
+	leadership := s.data.Leadership
+	if err := leadership.Leader(p); err != nil {
 		return err
 	}
-	grant, err := n.BeginRead(p, wire.Local, 0, nil)
+	grant, err := leadership.BeginRead(p, wire.Local, 0, nil)
 	if err != nil {
 		return err
 	}
 	if err := read(); err != nil {
 		return err
 	}
-	return n.EndRead(p, grant)
+	return leadership.EndRead(p, grant)
 }
 
 // awaitFinish waits for the end of a replica's pending batch, if the function locks returns true for its locks.

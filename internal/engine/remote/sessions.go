@@ -18,14 +18,14 @@ type Lookup struct {
 	Session    command.Session
 	ReplyBytes int
 
-	// The answer. If New is false, Result is that of node.Node.Outcome.
+	// The answer. If New is false, Result is that of node.Set.Writer.Outcome.
 	New, ReplyFits bool
 	Result         command.Result
 }
 
 func (l *Lookup) execute(data *dataset.Dataset) {
 	l.Result, l.New = l.Partition.OutcomeAt(l.Session, data.Node.Now())
-	l.ReplyFits = !l.New || data.Node.HasRoom(l.Partition, l.Session, l.ReplyBytes)
+	l.ReplyFits = !l.New || data.Set.Writer.HasRoom(l.Partition, l.Session, l.ReplyBytes)
 }
 
 func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }

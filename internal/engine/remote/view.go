@@ -219,11 +219,11 @@ func (v *View) Open(p *partition.Partition) (local bool, err error) {
 		return s.local, nil
 	}
 	s.opened = true
-	n := v.client.data.Node
-	if !n.Holds(p) || !v.catchUp(p) {
+	leadership := v.client.data.Leadership
+	if !leadership.Holds(p) || !v.catchUp(p) {
 		return false, nil
 	}
-	s.grant, err = n.BeginRead(p, wire.Local, 0, nil)
+	s.grant, err = leadership.BeginRead(p, wire.Local, 0, nil)
 	s.local = err == nil
 	if s.local {
 		s.noteRead(p.Complete())
@@ -277,7 +277,7 @@ func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) 
 func (v *View) Intact() bool {
 	data := v.client.data
 	for partition, s := range v.partitions {
-		if s.local && data.Node.EndRead(data.Partitions[partition], s.grant) != nil {
+		if s.local && data.Leadership.EndRead(data.Partitions[partition], s.grant) != nil {
 			return false
 		}
 	}

@@ -63,7 +63,7 @@ func (t *Table) AddPartitions(
 		return nil, ErrReserved
 	}
 	began := time.Now()
-	hold, err := t.data.Node.HoldWrites(ctx, partitions)
+	hold, err := t.data.Set.Writer.HoldWrites(ctx, partitions)
 	if err != nil {
 		<-semaphore
 		return nil, err

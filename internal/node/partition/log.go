@@ -11,9 +11,10 @@ import (
 // and the reply waits until the write-ahead log is safe up to the write's position. Position 0 is always safe:
 // it stands for a node without a disk, and for the writes of Raft groups, which are applied after their commit.
 type Log struct {
-	wal    *wal.Log // nil: nothing is stored on disk
-	policy wal.SyncPolicy
-	fatal  func(doing string, err error)
+	wal        *wal.Log // nil until Attach, and without a disk
+	persistent bool
+	policy     wal.SyncPolicy
+	fatal      func(doing string, err error)
 }
 
 // Attach sets the write-ahead log, which recovery has opened. Call it before Set.SetReady.
@@ -70,4 +71,15 @@ func (l *Log) AwaitSafe(ctx context.Context, pos uint64) error {
 		return err
 	}
 	return l.wal.Sync(ctx)
+}
+
+// Persistent reports whether the node stores its data on disk.
+func (l *Log) Persistent() bool { return l.persistent }
+
+// DurabilityName returns the name of the fsync policy.
+func (l *Log) DurabilityName() string {
+	if !l.persistent {
+		return "in-memory"
+	}
+	return l.policy.String()
 }

@@ -41,6 +41,7 @@ type Config struct {
 	Timeline  changelog.Timeline
 	Restarted bool
 
+	Persistent     bool           // the node has a disk
 	Policy         wal.SyncPolicy // when a standalone write is safe: see Log
 	MaxRecordBytes int64          // limits an entry; 0: no limit
 	// QueueBytes limits the proposals that have no outcome yet. KeepBytes is how much of their logs all Raft
@@ -88,7 +89,8 @@ type Set struct {
 // NewSet returns empty partitions, of which the founding ones are open and standalone. It starts no goroutine.
 // Writes are refused until SetReady is called.
 func NewSet(c Config) *Set {
-	s := &Set{c: c, Log: &Log{policy: c.Policy, fatal: c.Fatal}, unused: store.New(store.Options{Stripes: 1})}
+	s := &Set{c: c, unused: store.New(store.Options{Stripes: 1})}
+	s.Log = &Log{persistent: c.Persistent, policy: c.Policy, fatal: c.Fatal}
 	s.Writer = &Writer{set: s, standalone: standaloneWriter{s, s.Log}}
 	s.Reader = &Reader{s}
 	s.Limiter = memory.New(c.Memory, s, s, c.Peers, c.View)

@@ -46,7 +46,7 @@ func (w *Writer) SubmitAlone(ctx context.Context, parts []Part, loads []*Sideloa
 		defer s.to.Table.Withdraw(s.Number)
 		values = append(values, &s.Value)
 	}
-	if len(loads) == 0 || w.set.Log.wal == nil {
+	if len(loads) == 0 || !w.set.c.Persistent {
 		return w.submitAll(w.set.Now(), parts, true)
 	}
 	if err = w.set.c.CheckSpace(ctx, values); err == nil {

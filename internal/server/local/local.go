@@ -2,8 +2,10 @@ package local
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -12,16 +14,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Node is the part of *node.Node that this package uses. Tests replace some of its methods.
 type Node interface {
-	nodeapi.State
-	nodeapi.Log
-	Limiter() *memory.Limiter
-	Partitions() []*partition.Partition
-	Leads(p *partition.Partition) bool
-	Holds(p *partition.Partition) bool
+	Identity() (nodeID, clusterID string)
+	Now() int64
+	Ready() bool
+	Clustered() bool
+	Isolated() bool
+	Topology() (t *wire.Topology, version uint64)
+	OnTopology(f func())
+	KeyspaceEvents() string
+	VersionOffset() wire.VersionOffset
+
+	PartitionSet() *partition.Set
 	Status() *status.Collector
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	Snapshots() *snapshots.Scheduler
@@ -29,18 +37,35 @@ type Node interface {
 	ChangeLog() *changes.Log
 }
 
+// Leadership is the part of a partition.Reader that this package uses.
+type Leadership interface {
+	Leads(p *partition.Partition) bool
+	Holds(p *partition.Partition) bool
+}
+
 // New returns the interfaces of a node.
-func New(n Node) nodeapi.Local {
-	limiter := n.Limiter()
+func New(n Node, leadership Leadership) nodeapi.Local {
+	set := n.PartitionSet()
+	limiter := set.Limiter
 	return nodeapi.Local{
-		State: n, Log: n,
+		State: state{n, set}, Log: set.Log,
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
-		Partitions: &partitions{n, n.Partitions()},
+		Partitions: &partitions{leadership, set.Partitions()},
 		Admin:      admin{n},
 		Snapshots:  snapshotsAPI{n.Snapshots()},
 		Backups:    backupsAPI{n.Backups()},
 	}
 }
+
+// state is a nodeapi.State.
+type state struct {
+	Node
+	set *partition.Set
+}
+
+func (s state) IsStandby() bool                    { return s.set.IsStandby() }
+func (s state) Slots() *atomic.Pointer[ring.Table] { return s.set.Slots() }
+func (s state) Observation() *store.Observation    { return s.set.Observation() }
 
 type limits struct {
 	*memory.Limiter
@@ -49,13 +74,13 @@ type limits struct {
 }
 
 type partitions struct {
-	node Node
-	all  []*partition.Partition
+	leadership Leadership
+	all        []*partition.Partition
 }
 
 func (p *partitions) MaxPartitions() int            { return len(p.all) }
-func (p *partitions) Leads(partition int) bool      { return p.node.Leads(p.all[partition]) }
-func (p *partitions) HasReplica(partition int) bool { return p.node.Holds(p.all[partition]) }
+func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
+func (p *partitions) HasReplica(partition int) bool { return p.leadership.Holds(p.all[partition]) }
 
 func (p *partitions) LogPosition(partition int, version uint64) uint64 {
 	return p.all[partition].Found(version)
