@@ -1,0 +1,47 @@
+package optimistic
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+func TestOutcome_SaysWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
+	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
+	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }
+	failToStore := func(j *job) {
+		j.fail(resp.Err("the script has failed"))
+		j.outcome = outcomeErrorToStore
+	}
+	retry := func(j *job) { j.answerWith(&command.Result{Status: wire.OK, Bytes: []byte(":1\r\n")}) }
+	type steps []func(*job)
+	for name, c := range map[string]struct {
+		steps   steps
+		want    outcome
+		decided bool
+	}{
+		"committed":                  {steps{commit(outcomeStored)}, outcomeStored, true},
+		"needs no entry":             {steps{commit(outcomeOpen)}, outcomeOpen, true},
+		"the log refuses the reply":  {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
+		"error beside a commit":      {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
+		"killed":                     {steps{fail(errEnded)}, outcomeFailed, false},
+		"stored error":               {steps{failToStore, commit(outcomeStored)}, outcomeStored, true},
+		"the log refuses the error":  {steps{failToStore, commit(outcomeNotStored)}, outcomeErrorToStore, false},
+		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRefused, false},
+		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRefused, false},
+		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
+		"retry that has run in vain": {steps{retry, fail(errEnded)}, outcomeStored, true},
+	} {
+		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
+		for _, step := range c.steps {
+			step(j)
+		}
+		if j.outcome != c.want || j.decided() != c.decided || (j.err != nil) != (c.want == outcomeRefused) {
+			t.Errorf("%s: outcome %d, decided %v, error %v; want %d and %v",
+				name, j.outcome, j.decided(), j.err, c.want, c.decided)
+		}
+	}
+}
