@@ -83,7 +83,7 @@ var withinPartitions = []entry{
 	{mutant.OrphanScript, "a script is executed although its predecessor was not", "statemachine `Sessions.lookup`",
 		"cluster/statemachine", "TestSession_WriteIsExecutedOnlyAfterItsPredecessor"},
 	{mutant.OrphanAcross, "the coordinator executes a request although its predecessor was not",
-		"optimistic `batch.lookUpSessions`",
+		"optimistic `clusterCommitter.lookUpSessions`",
 		"../test/embedded", "TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition"},
 	{mutant.AfterNoScript, "a script overtakes one that a proxy sends again with its source",
 		"command `MayBeFollowed`",
@@ -169,7 +169,7 @@ var withinPartitions = []entry{
 		"raftgroup `onlyTerm`",
 		"cluster/raftgroup", "TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm"},
 	{mutant.UncommittedRead, "a script that only reads shows the writes of a batch that fails",
-		"optimistic `batch.execute`",
+		"optimistic `localCommitter.commit`",
 		"server", "TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog"},
 }
 

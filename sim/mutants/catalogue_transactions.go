@@ -66,7 +66,7 @@ var acrossPartitions = []entry{
 		"coordinator `decide`",
 		"cluster/coordinator", "TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged"},
 	{mutant.SessionWithWrites, "a job stores its reply in the partition of its last key",
-		"optimistic `workspace.noteUse`",
+		"optimistic `job.noteUse`",
 		"server", "TestJobAcross_IsNotRepeatedInAnotherBranch"},
 	{mutant.CollectOnce, "a read across partitions has no second step",
 		"remote `View.Confirm`",
