@@ -238,10 +238,11 @@ func (c *Conn) locate(r *request.Request) error {
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
 		return nil
 	}
-	if leadership := c.engine.Leadership; isRead && leadership.Holds(c.plan.Partition) && !leadership.Leads(c.plan.Partition) && !r.AtLeader {
+	p, leadership := c.plan.Partition, c.engine.Leadership
+	if isRead && leadership.Holds(p) && !leadership.Leads(p) && !r.AtLeader {
 		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
 	}
-	if err := c.engine.Leadership.Leader(c.plan.Partition); err != partition.ErrTransferring {
+	if err := leadership.Leader(p); err != partition.ErrTransferring {
 		return err
 	}
 	// During a leader transfer, the write waits for the next leader. It is not refused, because clients of Redis

@@ -18,7 +18,7 @@ import (
 // concurrent use.
 type Engine struct {
 	*dataset.Dataset
-	runner     *optimistic.Runner
+	*optimistic.Runner
 	durability wire.Durability
 
 	specs    knownSpecs
@@ -63,48 +63,40 @@ func New(n dataset.Node, env request.Environment) *Engine {
 		cancel:            cancel,
 	}
 	e.absences.init(e.Set.Observation())
-	e.runner = optimistic.New(e.Dataset, e.absences.resolve)
+	e.Runner = optimistic.New(e.Dataset, e.absences.resolve)
 	e.draining, e.drain = context.WithCancel(ctx)
 	return e
 }
 
-// Runner returns the part of the engine that runs scripts.
-func (e *Engine) Runner() *optimistic.Runner { return e.runner }
-
 // ScriptOverdue reports whether a script has run for longer than the setting busy-reply-threshold.
 // If anywhere is set, the scripts of other nodes count too.
 func (e *Engine) ScriptOverdue(anywhere bool) bool {
-	return e.runner.Running.Overdue() || anywhere && e.Node.Gossip().PeerHasOverdueScript()
+	return e.Running.Overdue() || anywhere && e.Node.Gossip().PeerHasOverdueScript()
 }
-
-// UndoneAttempts returns how many requests have become jobs after an attempt in place.
-func (e *Engine) UndoneAttempts() uint64 { return e.runner.UndoneAttempts() }
 
 // KillScript executes SCRIPT KILL or FUNCTION KILL: see optimistic.Scripts.Kill.
-func (e *Engine) KillScript(function bool) error { return e.runner.Running.Kill(function) }
+func (e *Engine) KillScript(function bool) error { return e.Running.Kill(function) }
 
 // LargestScript returns the script that holds the most memory: see optimistic.Scripts.Largest.
-func (e *Engine) LargestScript() (evict func(), most, ending int64) {
-	return e.runner.Running.Largest()
-}
+func (e *Engine) LargestScript() (evict func(), most, ending int64) { return e.Running.Largest() }
 
-// Drain ends the requests that wait for the change feed or for keys, including those that arrive later.
+// Drain ends the requests that wait for the change feed, including those that arrive later.
 func (e *Engine) Drain() { e.drain() }
 
 // Cancel ends all scripts and other long work. Their requests are still answered.
 func (e *Engine) Cancel() { e.cancel() }
 
-// Close cancels all work, waits for its end and frees the workspaces.
+// Close cancels all work, waits for its end and frees the copies of the jobs.
 func (e *Engine) Close() {
 	e.cancel()
 	e.Background.Wait()
-	e.runner.Close()
+	e.Runner.Close()
 	e.absences.stop()
 }
 
 // RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.
 func (e *Engine) RestoreFunctions(ctx context.Context, sources [][]byte) error {
-	return e.runner.Functions.Restore(ctx, sources)
+	return e.Functions.Restore(ctx, sources)
 }
 
 // durabilityOf converts the name of an fsync policy.

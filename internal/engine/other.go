@@ -196,7 +196,7 @@ func (c *Conn) manageFunctions(r *request.Request) {
 		ToEachNode: r.Clustered && r.RedisCluster,
 	}
 	c.inBackground(func(later *request.Reply) error {
-		if err := e.runner.Functions.Execute(e.Ctx, later.W, call); err != nil {
+		if err := e.Functions.Execute(e.Ctx, later.W, call); err != nil {
 			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
 				later.MarkUnrecorded()

@@ -28,7 +28,7 @@ func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
 	h.listen("streams")
 	runner, other := h.talker(t), h.talker(t)
 	runner.say("EVAL \"while true do end\" 0\r\nPING\r\n")
-	h.await("the script runs", func() bool { return reported.Runner().Running.Len() == 1 })
+	h.await("the script runs", func() bool { return reported.Running.Len() == 1 })
 	reported.overdue.Store(true)
 	other.asks("PING\r\nSCRIPT KILL\r\n", "-BUSY", "+OK")
 	runner.hears("-ERR", "+PONG")

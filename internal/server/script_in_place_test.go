@@ -33,7 +33,7 @@ func tablesOf(h *harness) map[string]string {
 	return all
 }
 
-func (h *harness) undone() uint64 { return h.engine().Runner().UndoneAttempts() }
+func (h *harness) undone() uint64 { return h.engine().UndoneAttempts() }
 
 // Each command of the conformance files runs in a transaction that needs a workspace. PING lets its direct
 // attempt commit. ECHO has it undone, so that a job executes the command a second time.

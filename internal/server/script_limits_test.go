@@ -9,7 +9,7 @@ import (
 
 func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
-	h.engine().Runner().SetTimeouts(0, 20*time.Millisecond)
+	h.engine().SetTimeouts(0, 20*time.Millisecond)
 	ctx := t.Context()
 	err := c.Eval(ctx, "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end", nil).Err()
 	if err == nil || !strings.HasPrefix(err.Error(), "ERR nothing was written: other writes wait for a script") {
@@ -55,7 +55,7 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 
 func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	h.engine().Runner().SetTimeouts(time.Hour, time.Hour)
+	h.engine().SetTimeouts(time.Hour, time.Hour)
 	reader, writer := h.as("viewer"), h.as("root")
 	reader.ses.Input([]byte(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0` + "\r\n"))
 	h.await("a running script", func() bool { return h.runningScripts() == 1 })

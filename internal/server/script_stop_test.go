@@ -15,7 +15,7 @@ const endless = `EVAL "while true do end" 0` + "\r\n"
 // tooSlow is in the error of a script that was ended for other requests.
 const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
 
-func (h *harness) runningScripts() int { return h.engine().Runner().Running.Len() }
+func (h *harness) runningScripts() int { return h.engine().Running.Len() }
 
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	t.Parallel()
@@ -27,7 +27,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
 				h := newHarness(t, harnessOptions{})
-				h.engine().Runner().SetTimeouts(50*time.Millisecond, 0)
+				h.engine().SetTimeouts(50*time.Millisecond, 0)
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, requests)
@@ -41,7 +41,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	h.engine().Runner().SetTimeouts(10*time.Millisecond, 0)
+	h.engine().SetTimeouts(10*time.Millisecond, 0)
 	large := asRequest("SET", "k", strings.Repeat("x", session.PauseInput+1))
 	got := h.connect().send(endless + asRequest("EXISTS", "k") + large)
 	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
@@ -66,13 +66,13 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			if keys == nil {
 				hogs = script.Concurrency()
 			}
-			h.engine().Runner().SetTimeouts(time.Hour, 0)
+			h.engine().SetTimeouts(time.Hour, 0)
 			ended := make(chan error, hogs)
 			for range hogs {
 				go func() { ended <- c.Eval(context.Background(), "while true do end", keys).Err() }()
 			}
 			h.await("endless scripts", func() bool { return h.runningScripts() == hogs })
-			h.engine().Runner().SetTimeouts(10*time.Millisecond, 0)
+			h.engine().SetTimeouts(10*time.Millisecond, 0)
 			const slow = "for i = 1, 3e6 do end return 1" // a short one needs no slot
 			// An endless script takes its slot only when it has run for a while. Until then, this one may get it.
 			h.await("the end of an endless script", func() bool {

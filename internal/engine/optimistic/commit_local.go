@@ -161,7 +161,8 @@ func (c *localCommitter) refuseOverReplyBudget() (refused bool) {
 		if !j.storesReply() || j.readOnly {
 			continue
 		}
-		if !c.runner.Set.Writer.HasRoom(j.sessionPartition, *j.session, len(j.replyToStore())) && j.exceedReplyBudget() {
+		fits := c.runner.Set.Writer.HasRoom(j.sessionPartition, *j.session, len(j.replyToStore()))
+		if !fits && j.exceedReplyBudget() {
 			refused = true
 		}
 	}

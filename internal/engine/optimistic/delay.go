@@ -37,7 +37,7 @@ func (j *job) isDelayed() bool {
 	if j.delay == nil || j.delay.Ended() {
 		return false
 	}
-	return j.delay.Failure() == nil || !j.deadlineIsNear
+	return j.delay.Failure == nil || !j.deadlineIsNear
 }
 
 // delayAll lets the jobs of the attempt run again in a moment.
@@ -75,10 +75,10 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
 		j.delay = nil
-		if delay == nil || delay.Failure() == nil || delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts {
+		if delay == nil || delay.Failure == nil || delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts {
 			return false
 		}
-		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure())
+		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)
 		if k := j.takeReservation(); k != nil {
 			k.Release()
 		}

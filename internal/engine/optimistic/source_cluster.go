@@ -31,9 +31,10 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	if keys.Len() == 0 {
 		return runner.Set.Writer.OverMemoryLimitIn(nil)
 	}
-	p := s.runner.Partition(keys.At(0))
+	p := runner.Partition(keys.At(0))
 	j.sessionPartition = cmp.Or(j.sessionPartition, p) // even a refused key counts as the first one
-	return runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p) || runner.Leadership.Holds(p) && s.runner.Limiter.Refuses()
+	return runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p) ||
+		runner.Leadership.Holds(p) && runner.Limiter.Refuses()
 }
 
 // sessionPartition implements source.

@@ -91,7 +91,9 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 }
 
 // confirm answers View.Confirm at the leader.
-func (s *Service) confirm(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
+func (s *Service) confirm(
+	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
+) error {
 	head := confirmHead{idle: in.Bool(), unchanged: in.Bool(), index: in.Number(), lastSlot: in.Int()}
 	var checks []command.KeyVersion
 	for in.More() {

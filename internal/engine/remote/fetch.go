@@ -143,7 +143,8 @@ func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchang
 	for in.More() {
 		keys = append(keys, in.Bytes())
 	}
-	if err := awaitFinish(ctx, p, func(l *partition.Locks) bool { return slices.ContainsFunc(keys, l.Writes) }); err != nil {
+	err := awaitFinish(ctx, p, func(l *partition.Locks) bool { return slices.ContainsFunc(keys, l.Writes) })
+	if err != nil {
 		return err
 	}
 	out.Number(p.Complete())

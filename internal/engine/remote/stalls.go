@@ -15,9 +15,11 @@ const MaxDelay = time.Second
 
 // Delay is a time during which a job cannot run. It is safe for concurrent use.
 type Delay struct {
-	ended   atomic.Bool
-	failed  atomic.Bool
-	failure error
+	ended  atomic.Bool
+	failed atomic.Bool
+	// Failure is the error for a job that cannot wait any longer. It is nil for a Delay of a fixed length.
+	// It never changes.
+	Failure error
 }
 
 // Ended reports whether the job can run again.
@@ -25,9 +27,6 @@ func (p *Delay) Ended() bool { return p.ended.Load() }
 
 // Failed reports whether the Delay has ended without an answer from its partition.
 func (p *Delay) Failed() bool { return p.failed.Load() }
-
-// Failure returns the error for a job that cannot wait any longer. It returns nil for a Delay of a fixed length.
-func (p *Delay) Failure() error { return p.failure }
 
 // NewDelay returns a Delay of a fixed length.
 func (c *Client) NewDelay(d time.Duration) *Delay {
@@ -70,7 +69,7 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	defer c.mu.Unlock()
 	if c.stalls[partition] == nil {
 		text := (&coordinator.UnavailableError{Partition: partition}).Error()
-		p := &Delay{failure: wire.NewError(wire.Unavailable, text)}
+		p := &Delay{Failure: wire.NewError(wire.Unavailable, text)}
 		c.stalls[partition] = p
 		c.data.Background.Go(func() { c.probe(partition, p, timeout) })
 	}

@@ -73,7 +73,7 @@ func (m *Manager) attemptInAll(
 	}
 	b := coordinator.Batch{AllKeys: true, Timeout: timeout, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
-	slots := m.c.Partitions.Slots().Load()
+	slots := m.Partitions.Slots().Load()
 	for number := range slots.Len() {
 		_, last := slots.Range(number)
 		b.Parts = append(b.Parts, coordinator.Part{Partition: number, LastSlot: last, Body: body(number)})
@@ -118,7 +118,7 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
 		temporary := err.Status.Retry() != wire.RetryNone || err.Status == wire.UnknownOutcome
 		switch {
-		case temporary && time.Now().Before(deadline) && m.c.Partitions.Ready() && pause.Sleep(ctx, retryPauses):
+		case temporary && time.Now().Before(deadline) && m.Partitions.Ready() && pause.Sleep(ctx, retryPauses):
 		case uncertain:
 			return partition.ErrUnknownOutcome
 		case err.Status == wire.NotLeader:
@@ -135,7 +135,7 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 	switch {
 	case leader.IsZero():
 		return WireError(partition.ErrNoLeader)
-	case leader == m.c.Leaders.Self():
+	case leader == m.Leaders.Self():
 		return WireError(m.commitChange(ctx, c))
 	}
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
@@ -143,7 +143,7 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 	var result changeResult
 	reply, err := json.Marshal(c)
 	if err == nil {
-		reply, err = m.c.Network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
+		reply, err = m.Network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
 	}
 	if err != nil || json.Unmarshal(reply, &result) != nil {
 		return WireError(partition.ErrUnknownOutcome)
@@ -173,7 +173,7 @@ func (m *Manager) handleChange(ctx context.Context, body []byte) ([]byte, error)
 
 // commitChange commits a change. This node must be the coordinator.
 func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
-	set := m.c.Partitions
+	set := m.Partitions
 	if !set.Ready() {
 		return partition.ErrNoLeader
 	}

@@ -36,6 +36,8 @@ type Config struct {
 
 // Manager plays both roles of two-phase commit for one node. It is safe for concurrent use.
 type Manager struct {
+	Config // read only
+
 	Coordinator *coordinator.Coordinator
 	Exchange    *exchange.Exchange
 	Meter       *traffic.TransactionMeter
@@ -44,7 +46,6 @@ type Manager struct {
 	// for the others.
 	AllPartitions chan struct{}
 
-	c       Config
 	leaders leadership
 	service atomic.Pointer[LeaderService]
 }
@@ -52,7 +53,7 @@ type Manager struct {
 // NewManager returns a Manager that handles its frames and calls from other nodes from now on. The caller must
 // run its Coordinator and its Meter, and call TopologyChanged.
 func NewManager(c Config) *Manager {
-	m := &Manager{c: c, leaders: leadership{c.Partitions, c.Leaders}, AllPartitions: make(chan struct{}, 1)}
+	m := &Manager{Config: c, leaders: leadership{c.Partitions, c.Leaders}, AllPartitions: make(chan struct{}, 1)}
 	m.Exchange = exchange.New(exchange.Options{
 		Self:        c.Leaders.Self(),
 		FirstNumber: c.Network.Describe().Boot >> 8,
@@ -79,37 +80,34 @@ func (m *Manager) TopologyChanged() {
 // SetService sets the receiver of the requests that jobs send to this node.
 func (m *Manager) SetService(s LeaderService) { m.service.Store(&s) }
 
-// MaxRecordBytes returns Config.MaxRecordBytes.
-func (m *Manager) MaxRecordBytes() int64 { return m.c.MaxRecordBytes }
-
 // Commit sets Batch.Now, and calls Coordinator.Commit. It returns the errors of package partition for an unknown
 // outcome, and if another node is the coordinator.
 func (m *Manager) Commit(ctx context.Context, b *coordinator.Batch) error {
-	b.Now = m.c.Partitions.Now()
+	b.Now = m.Partitions.Now()
 	err := m.Coordinator.Commit(ctx, b)
 	switch {
 	case errors.Is(err, coordinator.ErrUnknownOutcome):
 		return partition.ErrUnknownOutcome
 	case errors.Is(err, coordinator.ErrNotCoordinator):
-		return m.c.Partitions.Reader.Refusal(partition.GroupID(0))
+		return m.Partitions.Reader.Refusal(partition.GroupID(0))
 	}
 	return err
 }
 
 func (m *Manager) send(to ring.NodeID, head, body []byte) {
 	if len(body) >= partition.LargeEntryBytes {
-		m.c.Network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
+		m.Network.SendLarge(to, append([]byte{peers.FrameExchange}, head...), body)
 		return
 	}
-	m.c.Network.SendParts(to, []byte{peers.FrameExchange}, head, body)
+	m.Network.SendParts(to, []byte{peers.FrameExchange}, head, body)
 }
 
 // handle implements exchange.Handler. It passes a request to the partition, or to the LeaderService.
 func (m *Manager) handle(r exchange.Request, answer exchange.Answer) {
-	all, service := m.c.Partitions.Partitions(), m.service.Load()
+	all, service := m.Partitions.Partitions(), m.service.Load()
 	var err error
 	switch {
-	case !m.c.Partitions.Ready() || r.Partition >= len(all):
+	case !m.Partitions.Ready() || r.Partition >= len(all):
 		err = partition.ErrNotHere
 	case r.Kind <= exchange.Fence:
 		err = m.participate(all[r.Partition], r, answer)
@@ -136,7 +134,7 @@ func (m *Manager) participate(p *partition.Partition, r exchange.Request, answer
 		return err
 	}
 	propose := func(lock *partition.Hold) error {
-		return m.c.Partitions.Writer.Participate(p, message, lock, func(a txn.Answer, err error) {
+		return m.Partitions.Writer.Participate(p, message, lock, func(a txn.Answer, err error) {
 			answer(a.Append(nil), WireError(err))
 		})
 	}
@@ -159,7 +157,7 @@ const unreservedSkewMs = 250
 // checkClock refuses a batch whose time would give its keys wrong expiry times. For example, SET k v EX 10 from a
 // coordinator whose clock is a minute behind would write a key that has expired already.
 func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
-	ahead := m.c.Partitions.Now() - head.Now
+	ahead := m.Partitions.Now() - head.Now
 	switch skew := max(ahead, -ahead); {
 	case head.Owner == coordinator.Urgent: // a flush, a swap or a barrier does not depend on the time
 		return nil
@@ -167,7 +165,7 @@ func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHea
 		return wire.Errorf(wire.InvalidArgument,
 			"nothing was written: the clocks of %s (the coordinator) and %s "+
 				"(the leader of partition %d) differ by %d s",
-			m.coordinatorAddress(), m.c.Network.Describe().Addr, p.Number, skew/1000)
+			m.coordinatorAddress(), m.Network.Describe().Addr, p.Number, skew/1000)
 	case head.Owner == coordinator.Unreserved && ahead > unreservedSkewMs:
 		return partition.ErrCheckFailed
 	}
@@ -175,7 +173,7 @@ func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHea
 }
 
 func (m *Manager) coordinatorAddress() string {
-	if view := m.c.Meta.View(); view != nil {
+	if view := m.Meta.View(); view != nil {
 		if member := view.Member(m.leaders.of(0)); member != nil {
 			return member.Addr
 		}

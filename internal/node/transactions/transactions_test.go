@@ -78,7 +78,7 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 	if refuses(1) || !refuses(4) {
 		t.Error("partition 1 must be served, and partition 4 refused")
 	}
-	m.c.Partitions.SetReady(false)
+	m.Partitions.SetReady(false)
 	if !refuses(1) || len(service.served) != 1 || service.served[0] != 1 {
 		t.Errorf("the service got requests for the partitions %v", service.served)
 	}
@@ -88,7 +88,7 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	m, service := newManager(t), new(recordingService)
 	m.SetService(service)
 	for term, leader := range []ring.NodeID{other, self, other} {
-		m.c.Leaders.Set(partition.GroupID(0), uint64(term+1), leader)
+		m.Leaders.Set(partition.GroupID(0), uint64(term+1), leader)
 		m.TopologyChanged()
 		wantEpoch := uint64(0)
 		if leader == self {
@@ -104,8 +104,8 @@ func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
 	const reserved, slack = 77, 5000 // the slack covers the time that the test takes on a busy machine
 	m := newManager(t)
 	check := func(owner uint64, behindMs int64) error {
-		head := coordinator.PrepareHead{Owner: owner, Now: m.c.Partitions.Now() - behindMs}
-		return m.checkClock(m.c.Partitions.Present()[1], head)
+		head := coordinator.PrepareHead{Owner: owner, Now: m.Partitions.Now() - behindMs}
+		return m.checkClock(m.Partitions.Present()[1], head)
 	}
 	if err := check(coordinator.Unreserved, 2*unreservedSkewMs); !errors.Is(err, partition.ErrCheckFailed) {
 		t.Errorf("a little behind, without a reservation: %v", err)
@@ -122,7 +122,7 @@ func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
 
 func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 	const keys = 20
-	set := newManager(t).c.Partitions
+	set := newManager(t).Partitions
 	k := &Keyspace{Partitions: set, Rand: rand.Reader}
 	for i := range keys {
 		key := []byte(strconv.Itoa(i))
