@@ -50,7 +50,10 @@ type Host struct {
 // NewHost returns a host without groups. nowMs is the present time.
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
-	h := &Host{o: o, logger: newRaftLogger(o.Logger), now: nowMs, replicas: make(map[uint32]*replica), spare: spareAppends{}}
+	h := &Host{
+		o: o, logger: newRaftLogger(o.Logger), now: nowMs,
+		replicas: map[uint32]*replica{}, spare: spareAppends{},
+	}
 	h.heartbeats.out = map[ring.NodeID][]byte{}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true

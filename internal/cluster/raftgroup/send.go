@@ -98,7 +98,8 @@ func (l *Loop) sendTo(node ring.NodeID) bool {
 	messages, at := l.fx.Out[node], 0
 	for _, large := range l.fx.Large {
 		if large.Node == node {
-			if !l.sendFrames(node, messages[at:large.After]) || !l.env.Transport.SendLarge(node, slices.Concat(l.env.FramePrefix, large.Head), large.Data) {
+			if !l.sendFrames(node, messages[at:large.After]) ||
+				!l.env.Transport.SendLarge(node, slices.Concat(l.env.FramePrefix, large.Head), large.Data) {
 				return false
 			}
 			at = large.After
